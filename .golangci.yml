@@ -108,12 +108,12 @@ linters:
         go-plugin-behind-the-border:
           files:
             - "!**/plugins/contract/**"
-            - "!**/bootstrap/loader/**"
+            - "!**/bootstrap/node/loader/**"
             # Starts the component under test as a plugin.
             - "!**/plugins/component/componenttest/**"
           deny:
             - pkg: github.com/hashicorp/go-plugin
-              desc: "plugins/contract is the SDK, bootstrap/loader the only client; nobody else speaks go-plugin"
+              desc: "plugins/contract is the SDK, bootstrap/node/loader the only client; nobody else speaks go-plugin"
         generated-code-alone:
           files:
             - "**/proto/gen/**"
@@ -145,9 +145,9 @@ linters:
               desc: "whole-system tests drive the binary that users start"
             - pkg: github.com/understudy-ha/understudy/bootstrap/config
               desc: "whole-system tests drive the binary that users start"
-            - pkg: github.com/understudy-ha/understudy/bootstrap/host
+            - pkg: github.com/understudy-ha/understudy/bootstrap/role/host
               desc: "whole-system tests drive the binary that users start"
-            - pkg: github.com/understudy-ha/understudy/bootstrap/loader
+            - pkg: github.com/understudy-ha/understudy/bootstrap/node/loader
               desc: "whole-system tests drive the binary that users start"
             - pkg: github.com/understudy-ha/understudy/bootstrap/node
               desc: "whole-system tests drive the binary that users start"
@@ -219,7 +219,7 @@ linters:
     rules:
       # Tests and the contract's test suite make such errors, and the others are for one system. ENOSPC of inotify is not about a disk.
       - linters: [forbidigo]
-        path: (_test|_linux|_unix)\.go$|internal/oserr/|plugins/contract/contracttest/|bootstrap/components/fs/watch\.go$
+        path: (_test|_linux|_unix)\.go$|internal/oserr/|plugins/contract/contracttest/|bootstrap/components/files/fs/watch\.go$
 
 formatters:
   enable:

@@ -54,8 +54,8 @@ E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # Packages without goroutines, whose simulations take their time.
 CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
 # Packages with many generated cases. make race runs the short selection, and make soak all.
-GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/csv ./bootstrap/adapter/simulation \
-              ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/notify
+GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/formats/csv ./bootstrap/adapter/simulation \
+              ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/health/notify
 # Tests among them that call the mirror's store from one goroutine, and take a minute under the race detector. make soak runs them there.
 SEQUENTIAL := TestLargePayload$$|TestDamagedFile$$|TestPowerLossAtAnyOperation$$|CutAtAnyByte$$
 # The elections on servers of others, and what starts those servers.

@@ -8,7 +8,7 @@ ACTIVEMQ := .tools/activemq-$(ACTIVEMQ_VERSION)/lib/activemq-broker-$(ACTIVEMQ_V
 RABBITMQ := .tools/rabbitmq-$(RABBITMQ_VERSION)/bin/rabbitmq-server
 
 CONNECTOR_SERVERS += $(ARTEMIS)
-CONNECTOR_TESTS   += ./bootstrap/components/amqp ./test/e2e/connectors
+CONNECTOR_TESTS   += ./bootstrap/components/connectors/amqp ./test/e2e/connectors
 
 $(ARTEMIS):
 	rm -rf $(@D:/bin=) .tools/artemis.new
@@ -27,5 +27,5 @@ $(RABBITMQ):
 
 .PHONY: brokers
 brokers: $(ACTIVEMQ) $(RABBITMQ) ## the amqp component on ActiveMQ Classic and RabbitMQ; needs Java, Maven and micromamba
-	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off ./bootstrap/components/amqp -run 'TestClassic|TestRabbitMQ' -other-brokers
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off ./bootstrap/components/connectors/amqp -run 'TestClassic|TestRabbitMQ' -other-brokers
 	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off ./test/e2e/connectors -run TestRabbitMQ -rabbitmq

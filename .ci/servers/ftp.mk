@@ -1,3 +1,3 @@
 # vsftpd, from Debian.
 CONNECTOR_DEBS  += vsftpd
-CONNECTOR_TESTS += ./bootstrap/components/ftp ./test/e2e/connectors
+CONNECTOR_TESTS += ./bootstrap/components/files/ftp ./test/e2e/connectors

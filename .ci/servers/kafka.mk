@@ -3,7 +3,7 @@ KAFKA_VERSION := 4.4.0
 KAFKA         := .tools/kafka-$(KAFKA_VERSION)/lib/kafka_2.13-$(KAFKA_VERSION).jar
 
 CONNECTOR_SERVERS += $(KAFKA)
-CONNECTOR_TESTS   += ./bootstrap/components/kafka ./test/e2e/connectors
+CONNECTOR_TESTS   += ./bootstrap/components/connectors/kafka ./test/e2e/connectors
 
 $(KAFKA):
 	rm -rf $(@D).new

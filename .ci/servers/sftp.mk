@@ -1,3 +1,3 @@
 # OpenSSH, from Debian.
 CONNECTOR_DEBS  += openssh-server openssh-sftp-server openssh-client
-CONNECTOR_TESTS += ./bootstrap/components/sftp ./test/e2e/connectors
+CONNECTOR_TESTS += ./bootstrap/components/files/sftp ./test/e2e/connectors

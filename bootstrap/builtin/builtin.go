@@ -3,7 +3,7 @@
 package builtin
 
 import (
-	"github.com/understudy-ha/understudy/bootstrap/loader"
+	"github.com/understudy-ha/understudy/bootstrap/node/loader"
 	"github.com/understudy-ha/understudy/plugins/cachesync/mirror"
 	"github.com/understudy-ha/understudy/plugins/failover/elector"
 	"github.com/understudy-ha/understudy/plugins/metrics/meter"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/node"
-	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

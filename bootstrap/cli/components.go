@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/components/catalog"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/catalog"
 	"github.com/understudy-ha/understudy/internal/spelling"
 	"github.com/understudy-ha/understudy/plugins/component"
 )

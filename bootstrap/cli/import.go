@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
-	"github.com/understudy-ha/understudy/bootstrap/interlok"
+	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 )
 
 // newImportCommand converts an adapter file of Interlok. It needs no node, and connects to nothing.

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/bootstrap/management"
-	"github.com/understudy-ha/understudy/bootstrap/scaffold"
 )
 
 // newInitCommand writes the first configuration of a node; it asks no node.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/pipelinetest"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/pipelinetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/pipelinetest"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/pipelinetest"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )

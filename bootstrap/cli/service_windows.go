@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-ha/understudy/bootstrap/cli/winservice"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/node"
-	"github.com/understudy-ha/understudy/bootstrap/winservice"
 	"github.com/understudy-ha/understudy/internal/osfile"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/control"
-	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/node"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 )
 
 func newTakeoversCommand(dataDir func() (string, error)) *cobra.Command {

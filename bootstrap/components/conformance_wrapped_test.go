@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
-	"github.com/understudy-ha/understudy/bootstrap/components/subprocess"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/subprocess"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/fs/fileoutput"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/component/componenttest"
 )

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/catalog"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
-	"github.com/understudy-ha/understudy/bootstrap/components/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/catalog"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )

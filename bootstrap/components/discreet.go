@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // These wrappers remove the adapter file's secrets from a component's errors. They must also forward every optional interface that the

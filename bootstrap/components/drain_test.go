@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 )
 
 // What an input holds at a clean stop is delivered, or the log says that it is lost.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 func TestTranslatedServicesKeepTheCharset(t *testing.T) {

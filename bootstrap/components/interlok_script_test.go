@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // The results other than gaps and failures are those of Interlok.

@@ -3,8 +3,8 @@ package components
 import (
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

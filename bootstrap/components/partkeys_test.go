@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 )
 
 // keyedReceiver records the idempotency key of each request. It answers bodies that begin with "bad" with status, unless that is 0.

@@ -19,8 +19,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // line is a source like a socket: it hears nothing of what becomes of a message, and what was not read when it is closed is gone.

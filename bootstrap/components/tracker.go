@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/track"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/track"
 )
 
 var _ ports.TrackerFactory = (*Factory)(nil)

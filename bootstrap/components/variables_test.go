@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 )
 
 // A variable holds a list where it would in Benthos, which replaces it before the YAML is read.

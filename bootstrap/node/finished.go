@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/control"
-	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"errors"
 
-	"github.com/understudy-ha/understudy/bootstrap/floating"
+	"github.com/understudy-ha/understudy/bootstrap/role/floating"
 )
 
 // checkFloating reads failover.floating.address. A node that starts does not fail for what its machine lacks, because an interface may

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/health"
-	"github.com/understudy-ha/understudy/bootstrap/host"
-	"github.com/understudy-ha/understudy/bootstrap/monitor"
+	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 

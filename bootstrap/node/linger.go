@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/loader"
+	"github.com/understudy-ha/understudy/bootstrap/node/loader"
 	"github.com/understudy-ha/understudy/internal/property"
 )
 

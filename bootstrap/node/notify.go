@@ -10,8 +10,8 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/health"
-	"github.com/understudy-ha/understudy/bootstrap/notify"
-	"github.com/understudy-ha/understudy/bootstrap/notify/channel"
+	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+	"github.com/understudy-ha/understudy/bootstrap/health/notify/channel"
 )
 
 // channels returns the channels that a node sends notifications to.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/loader"
+	"github.com/understudy-ha/understudy/bootstrap/node/loader"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )

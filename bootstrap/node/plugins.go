@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
-	"github.com/understudy-ha/understudy/bootstrap/host"
-	"github.com/understudy-ha/understudy/bootstrap/loader"
+	"github.com/understudy-ha/understudy/bootstrap/node/loader"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/componentrpc"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/plugins/contract"

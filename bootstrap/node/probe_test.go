@@ -3,8 +3,8 @@ package node
 import (
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 

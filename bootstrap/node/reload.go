@@ -16,9 +16,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/control"
-	"github.com/understudy-ha/understudy/bootstrap/host"
-	"github.com/understudy-ha/understudy/bootstrap/versions"
+	"github.com/understudy-ha/understudy/bootstrap/config/versions"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 

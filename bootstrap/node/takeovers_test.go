@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 )
 
 func TestTakeoversAreKept(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
-	"github.com/understudy-ha/understudy/bootstrap/control"
-	"github.com/understudy-ha/understudy/bootstrap/interlok"
-	"github.com/understudy-ha/understudy/bootstrap/versions"
+	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
+	"github.com/understudy-ha/understudy/bootstrap/config/versions"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 )
 
 // versionsFolder is where, in the data folder, the last versions of the adapter file are kept.

@@ -40,10 +40,10 @@ func (d database) serve(t *testing.T, example string) {
 	}
 }
 
-// TestFencingPostgres runs the example of bootstrap/components/fencing, with real nodes and a real database: takeovers leave each
+// TestFencingPostgres runs the example of examples/fencing, with real nodes and a real database: takeovers leave each
 // message there once; then a newer term writes, from which the nodes hear that theirs is old, and go on with one above it.
 func TestFencingPostgres(t *testing.T) {
-	example, err := filepath.Abs(filepath.Join("..", "..", "bootstrap", "components", "fencing"))
+	example, err := filepath.Abs(filepath.Join("..", "..", "examples", "fencing"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestFencingPostgres(t *testing.T) {
 // TestFencingRule asks the function of the example itself.
 func TestFencingRule(t *testing.T) {
 	t.Parallel()
-	example := filepath.Join("..", "..", "bootstrap", "components", "fencing")
+	example := filepath.Join("..", "..", "examples", "fencing")
 	d := newDatabase(t)
 	d.serve(t, example)
 	enter := func(adapter, term string) error {

@@ -223,16 +223,16 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/builtin"},
 		ours: []string{
-			"bootstrap/loader", "plugins/cachesync/mirror", "plugins/failover/elector", "plugins/metrics/meter", "plugins/trace/tracer",
+			"bootstrap/node/loader", "plugins/cachesync/mirror", "plugins/failover/elector", "plugins/metrics/meter", "plugins/trace/tracer",
 		},
 		why: "it carries the plugins, which stay processes of their own; the rest of the host never calls them",
 	},
 	{
 		packages: []string{"bootstrap/cli"},
 		ours: []string{
-			"bootstrap/node", "bootstrap/config", "bootstrap/control", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
-			"bootstrap/adapter/...", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
-			"bootstrap/components", "bootstrap/components/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/interlok",
+			"bootstrap/node", "bootstrap/config", "bootstrap/management/control", "bootstrap/management", "bootstrap/config/scaffold", "bootstrap/components/benthos/pipelinetest", "bootstrap/role/supervisor",
+			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
+			"bootstrap/components", "bootstrap/components/config/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/config/interlok",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -241,10 +241,10 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
-			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
-			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/monitor", "bootstrap/notify/...",
-			"bootstrap/budget", "bootstrap/versions", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
-			"bootstrap/history/...", "bootstrap/gate", "bootstrap/interlok", "internal/diskspace",
+			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/role/supervisor",
+			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
+			"bootstrap/adapter/budget", "bootstrap/config/versions", "bootstrap/components/...", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
@@ -253,24 +253,24 @@ var importRules = []importRule{
 		why: "node puts the parts of the host together",
 	},
 	{
-		packages: []string{"bootstrap/versions"},
-		ours:     []string{"bootstrap/adapter/spec", "bootstrap/components/secrets", "internal/durable"},
+		packages: []string{"bootstrap/config/versions"},
+		ours:     []string{"bootstrap/adapter/spec", "bootstrap/components/config/secrets", "internal/durable"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/rogpeppe/go-internal/diff"},
 		why:      "versions keeps and compares adapter files, and builds nothing from them",
 	},
 	{
-		packages: []string{"bootstrap/interlok/..."},
+		packages: []string{"bootstrap/config/interlok/..."},
 		ours: []string{
-			"bootstrap/interlok/...", "bootstrap/adapter/spec", "internal/textfile",
+			"bootstrap/config/interlok/...", "bootstrap/adapter/spec", "internal/textfile",
 			// Their compilers find the patterns, paths and scripts that are gaps.
-			"bootstrap/components/datepattern", "bootstrap/components/formula", "bootstrap/components/javascript", "bootstrap/components/jolt",
-			"bootstrap/components/cron", "bootstrap/components/jsontree", "bootstrap/components/xml/xpath",
+			"bootstrap/components/formats/datepattern", "bootstrap/components/formats/formula", "bootstrap/components/steps/javascript", "bootstrap/components/formats/jolt",
+			"bootstrap/components/connectors/cron", "bootstrap/components/formats/jsontree", "bootstrap/components/formats/xml/xpath",
 		},
 		third: []string{"gopkg.in/yaml.v3"},
 		why:   "the translation of adapter.xml produces text, and builds no component",
 	},
 	{
-		packages: []string{"bootstrap/scaffold"},
+		packages: []string{"bootstrap/config/scaffold"},
 		ours:     []string{"plugins/contract/keyring"},
 		why:      "the first configuration is text for people; what reads it is config's",
 	},
@@ -281,29 +281,29 @@ var importRules = []importRule{
 		why:      "reading the configuration starts nothing and needs nobody",
 	},
 	{
-		packages: []string{"bootstrap/control"},
+		packages: []string{"bootstrap/management/control"},
 		ours: []string{
-			"bootstrap/adapter/...", "bootstrap/components/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/host", "bootstrap/management", "plugins/contract",
+			"bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
 			"proto/gen/...",
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},
 		why:   "the commands reach the node through interfaces of their own",
 	},
 	{
-		packages: []string{"bootstrap/health", "bootstrap/notify"},
+		packages: []string{"bootstrap/health", "bootstrap/health/notify"},
 		ours:     []string{"bootstrap/health"},
 		std:      noIO,
 		why:      "a core is pure: observations and the time in, a verdict or notifications out",
 	},
 	{
-		packages: []string{"bootstrap/notify/channel"},
-		ours:     []string{"bootstrap/health", "bootstrap/notify", "internal/textfile"},
+		packages: []string{"bootstrap/health/notify/channel"},
+		ours:     []string{"bootstrap/health", "bootstrap/health/notify", "internal/textfile"},
 		third:    []string{"github.com/wneessen/go-mail"},
 		why:      "a channel formats and delivers a notification, and decides nothing",
 	},
 	{
-		packages: []string{"bootstrap/monitor"},
-		ours:     []string{"internal/diskspace", "bootstrap/health", "bootstrap/notify", "proto/gen/...", "internal/durable"},
+		packages: []string{"bootstrap/health/monitor"},
+		ours:     []string{"internal/diskspace", "bootstrap/health", "bootstrap/health/notify", "proto/gen/...", "internal/durable"},
 		third:    []string{"golang.org/x/sys/..."},
 		why:      "the monitor observes its node through an interface of its own",
 	},
@@ -320,34 +320,42 @@ var importRules = []importRule{
 		why:      "the history gets events through a port of the engine, and reaches other nodes through an interface of its own",
 	},
 	{
-		packages: []string{"bootstrap/gate"},
+		packages: []string{"bootstrap/role/gate"},
 		ours:     []string{"bootstrap/adapter/...", "plugins/contract"},
 		why:      "the gate depends only on a clock and on the leases that the host passes to it",
 	},
 	{
-		packages: []string{"bootstrap/host"},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/gate", "bootstrap/supervisor", "profiler", "plugins/contract"},
+		packages: []string{"bootstrap/role/host"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/contract"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the host's life is told over small interfaces of its own; package node fills them",
 	},
 	{
-		packages: []string{"bootstrap/supervisor"},
-		ours:     []string{"bootstrap/floating", "internal/boottime", "internal/pipe", "internal/shimlock"},
+		packages: []string{"bootstrap/role/supervisor"},
+		ours:     []string{"bootstrap/role/floating", "internal/boottime", "internal/pipe", "internal/shimlock"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of its own",
 	},
 	{
-		packages: []string{"bootstrap/winservice"},
+		packages: []string{"bootstrap/cli/winservice"},
 		third:    []string{"golang.org/x/sys/...", "golang.org/x/time/rate"},
 		why:      "it talks to the service control manager; the command line gives it the node",
 	},
 	{
-		packages: []string{"bootstrap/floating"},
+		packages: []string{"bootstrap/role/floating"},
 		third:    []string{"github.com/vishvananda/netlink", "golang.org/x/net/ipv6", "golang.org/x/sys/..."},
 		why:      "it assigns and announces addresses; the supervisor decides when",
 	},
 	{
-		packages: []string{"bootstrap/budget"},
+		packages: []string{"bootstrap/adapter/failedstore"},
+		ours: []string{
+			"bootstrap/adapter/ports", "bootstrap/components/files/filename", "bootstrap/components/formats/charset", "internal/durable", "proto/gen/...",
+		},
+		third: []string{"github.com/magiconair/properties", "google.golang.org/protobuf/..."},
+		why:   "the store implements one port of the engine on disk",
+	},
+	{
+		packages: []string{"bootstrap/adapter/budget"},
 		why:      "the memory budget counts bytes, and depends on nothing that it counts",
 	},
 	{
@@ -363,13 +371,13 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/adapter/..."},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "bootstrap/health", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup", "github.com/magiconair/properties"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/budget", "bootstrap/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
@@ -385,7 +393,7 @@ var importRules = []importRule{
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",
 	},
 	{
-		packages: []string{"bootstrap/loader/..."},
+		packages: []string{"bootstrap/node/loader/..."},
 		ours:     []string{"plugins/contract/...", "profiler", "internal/pipe"},
 		third: []string{
 			"github.com/hashicorp/...", "google.golang.org/grpc/...", "golang.org/x/sys/...", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate",

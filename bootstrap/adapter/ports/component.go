@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 )
 
 // ErrEndOfInput is returned by Consumer.Receive when the source will deliver no more messages.

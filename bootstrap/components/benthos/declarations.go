@@ -3,9 +3,9 @@ package benthos
 import (
 	"maps"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/native"
-	"github.com/understudy-ha/understudy/bootstrap/components/nested"
-	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/nested"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

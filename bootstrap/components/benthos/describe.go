@@ -9,7 +9,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/catalog"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/catalog"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 )
 
 // An input that is asked to stop drops the message that it is reading or holding (AsyncReader.loop, v4.60.0). So it is stopped while it

@@ -12,8 +12,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/guard"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // errNotOpen is returned when a component is used before Open or after Close.

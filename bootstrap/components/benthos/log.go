@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
 )
 
 // componentsPath is Benthos's path of the processors in the host stream: below a field of our input.

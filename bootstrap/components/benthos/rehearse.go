@@ -7,7 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 )
 
 // Benthos finds many errors of an input or an output only when it builds it: a scanner's pattern, the algorithm of a processor inside, a

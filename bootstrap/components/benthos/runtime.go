@@ -24,12 +24,12 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/guard"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
-	"github.com/understudy-ha/understudy/bootstrap/components/native"
-	"github.com/understudy-ha/understudy/bootstrap/components/nested"
-	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/nested"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

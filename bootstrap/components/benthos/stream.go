@@ -13,7 +13,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 )
 
 // stream runs one input, output or resource of the user's in a stream of Benthos.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

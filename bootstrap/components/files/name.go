@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/filename"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
 	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )

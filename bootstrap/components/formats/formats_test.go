@@ -10,7 +10,7 @@ import (
 
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/native/nativetest"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native/nativetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

@@ -64,7 +64,7 @@ func (*stage) runTransaction(t *testing.T, block block) {
 		}
 		return out
 	}
-	must(read(t, "bootstrap/components/fencing/postgres.sql").text)
+	must(read(t, "examples/fencing/postgres.sql").text)
 	// psql does what a comment of the example asks of the reader's program, and names the SQLSTATE of an error.
 	script := "\\set VERBOSITY verbose\n" +
 		strings.Replace(block.text, "-- no row matched: roll back", "\\if :ROW_COUNT\n\\else\nrollback;\n\\quit\n\\endif\n--", 1)

@@ -31,13 +31,13 @@ var notRun = []excuse{
 	{"standby$ bootstrap history --key", "it needs a master that is killed during a request", "test/e2e/history_test.go", "func TestHistory("},
 	{"$ bin/bootstrap health", "it needs a cluster with faults", "test/e2e/notify_test.go", "func awaitHealth("},
 	{"$ echo https://hooks.slack.com", "it would send to Slack", "test/e2e/notify_test.go", `"notify", "test"`},
-	{"{\n  \"cluster\": \"orders\",\n  \"node\"", "the body of a request", "bootstrap/notify/channel/webhook_test.go", "func TestPayloads("},
+	{"{\n  \"cluster\": \"orders\",\n  \"node\"", "the body of a request", "bootstrap/health/notify/channel/webhook_test.go", "func TestPayloads("},
 	{"worker.join=", "it needs a cluster with certificates", "test/e2e/cluster/workers.go", "worker.join"},
 	{"flowchart LR", "a picture", "", ""},
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "stats.Account{"},
-	{"workload.stop.timeout  ≤", "a formula", "bootstrap/supervisor/config_test.go", "func TestFit("},
+	{"workload.stop.timeout  ≤", "a formula", "bootstrap/role/supervisor/config_test.go", "func TestFit("},
 	{"1|<protocol version>|", "the form of a line", "plugins/contract/example/node_test.go", "func TestNodeConformance("},
-	{`"Account:";"12345"`, "an input file", "bootstrap/components/csv/table_test.go", `{"", bank, rent}`},
+	{`"Account:";"12345"`, "an input file", "bootstrap/components/formats/csv/table_test.go", `{"", bank, rent}`},
 }
 
 // excuseFor returns the entry of notRun for an example or a line, or nil.

@@ -9,8 +9,8 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/charset"
-	"github.com/understudy-ha/understudy/bootstrap/components/csv"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/charset"
-	"github.com/understudy-ha/understudy/bootstrap/components/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
-	"github.com/understudy-ha/understudy/bootstrap/components/xml"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"maps"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/charset"
-	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 )
 
 // text is a file after its conversion to UTF-8. It has at most one reader open.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 )
 
 // maxInherited bounds the document type and the start tags around a record, which are parsed with each record and saved with each position.

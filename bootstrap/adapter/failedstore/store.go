@@ -1,0 +1,286 @@
+// Package failedstore keeps messages that have failed on a node's disk: one folder per message, with its contents,
+// its metadata and the reason in files that people can read, and mend, before the message is tried again.
+package failedstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/osfile"
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
+)
+
+// Limits bound the store.
+type Limits struct {
+	MaxMessages int
+	MaxBytes    int64
+}
+
+// Store is an ports.FailedStore in a folder. Only one process may have it open. It is safe for concurrent use.
+//
+// A message is written into a folder with a temporary name, each file made durable, and then given its name; so it is
+// there whole, or not at all. What lies in the folder is the truth: a message that is removed by hand is gone.
+type Store struct {
+	dir string
+	// create opens a new file for writing; tests have disks that are full.
+	create func(path string) (writer, error)
+
+	mu sync.Mutex
+	// limits may be changed by the owner of the store; sizes has each message folder's. Guarded by mu.
+	limits Limits
+	sizes  map[string]int64
+	total  int64
+	// known has the record of each folder that has been read, so that a list reads no file twice.
+	known map[string]*ports.Failed
+	// index is the last list; nil if a message has changed since. scanned is the modification time of dir when its names were last read.
+	index   *ports.FailedIndex
+	scanned time.Time
+	// held is what the mirror held when it was asked last, with sorted ids; putSince are the messages that were put since a comparison with the
+	// mirror has begun, nil if there is none. Guarded by mu.
+	held     cluster.HeldMessages
+	putSince map[string]bool
+
+	removals removals // guarded by mu
+
+	comparing sync.Mutex // one comparison with the mirror at a time
+}
+
+// writer is what is needed of a file that is written.
+type writer interface {
+	Write(p []byte) (int, error)
+	Sync() error
+	Close() error
+}
+
+var _ ports.FailedStore = (*Store)(nil)
+
+// temporaryPrefix is on the names of folders that are not whole yet.
+const temporaryPrefix = ".new-"
+
+// Open makes the folder if need be, and removes what interrupted writes and removals have left.
+func Open(dir string, limits Limits) (*Store, error) {
+	return open(dir, limits, createFile)
+}
+
+func createFile(path string) (writer, error) {
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+}
+
+func open(dir string, limits Limits, create func(string) (writer, error)) (*Store, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("failed-message store: %w", err)
+	}
+	s := &Store{dir: dir, create: create, limits: limits, sizes: map[string]int64{}, known: map[string]*ports.Failed{}, held: readHeld(dir)}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("failed-message store: %w", err)
+	}
+	var removed []string
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), removedPrefix) {
+			removed = append(removed, filepath.Join(dir, e.Name()))
+			continue
+		}
+		if name, replaced := strings.CutPrefix(e.Name(), replacedPrefix); replaced {
+			if err := restore(dir, name); err != nil {
+				return nil, fmt.Errorf("failed-message store: %w", err)
+			}
+		}
+		if strings.HasPrefix(e.Name(), temporaryPrefix) || strings.HasPrefix(e.Name(), "."+heldFile) {
+			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
+				return nil, fmt.Errorf("failed-message store: remove what was not finished: %w", err)
+			}
+		}
+	}
+	if err := s.refreshLocked(); err != nil {
+		return nil, err
+	}
+	if err := s.discard(removed); err != nil {
+		return nil, fmt.Errorf("failed-message store: %w", err)
+	}
+	return s, nil
+}
+
+func (s *Store) fullLocked(size int64) bool {
+	return len(s.sizes) >= s.limits.MaxMessages || s.total+size > s.limits.MaxBytes
+}
+
+// Dir is the folder.
+func (s *Store) Dir() string { return s.dir }
+
+// SetLimits changes the limits; what is there stays.
+func (s *Store) SetLimits(limits Limits) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits = limits
+}
+
+// Folder is where a message lies.
+func (s *Store) Folder(id string) (path string, found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name, found, err := s.findListedLocked(id)
+	return filepath.Join(s.dir, name), found && err == nil
+}
+
+// findListedLocked is findLocked, but reads no file for a message that has been listed. An operator may have removed its folder since.
+func (s *Store) findListedLocked(id string) (name string, found bool, err error) {
+	if name := filename.ForID(id); s.known[name] != nil && s.known[name].MessageID == id {
+		return name, true, nil
+	}
+	return s.findLocked(id)
+}
+
+// Folders is Folder for the messages of a list, with "" for one that is not stored. It reads no file.
+func (s *Store) Folders(ids []string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	folders := make([]string, len(ids))
+	for i, id := range ids {
+		name := filename.ForID(id)
+		if known := s.known[name]; known != nil && known.MessageID != id {
+			name = filename.Hash(id)
+		}
+		if _, found := s.sizes[name]; found {
+			folders[i] = filepath.Join(s.dir, name)
+		}
+	}
+	return folders
+}
+
+// findLocked returns the folder of a message, or the name for a new one.
+func (s *Store) findLocked(id string) (name string, found bool, err error) {
+	name, r, err := s.findRecordLocked(id)
+	return name, r != nil, err
+}
+
+// findRecordLocked is findLocked with the record of the message, which is nil if there is none.
+func (s *Store) findRecordLocked(id string) (name string, _ *record, _ error) {
+	// Names may differ in what the file system does not tell apart.
+	for _, name = range []string{filename.ForID(id), filename.Hash(id)} {
+		if osfile.Reserved(name) {
+			continue
+		}
+		r, err := s.record(name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			if _, err := os.Lstat(filepath.Join(s.dir, name)); errors.Is(err, fs.ErrNotExist) {
+				return name, nil, nil
+			}
+		case err != nil:
+			s.changedLocked(name)
+			return "", nil, fmt.Errorf("failed-message store: %s cannot be read: %w", filepath.Join(s.dir, name, recordFile), err)
+		case r.MessageID == id:
+			if known := s.known[name]; known != nil && !reflect.DeepEqual(*known, r.failed(known.Bytes)) { // the file was edited
+				s.changedLocked(name)
+			}
+			return name, &r, nil
+		}
+	}
+	return "", nil, fmt.Errorf("failed-message store: %s has folders that are no messages, by the name of message %s: move them away",
+		s.dir, id)
+}
+
+func (s *Store) record(name string) (record, error) {
+	data, err := os.ReadFile(filepath.Join(s.dir, name, recordFile))
+	if err != nil {
+		return record{}, err
+	}
+	return parseRecord(data)
+}
+
+// Get implements ports.FailedStore.
+func (s *Store) Get(_ context.Context, id string) (ports.Failed, error) {
+	if f, ok := s.getListed(id); ok {
+		return f, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name, r, err := s.findRecordLocked(id)
+	if err != nil {
+		return ports.Failed{}, err
+	}
+	if r == nil {
+		return ports.Failed{}, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
+	}
+	f, err := s.read(name, r)
+	if err != nil {
+		return f, fmt.Errorf("failed-message store: %s: %w", filepath.Join(s.dir, name), err)
+	}
+	return f, nil
+}
+
+// getListed reads a message that has been listed, without the lock, so that a bulk retry reads one message while it removes another. ok is
+// false if the message cannot be read like that, or has changed meanwhile: every change replaces its entry in known.
+func (s *Store) getListed(id string) (f ports.Failed, ok bool) {
+	name := filename.ForID(id)
+	listed := func() *ports.Failed {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.known[name]
+	}
+	known := listed()
+	if known == nil || known.MessageID != id {
+		return f, false
+	}
+	r, err := s.record(name)
+	if err != nil || !reflect.DeepEqual(*known, r.failed(known.Bytes)) {
+		return f, false
+	}
+	f, err = s.read(name, &r)
+	return f, err == nil && listed() == known
+}
+
+// read puts a message together from its files.
+func (s *Store) read(name string, r *record) (f ports.Failed, err error) {
+	dir := filepath.Join(s.dir, name)
+	size, edited := inspect(dir) // before the files are read, so that a later edit has a later time
+	payload := mirrorv1.Payload{Forms: r.Forms}
+	i := 0
+	for _, n := range r.Batches {
+		batch := &mirrorv1.PayloadBatch{}
+		for range n {
+			part, err := readPart(dir, i, &r.Parts[i])
+			if err != nil {
+				return ports.Failed{}, err
+			}
+			batch.Parts = append(batch.Parts, part)
+			i++
+		}
+		payload.Batches = append(payload.Batches, batch)
+	}
+	f = r.failed(size)
+	f.Edited = edited
+	f.Payload, err = proto.MarshalOptions{Deterministic: true}.Marshal(&payload)
+	return f, err
+}
+
+func readPart(dir string, i int, r *partRecord) (*mirrorv1.PayloadPart, error) {
+	suffix := partSuffix(i)
+	content, err := os.ReadFile(filepath.Join(dir, payloadFile+suffix+payloadExt))
+	if err != nil {
+		return nil, err
+	}
+	text, err := os.ReadFile(filepath.Join(dir, metadataFile+suffix+metadataExt))
+	if err != nil {
+		return nil, err
+	}
+	part, err := r.part(content, text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", metadataFile+suffix+metadataExt, err)
+	}
+	return part, nil
+}

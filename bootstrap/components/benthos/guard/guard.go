@@ -1,0 +1,246 @@
+// Package guard keeps the components of Benthos from changing content silently.
+//
+// Benthos parses content as JSON when a component first asks for a field, and writes it when one asks for the bytes. Neither reports a
+// loss: text that is not UTF-8 gets U+FFFD, and a NaN makes the whole content empty. There is no hook in either place, so a Guard stands
+// around each processor and before each producer:
+//
+//   - Before the component runs, the guard takes out the parts that the component would misread, and fails them.
+//   - Afterwards it fails the results that JSON cannot hold.
+//
+// Content that a component does not read as text passes unchanged. A Rewriter puts guards around the processors and scanners inside of
+// other components.
+package guard
+
+import (
+	"cmp"
+	"context"
+	"io/fs"
+	"slices"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// Guard checks what one component reads and makes. It is safe for concurrent use.
+type Guard struct {
+	traits
+	// files has the mappings that expressions import.
+	files fs.FS
+	// checksInput is set if the parts come from a mapping that has no guard of its own.
+	checksInput bool
+	// beforeOutput is set if failed parts would be written by an output, see message.Refuse.
+	beforeOutput bool
+	// afterInput is set if failed parts may reach the producer without a service, see message.MarkUnreadable.
+	afterInput bool
+}
+
+// Processor is what a Guard runs.
+type Processor interface {
+	ProcessBatch(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error)
+}
+
+// Run runs a processor. The parts that it must not get come back failed and unchanged, in their places among the results.
+func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
+	if len(given) > chunkSize && g.perPart && !g.wholeBatch {
+		return g.runInChunks(ctx, p, given)
+	}
+	refused := g.refusals(given)
+	if len(refused) == 0 {
+		return g.run(ctx, p, given)
+	}
+	if g.wholeBatch || len(refused) == len(given) {
+		return []service.MessageBatch{g.failAll(given, refused)}, nil
+	}
+	var rest service.MessageBatch
+	for i, m := range given {
+		if refused[i] == nil {
+			rest = append(rest, m.WithContext(context.WithValue(m.Context(), indexKey{g}, i))) //nolint:contextcheck // parts have contexts of their own
+		}
+	}
+	results, err := g.run(ctx, p, rest)
+	if err != nil {
+		return nil, err
+	}
+	if len(results) == 0 {
+		results = make([]service.MessageBatch, 1)
+	}
+	results[0] = g.merge(results[0], given, refused)
+	return results, nil
+}
+
+// chunkSize is how many parts are parsed at one time. Parsed JSON takes about ten times as much memory as its text.
+const chunkSize = 4096
+
+// runInChunks is Run for a large batch. Neither the given parts nor the results stay parsed.
+func (g *Guard) runInChunks(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
+	all := make(service.MessageBatch, 0, len(given))
+	for chunk := range slices.Chunk(given, chunkSize) {
+		if g.copies {
+			chunk = chunk.Copy()
+		}
+		results, err := g.Run(ctx, p, chunk)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		for _, batch := range results {
+			for _, m := range batch {
+				message.Compact(m)
+			}
+			all = append(all, batch...)
+		}
+	}
+	if len(all) == 0 {
+		return nil, nil
+	}
+	return []service.MessageBatch{all}, nil
+}
+
+// indexKey is the key of the index that a part had before refused parts were taken out.
+type indexKey struct{ *Guard }
+
+// merge puts the refused parts among the results of the others.
+func (g *Guard) merge(results, given service.MessageBatch, refused map[int]error) service.MessageBatch {
+	all := make(service.MessageBatch, 0, len(results)+len(refused))
+	next := 0
+	addRefused := func(before int) {
+		for ; next < before; next++ {
+			if reason := refused[next]; reason != nil {
+				all = append(all, g.fail(given[next], reason))
+			}
+		}
+	}
+	for _, m := range results {
+		index, _ := m.Context().Value(indexKey{g}).(int)
+		addRefused(index)
+		all = append(all, m)
+	}
+	addRefused(len(given))
+	return all
+}
+
+// failAll fails every part: a refused one with its own reason, the others with that of the first refused part.
+func (g *Guard) failAll(given service.MessageBatch, refused map[int]error) service.MessageBatch {
+	first := 0
+	for refused[first] == nil {
+		first++
+	}
+	other := &otherPartError{number: first + 1, reason: refused[first]}
+	all := make(service.MessageBatch, len(given))
+	for i, m := range given {
+		if reason := refused[i]; reason != nil {
+			all[i] = g.fail(m, reason)
+		} else {
+			all[i] = g.fail(m, other)
+		}
+	}
+	return all
+}
+
+// fail returns a failed copy of a part. An earlier failure stays, because it is the cause.
+func (g *Guard) fail(m *service.Message, reason error) *service.Message {
+	m = m.Copy()
+	message.MakeHoldable(m)
+	switch {
+	case m.GetError() != nil:
+	case g.afterInput:
+		message.MarkUnreadable(m, reason)
+	default:
+		m.SetError(contentError(reason))
+	}
+	if g.beforeOutput {
+		return message.Refuse(m)
+	}
+	return m
+}
+
+// refusals returns, by index, why the component must not get a part. It prepares the other parts for it.
+func (g *Guard) refusals(given service.MessageBatch) (refused map[int]error) {
+	for i, m := range given {
+		if err := g.refusal(m); err != nil {
+			if refused == nil {
+				refused = map[int]error{}
+			}
+			refused[i] = err
+		}
+	}
+	return refused
+}
+
+func (g *Guard) refusal(m *service.Message) error {
+	if g.checksInput {
+		if err := message.CheckPart(m); err != nil {
+			return err
+		}
+	}
+	if g.readsText && m.HasBytes() {
+		content, _ := m.AsBytes() // it has bytes
+		text, err := charset.Text(content)
+		if err != nil {
+			return err
+		}
+		if len(text) < len(content) {
+			m.SetBytes(text)
+		}
+	}
+	if !g.readsJSON && len(g.expressions) == 0 {
+		return nil
+	}
+	if err := message.PrepareJSON(m); err != nil && (g.readsJSON || g.wouldParse(m)) {
+		return err
+	}
+	return nil
+}
+
+// run runs the processor, and checks its results.
+func (g *Guard) run(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
+	rounded := g.roundedNumbers(given)
+	before := make([][]byte, 0, 1) // the content of each part, for a processor that overwrites it
+	for i := 0; g.overwrites && i < len(given); i++ {
+		var content []byte
+		if given[i].HasBytes() {
+			content, _ = given[i].AsBytes()
+		}
+		before = append(before, content)
+	}
+	results, err := p.ProcessBatch(ctx, given)
+	aligned := (g.overwrites || g.copies) && len(results) == 1 && len(results[0]) == len(given)
+	for _, batch := range results {
+		for i, m := range batch {
+			message.ExplainEncoding(m)
+			reason := message.CheckPart(m)
+			if reason == nil && g.sharesConstants && m.HasStructured() && !m.HasBytes() {
+				content, _ := m.AsStructured() // it is structured
+				m.SetStructuredMut(message.Clone(content))
+			}
+			if reason == nil && rounded != nil && m.GetError() == nil {
+				reason = rounded.check(m, i, aligned)
+			}
+			switch {
+			case reason == nil:
+				if g.beforeOutput || g.afterInput {
+					batch[i] = g.escalate(m)
+				}
+				continue
+			case aligned && g.copies:
+				m = given[i]
+			case aligned && before[i] != nil:
+				m.SetBytes(before[i])
+			}
+			batch[i] = g.fail(m, reason)
+		}
+	}
+	return results, err
+}
+
+// escalate treats a part that the processor has failed because of its encoding like one that the guard has failed.
+func (g *Guard) escalate(m *service.Message) *service.Message {
+	reason := m.GetError()
+	if reason == nil || !isAboutEncoding(reason) || message.IsUnreadable(m) {
+		return m
+	}
+	m = m.Copy()
+	m.SetError(nil)
+	return g.fail(m, reason)
+}

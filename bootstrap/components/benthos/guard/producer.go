@@ -1,0 +1,117 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// Producer returns a producer that refuses the parts that the one with this configuration would misread, and those that their source could
+// not read. catches says that the producer handles failed parts itself.
+func Producer(to ports.Producer, node *yaml.Node, files fs.FS, catches bool) ports.Producer {
+	p := &producer{Producer: to, guard: Guard{files: files}, catches: catches}
+	if streamer, is := to.(interface{ Streams() bool }); is {
+		p.streams = streamer.Streams()
+	}
+	p.guard.addOutput("", node, catches)
+	if connector, ok := to.(ports.Connector); ok {
+		return connectedProducer{p, connector}
+	}
+	return p
+}
+
+type producer struct {
+	ports.Producer
+	guard   Guard
+	catches bool
+	// streams is set if the producer can read content that has stayed in its source.
+	streams bool
+}
+
+type connectedProducer struct {
+	*producer
+	ports.Connector
+}
+
+// Produce implements ports.Producer.
+func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
+	own, err := message.Own(batch)
+	if err != nil {
+		return p.Producer.Produce(ctx, batch)
+	}
+	var failed map[int]error
+	for i, m := range own.View() {
+		if err := p.refusal(m); err != nil {
+			if failed == nil {
+				failed = map[int]error{}
+			}
+			failed[i] = contentError(err)
+		}
+	}
+	switch {
+	case failed == nil:
+		return p.Producer.Produce(ctx, batch)
+	case own.Parts() == 1:
+		return failed[0]
+	}
+	return p.produceRest(ctx, own, failed)
+}
+
+func (p *producer) refusal(m *service.Message) error {
+	if message.Refusal(m) != nil || !p.catches && message.IsUnreadable(m) {
+		return m.GetError()
+	}
+	if !p.streams && message.IsByReference(m) {
+		return message.ErrByReference
+	}
+	return p.guard.refusal(m)
+}
+
+// produceRest produces the parts that have not failed, and adds their failures to those of the others.
+func (p *producer) produceRest(ctx context.Context, batch *message.Batch, failed map[int]error) error {
+	var indexes []int // those that the parts of rest have in batch
+	removed := map[int][]ports.Batch{}
+	for i := range batch.Parts() {
+		if failed[i] == nil {
+			indexes = append(indexes, i)
+		} else {
+			removed[i] = nil
+		}
+	}
+	if len(indexes) == 0 {
+		return &ports.PartErrors{Failed: failed}
+	}
+	rest := batch.Copy()
+	rest.Replace(removed)
+	err := p.Producer.Produce(ctx, rest)
+	parts, named := errors.AsType[*ports.PartErrors](err)
+	if err != nil && !named && !ports.IsContent(err) {
+		return err
+	}
+	for at, i := range indexes {
+		reason := err
+		if named {
+			reason = parts.Failed[at]
+		}
+		if reason != nil {
+			failed[i] = reason
+		}
+	}
+	return &ports.PartErrors{Failed: failed}
+}
+
+// Received fails the parts from an input that JSON cannot hold, such as a NaN from the mapping of generate.
+func Received(messages service.MessageBatch) {
+	g := Guard{afterInput: true}
+	for i, m := range messages {
+		if err := message.CheckPart(m); err != nil {
+			messages[i] = g.fail(m, err)
+		}
+	}
+}

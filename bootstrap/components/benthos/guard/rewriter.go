@@ -1,0 +1,214 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+)
+
+// The names in a rewritten configuration: {understudy_guard: {guard: 0, guarded: {mapping: ...}}}.
+const (
+	pluginName   = "understudy_guard"
+	guardField   = "guard"
+	guardedField = "guarded"
+)
+
+// Hide removes the guards from the component paths in a text, so that they are the paths of the user's file.
+func Hide(text string) string { return strings.ReplaceAll(text, "."+pluginName+"."+guardedField, "") }
+
+// Rewriter puts guards into checked configurations, whose aliases have been resolved. Benthos builds the components inside of another one
+// itself, so a guard has to be a component in between. A Rewriter returns copies, and is safe for concurrent use.
+type Rewriter struct {
+	files fs.FS
+
+	mu     sync.Mutex
+	guards []*Guard // by the number in the configuration; guarded by mu
+}
+
+// NewRewriter returns a Rewriter for configurations that are built in this environment, and registers its plugins there. files has the
+// mappings that expressions import.
+func NewRewriter(environment *service.Environment, files fs.FS) (*Rewriter, error) {
+	r := &Rewriter{files: files}
+	spec := service.NewConfigSpec().Fields(service.NewIntField(guardField), service.NewProcessorField(guardedField))
+	return r, errors.Join(environment.RegisterBatchProcessor(pluginName, spec, r.newProcessor), registerScanners(environment))
+}
+
+// position is a component's position in the configuration, which its guard needs.
+type position struct{ afterInput, beforeOutput bool }
+
+// Processor guards the processors inside of a processor, but not that one: its caller uses ForProcessor.
+func (r *Rewriter) Processor(node *yaml.Node) *yaml.Node { return r.rewrite("", node, position{}) }
+
+// Resource guards a processor resource and the processors inside of it.
+func (r *Rewriter) Resource(node *yaml.Node) *yaml.Node {
+	out := r.wrap(r.Processor(node), ForProcessor(node, r.files))
+	out.Content = append(out.Content, scalar("label"), option(node, "label"))
+	return out
+}
+
+// Input guards the processors and scanners of an input.
+func (r *Rewriter) Input(node *yaml.Node) *yaml.Node {
+	return r.rewrite("", guardScanners("", node), position{afterInput: true})
+}
+
+// Output returns a copy of an output's configuration with a Guard around its processors, which fails parts whose content Benthos would
+// corrupt. Such parts are not written, unless catches is set because the output handles failed parts itself.
+func (r *Rewriter) Output(node *yaml.Node, catches bool) *yaml.Node {
+	return r.rewrite("", node, position{beforeOutput: !catches})
+}
+
+// Interpolations returns the configuration of an output with checks of the values that it interpolates, for an output that does not run in
+// Benthos and so has no processors.
+func Interpolations(node *yaml.Node) *yaml.Node { return new(Rewriter).rewrite("", node, position{}) }
+
+// CheckedText is Interpolations for one text.
+func CheckedText(text string) string { return checkInterpolations(text) }
+
+// literalKeys are options that may have "${!" in them without being interpolated.
+var literalKeys = []string{"args", "query", "schema", "expressions", "init_values", "env", "password", "secret"}
+
+// rewrite rewrites the value of a key.
+func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node {
+	if slices.Contains(literalKeys, key) {
+		return node
+	}
+	out := *node
+	if node.Kind == yaml.ScalarNode && !isMappingKey(key) {
+		out.Value = checkInterpolations(node.Value)
+	}
+	if isProcessorList(key, node) {
+		return r.list(node, at, false)
+	}
+	out.Content = slices.Clone(node.Content)
+	i := 0
+	for inner, child := range children(key, node) {
+		if node.Kind == yaml.MappingNode {
+			i++
+		}
+		if inner == "processors" && isProcessorList(inner, child) {
+			out.Content[i] = r.processorsOf(node, child, at)
+		} else {
+			out.Content[i] = r.rewrite(inner, child, at)
+		}
+		i++
+	}
+	return &out
+}
+
+// processorsOf rewrites the option processors of a component. The component's own expressions may read what the last processor has made,
+// so they get a guard at the end of the list.
+func (r *Rewriter) processorsOf(component, list *yaml.Node, at position) *yaml.Node {
+	out := r.list(list, at, option(component, "request_map") != nil)
+	last := &Guard{files: r.files, beforeOutput: at.beforeOutput}
+	if resultMap := option(component, "result_map"); resultMap != nil {
+		last.addScalar("mapping", resultMap)
+	} else if kind, options := typeOf(component); at.beforeOutput && isOutputOnly(kind) {
+		last.addOutput(kind, options, false)
+	}
+	if len(last.expressions) > 0 {
+		out.Content = append(out.Content, r.wrap(mapping("noop", mapping()), last))
+	}
+	return out
+}
+
+// isOutputOnly reports whether the first key beside an option processors is the type of an output, not another option of a processor or of
+// a batching policy.
+func isOutputOnly(key string) bool {
+	return slices.Contains([]string{"broker", "cache", "drop_on", "fallback", "file", "http_client", "reject", "retry", "switch"}, key)
+}
+
+// passThrough are the processors that read nothing themselves, and whose processors have guards.
+var passThrough = []string{"try", "catch", "for_each", "processors", "parallel", "resource", "noop"}
+
+// list rewrites a list of processors. unchecked says that the first one gets parts whose values no guard has checked.
+func (r *Rewriter) list(list *yaml.Node, at position, unchecked bool) *yaml.Node {
+	out := *list
+	out.Content = make([]*yaml.Node, len(list.Content))
+	for i, node := range list.Content {
+		out.Content[i] = r.rewrite("", node, at)
+		g := ForProcessor(node, r.files)
+		g.afterInput, g.beforeOutput, g.checksInput = at.afterInput, at.beforeOutput, unchecked && i == 0
+		kind, _ := typeOf(node)
+		if g.checksInput || !slices.Contains(passThrough, kind) || kind == "resource" && at != (position{}) {
+			out.Content[i] = r.wrap(out.Content[i], g)
+		}
+	}
+	return &out
+}
+
+// wrap returns the configuration of a processor inside of its guard.
+func (r *Rewriter) wrap(node *yaml.Node, g *Guard) *yaml.Node {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.guards = append(r.guards, g)
+	number := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.Itoa(len(r.guards) - 1)}
+	out := mapping(pluginName, mapping(guardField, number, guardedField, node))
+	out.Line = node.Line
+	return out
+}
+
+func (r *Rewriter) newProcessor(parsed *service.ParsedConfig, _ *service.Resources) (service.BatchProcessor, error) {
+	number, err := parsed.FieldInt(guardField)
+	if err != nil {
+		return nil, err
+	}
+	guarded, err := parsed.FieldProcessor(guardedField)
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return &processor{guard: r.guards[number], guarded: guarded}, nil
+}
+
+// processor is a processor inside of its guard.
+type processor struct {
+	guard   *Guard
+	guarded *service.OwnedProcessor
+}
+
+// ProcessBatch implements service.BatchProcessor.
+func (p *processor) ProcessBatch(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error) {
+	return p.guard.Run(ctx, p.guarded, batch)
+}
+
+// Close implements service.BatchProcessor.
+func (p *processor) Close(ctx context.Context) error { return p.guarded.Close(ctx) }
+
+func scalar(text string) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
+}
+
+// mapping returns a YAML mapping of keys, which are strings, and values, which are strings or nodes.
+func mapping(pairs ...any) *yaml.Node {
+	out := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
+	for _, item := range pairs {
+		node, isNode := item.(*yaml.Node)
+		if text, isText := item.(string); !isNode && isText {
+			node = scalar(text)
+		}
+		out.Content = append(out.Content, node)
+	}
+	return out
+}
+
+// without returns a copy of a mapping without some keys.
+func without(node *yaml.Node, keys ...string) *yaml.Node {
+	out := *node
+	out.Content = nil
+	for key, value := range document.Pairs(node) {
+		if !slices.Contains(keys, key.Value) {
+			out.Content = append(out.Content, key, value)
+		}
+	}
+	return &out
+}

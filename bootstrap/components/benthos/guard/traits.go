@@ -1,0 +1,185 @@
+package guard
+
+import (
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+)
+
+// traits describe how a component treats content. They are read from its configuration, and do not include the processors inside of it.
+type traits struct {
+	// readsText and readsJSON are set if the component reads all content as text or as JSON, respectively.
+	readsText, readsJSON bool
+	// expressions may or may not parse the content.
+	expressions []*expression
+	// wholeBatch says that the result for one part may depend on the other parts.
+	wholeBatch bool
+	// perPart says that the component does not care which parts are in one batch, unless wholeBatch is set.
+	perPart bool
+	// copies and overwrites say that the component makes at most one result of each part, in their order: a new part, or the same one.
+	copies, overwrites bool
+	rounds             rounding
+	// sharesConstants says that a result may contain a list or an object of the query itself, which a later step would change for all
+	// messages.
+	sharesConstants bool
+}
+
+// ForProcessor returns the guard of a processor. files has the mappings that it imports.
+func ForProcessor(node *yaml.Node, files fs.FS) *Guard {
+	g := &Guard{files: files}
+	g.addProcessor(node)
+	return g
+}
+
+// addProcessor adds the traits of a processor. The list is that of Benthos v4.60.0; TestEveryServiceHasASample reports a new processor.
+func (t *traits) addProcessor(node *yaml.Node) {
+	kind, options := typeOf(node)
+	t.perPart = slices.Contains([]string{"mapping", "bloblang", "mutation", "jq", "jmespath", "json_schema", "grok", "parse_log"}, kind)
+	switch kind {
+	case "mapping", "bloblang":
+		t.copies = true
+	case "mutation", "branch":
+		t.overwrites = true
+	case "workflow":
+		path := option(options, "meta_path")
+		t.overwrites, t.readsJSON = true, path == nil || path.Value != ""
+	case "jq":
+		raw := false
+		if value := option(options, "raw"); value != nil {
+			_ = value.Decode(&raw) // the configuration has been checked
+		}
+		t.overwrites, t.sharesConstants, t.readsText, t.readsJSON = true, true, raw, !raw
+		if !raw {
+			t.rounds = roundsDecimals
+		}
+	case "jmespath":
+		t.overwrites, t.sharesConstants, t.readsJSON, t.rounds = true, true, true, roundsAll
+	case "json_schema":
+		t.readsJSON = true
+	case "grok", "parse_log":
+		t.overwrites, t.readsText = true, true
+	case "archive":
+		format := option(options, "format")
+		t.wholeBatch, t.readsJSON = true, format != nil && format.Value == "json_array"
+	case "insert_part":
+		t.wholeBatch = true
+	}
+	t.addExpressions("", node)
+}
+
+// addOutput adds the traits of an output and of the outputs inside of it. Where there are processors, only the first one gets the content
+// as it is now. It is left out if the output handles failed parts itself.
+func (t *traits) addOutput(key string, node *yaml.Node, catches bool) {
+	for _, holder := range []*yaml.Node{node, option(node, "batching")} {
+		if list := option(holder, "processors"); isProcessorList("processors", list) {
+			if !catches {
+				var first traits
+				first.addProcessor(list.Content[0])
+				t.readsJSON, t.expressions = t.readsJSON || first.readsJSON, append(t.expressions, first.expressions...)
+			}
+			return
+		}
+	}
+	t.addScalar(key, node)
+	for inner, child := range children(key, node) {
+		t.addOutput(inner, child, catches)
+	}
+}
+
+// addExpressions adds the expressions in the value of a key, but not those of processors inside of it.
+func (t *traits) addExpressions(key string, node *yaml.Node) {
+	if isProcessorList(key, node) {
+		return
+	}
+	t.addScalar(key, node)
+	for inner, child := range children(key, node) {
+		t.addExpressions(inner, child)
+	}
+}
+
+// usesBatch matches Bloblang that may look at other parts, or at the position of its own.
+var usesBatch = regexp.MustCompile(`batch_index\(|batch_size\(|\.from(_all)?\(|(?m)^\s*(import|from)\s+"`)
+
+func (t *traits) addScalar(key string, node *yaml.Node) {
+	if node.Kind != yaml.ScalarNode {
+		return
+	}
+	var found []*expression
+	switch {
+	case key == "values": // of sql
+		found = append(found, &expression{text: "root.value = " + node.Value, reads: true})
+	case isMappingKey(key):
+		// A result_map reads the result of a branch, not the part.
+		found = append(found, &expression{text: node.Value, reads: key != "result_map", mutates: key == "mutation" || key == "result_map"})
+	default:
+		for _, at := range interpolations(node.Value) {
+			found = append(found, &expression{text: "root.value = (" + node.Value[at.start:at.end] + ")", reads: true})
+		}
+	}
+	for _, e := range found {
+		if e.text != "" {
+			t.expressions = append(t.expressions, e)
+			t.wholeBatch = t.wholeBatch || usesBatch.MatchString(e.text)
+		}
+	}
+}
+
+// isMappingKey reports whether the value of a key is a Bloblang mapping.
+func isMappingKey(key string) bool {
+	return slices.Contains([]string{"mapping", "mutation", "bloblang", "check", "request_map", "result_map", "skip_on"}, key) ||
+		strings.HasSuffix(key, "_mapping")
+}
+
+// isProcessorList reports whether the value of a key is a list of one or more processors.
+func isProcessorList(key string, value *yaml.Node) bool {
+	return value != nil && value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
+		slices.Contains([]string{"processors", "try", "catch", "for_each"}, key)
+}
+
+// typeOf returns the type and the options of a component.
+func typeOf(node *yaml.Node) (kind string, options *yaml.Node) {
+	for key, value := range document.Pairs(node) {
+		if key.Value != "label" && (kind == "" || kind == "processors") {
+			kind, options = key.Value, value
+		}
+	}
+	return kind, options
+}
+
+// option returns the value of a key, or nil.
+func option(node *yaml.Node, name string) *yaml.Node {
+	for key, value := range document.Pairs(node) {
+		if key.Value == name {
+			return value
+		}
+	}
+	return nil
+}
+
+// userKeyed are the options whose keys the user chooses, so that a key inside does not identify its value.
+var userKeyed = []string{"headers", "fields", "metadata", "labels", "env", "tags", "extra_headers", "init_values", "pattern_definitions", "claims", "endpoint_params", "parameters"}
+
+// children yields the values inside of the value of a key, each with its own key. A list element has the key of its list.
+func children(key string, node *yaml.Node) func(yield func(string, *yaml.Node) bool) {
+	return func(yield func(string, *yaml.Node) bool) {
+		for i, child := range node.Content {
+			inner := key
+			if node.Kind == yaml.MappingNode {
+				if i%2 == 0 {
+					continue
+				}
+				if inner = node.Content[i-1].Value; slices.Contains(userKeyed, key) {
+					inner = ""
+				}
+			}
+			if !yield(inner, child) {
+				return
+			}
+		}
+	}
+}

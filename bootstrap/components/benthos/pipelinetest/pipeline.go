@@ -1,0 +1,289 @@
+package pipelinetest
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/internal/spelling"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// allProcessors is the default test target in a Benthos file.
+const allProcessors = "/pipeline/processors"
+
+// pipeline is a file whose processors are tested: a configuration of Benthos, or an adapter file.
+type pipeline struct {
+	file string
+	root *yaml.Node
+	// isAdapter: the processors are the services of workflows.
+	isAdapter bool
+	// names maps labels, and the ids of workflows and services, to test targets. An ambiguous name matches nothing.
+	names map[string][]*yaml.Node
+	// workflows has those of an adapter file by their services, each with its channel and the adapter.
+	workflows map[*yaml.Node][]*yaml.Node
+	// secrets are the credentials among the file's environment variables.
+	secrets []string
+}
+
+// readPipeline reads a file. lookup finds environment variables.
+func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var root yaml.Node
+	if err := yaml.Unmarshal(text, &root); err != nil || !isAdapterFile(&root) {
+		// Benthos replaces variables before it parses the YAML, so anything that still looks like a variable is literal text.
+		replaced, faults := adapterfile.ReplaceVariables(string(text), lookup)
+		if len(faults) > 0 {
+			return nil, fmt.Errorf("%s: %w", file, faults[0])
+		}
+		root = yaml.Node{}
+		if err := yaml.Unmarshal([]byte(replaced), &root); err != nil {
+			var secrets redact.Secrets
+			secrets.Add(redact.InYAML(replaced)...)
+			return nil, fmt.Errorf("%s: %w", file, secrets.Error(err))
+		}
+		replace(&root, adapterfile.KeepVariables)
+	}
+	p := &pipeline{
+		file: file, isAdapter: isAdapterFile(&root), names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node][]*yaml.Node{},
+		secrets: adapterfile.SecretVariables(string(text), lookup),
+	}
+	if p.root, err = expand(file, &root); err != nil {
+		return nil, err
+	}
+	p.collect(p.root)
+	if p.isAdapter {
+		p.collectIDs()
+	}
+	return p, nil
+}
+
+func isAdapterFile(document *yaml.Node) bool {
+	return len(document.Content) == 1 && valueOf(document.Content[0], "adapter") != nil
+}
+
+// expand writes out aliases and merge keys. Variables are left to the components.
+func expand(file string, node *yaml.Node) (*yaml.Node, error) {
+	const hidden = "\x00{" // no YAML has it
+	replace(node, func(text string) string { return strings.ReplaceAll(text, "${", hidden) })
+	out, faults := document.Source{File: file}.Resolve(node)
+	if len(faults) > 0 {
+		return nil, faults[0]
+	}
+	replace(out, func(text string) string { return strings.ReplaceAll(text, hidden, "${") })
+	return out, nil
+}
+
+// replace changes each scalar below a node.
+func replace(node *yaml.Node, change func(string) string) {
+	if node.Kind == yaml.ScalarNode {
+		node.Value = change(node.Value)
+	}
+	for _, child := range node.Content {
+		replace(child, change)
+	}
+}
+
+func valueOf(mapping *yaml.Node, key string) *yaml.Node {
+	for k, value := range document.Pairs(mapping) {
+		if k.Value == key {
+			return value
+		}
+	}
+	return nil
+}
+
+// collect finds the labels.
+func (p *pipeline) collect(node *yaml.Node) {
+	if label := valueOf(node, "label"); label != nil && label.Kind == yaml.ScalarNode && label.Value != "" {
+		p.names[label.Value] = append(p.names[label.Value], node)
+	}
+	for _, child := range node.Content {
+		p.collect(child)
+	}
+}
+
+// collectIDs finds the workflows and services of an adapter file, by the ids that the engine knows them by.
+func (p *pipeline) collectIDs() {
+	count, adapter := 0, valueOf(p.root, "adapter")
+	for _, channel := range items(valueOf(adapter, "channels")) {
+		for _, workflow := range items(valueOf(channel, "workflows")) {
+			count++
+			id := idOf(workflow, "workflow", count)
+			services := valueOf(workflow, "services")
+			if services == nil {
+				services = &yaml.Node{Kind: yaml.SequenceNode, Line: workflow.Line}
+			}
+			p.names[id] = append(p.names[id], services)
+			p.workflows[services] = []*yaml.Node{workflow, channel, adapter}
+			for i, service := range services.Content {
+				own := idOf(service, "service", i+1)
+				p.names[own] = append(p.names[own], service)
+				p.names[id+"/"+own] = append(p.names[id+"/"+own], service)
+			}
+		}
+	}
+}
+
+func items(list *yaml.Node) []*yaml.Node {
+	if list == nil || list.Kind != yaml.SequenceNode {
+		return nil
+	}
+	return list.Content
+}
+
+func idOf(node *yaml.Node, kind string, number int) string {
+	if id := valueOf(node, "id"); id != nil {
+		return id.Value
+	}
+	return kind + "-" + strconv.Itoa(number)
+}
+
+// find returns what a label, an id or a JSON pointer names.
+func (p *pipeline) find(name string) (*yaml.Node, error) {
+	if !strings.HasPrefix(name, "/") {
+		switch found := p.names[name]; len(found) {
+		case 1:
+			return found[0], nil
+		case 0:
+			return nil, fmt.Errorf("%s has no %q; %s", p.file, name, spelling.Allowed(name, slices.Collect(maps.Keys(p.names))))
+		default:
+			return nil, fmt.Errorf("%s has %q %d times; name it by its place, such as /pipeline/processors/0, or WORKFLOW/SERVICE", p.file, name, len(found))
+		}
+	}
+	node := p.root
+	for part := range strings.SplitSeq(name[1:], "/") {
+		part = strings.NewReplacer("~1", "/", "~0", "~").Replace(part)
+		next := valueOf(node, part)
+		if list := items(node); list != nil {
+			if i, err := strconv.Atoi(part); err == nil && i >= 0 && i < len(list) {
+				next = list[i]
+			}
+		}
+		if next == nil {
+			return nil, fmt.Errorf("%s has no %s: nothing is at %q", p.file, name, part)
+		}
+		node = next
+	}
+	return node, nil
+}
+
+// standard returns the default target of a test.
+func (p *pipeline) standard() (*yaml.Node, error) {
+	if !p.isAdapter {
+		return p.find(allProcessors)
+	}
+	var ids []string
+	for id, nodes := range p.names {
+		if p.workflows[nodes[0]] != nil {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) != 1 {
+		slices.Sort(ids)
+		return nil, fmt.Errorf("%s has %d workflows; select one with target_processors: %s", p.file, len(ids), strings.Join(ids, ", "))
+	}
+	return p.names[ids[0]][0], nil
+}
+
+// passesFailures reports whether a failed part continues to the next service. It does in Benthos, and in a workflow that handles failed
+// parts itself.
+func (p *pipeline) passesFailures(services *yaml.Node, catches func(ports.Spec) bool) (bool, error) {
+	levels := p.workflows[services]
+	if levels == nil {
+		return true, nil
+	}
+	for _, level := range levels {
+		if handler := valueOf(level, "on-error"); handler != nil {
+			return handler.Value == "pass", nil
+		}
+	}
+	specs, err := p.specs(services)
+	if producer := valueOf(levels[0], "producer"); producer != nil && err == nil {
+		var to []ports.Spec
+		to, err = p.specs(producer)
+		specs = append(specs, to...)
+	}
+	return slices.ContainsFunc(specs, catches), err
+}
+
+// mock puts another processor in the place of one. It keeps the name of the old one if it has none.
+func (p *pipeline) mock(name string, with *yaml.Node) error {
+	target, err := p.find(name)
+	if err != nil {
+		return fmt.Errorf("mocks: %w", err)
+	}
+	mock, err := expand(p.file, with)
+	if err != nil {
+		return fmt.Errorf("mocks: %w", err)
+	}
+	for _, key := range []string{"label", "id"} {
+		if own := valueOf(target, key); own != nil && valueOf(mock, key) == nil {
+			mock.Content = append(mock.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key, Line: own.Line}, own)
+		}
+	}
+	*target = *mock
+	return nil
+}
+
+// resources are those that processors can use, with those of other files.
+func (p *pipeline) resources(others []*pipeline) *yaml.Node {
+	all := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
+	for _, from := range append([]*pipeline{p}, others...) {
+		root := from.root
+		if from.isAdapter {
+			root = valueOf(valueOf(root, "adapter"), "resources")
+		}
+		for _, kind := range []string{"cache_resources", "rate_limit_resources", "processor_resources"} {
+			list := valueOf(all, kind)
+			if list == nil {
+				list = &yaml.Node{Kind: yaml.SequenceNode, Line: 1}
+				all.Content = append(all.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: kind, Line: 1}, list)
+			}
+			list.Content = append(list.Content, items(valueOf(root, kind))...)
+		}
+	}
+	return all
+}
+
+// specs are the processors at a node: one, or a list.
+func (p *pipeline) specs(at *yaml.Node) ([]ports.Spec, error) {
+	nodes := []*yaml.Node{at}
+	if at.Kind == yaml.SequenceNode {
+		nodes = at.Content
+	}
+	specs := make([]ports.Spec, 0, len(nodes))
+	for i, node := range nodes {
+		spec := ports.Spec{Kind: profiler.KindService, ID: idOf(node, "service", i+1), File: p.file}
+		spec.Path = filepath.Base(p.file) + "/" + spec.ID
+		own := &yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
+		for key, value := range document.Pairs(node) {
+			if p.isAdapter && (key.Value == "id" || key.Value == "checkpoint") {
+				continue
+			}
+			if key.Value != "label" && spec.Type == "" {
+				spec.Type = key.Value
+			}
+			own.Content = append(own.Content, key, value)
+		}
+		if spec.Type == "" {
+			return nil, fmt.Errorf("%s:%d: this is no processor; want a mapping with its type as key", p.file, node.Line)
+		}
+		spec.Node = own
+		specs = append(specs, spec)
+	}
+	return specs, nil
+}

@@ -1,0 +1,153 @@
+package wrapped
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// A component.Connector that has lost its connection is reported to Benthos as not connected. Benthos shows that in the status, and calls
+// Connect until it succeeds, so such a component must accept Open while it is open.
+
+func unconnected(port any) error {
+	if connector, is := port.(ports.Connector); is {
+		return connector.Unconnected()
+	}
+	return nil
+}
+
+// External marks a temporary failure, which the engine could not otherwise distinguish from that of a mapping around the component.
+func External(err error) error {
+	if err == nil || ports.IsContent(err) {
+		return err
+	}
+	return &message.ExternalError{Err: err}
+}
+
+// Input adapts a consumer to Benthos, which connects and reads from one goroutine.
+type Input struct {
+	ports.Consumer
+	connected bool
+}
+
+// NewInput returns the input for a consumer that is not open.
+func NewInput(consumer ports.Consumer) *Input { return &Input{Consumer: consumer} }
+
+// Connect implements service.BatchInput.
+func (i *Input) Connect(ctx context.Context) (err error) {
+	if !i.connected {
+		err = i.Open(ctx)
+		i.connected = err == nil
+	}
+	return err
+}
+
+// ReadBatch implements service.BatchInput.
+func (i *Input) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
+	delivery, err := i.Receive(ctx)
+	switch {
+	case errors.Is(err, ports.ErrEndOfInput):
+		return nil, nil, service.ErrEndOfInput
+	case err != nil && unconnected(i.Consumer) != nil:
+		i.connected = false
+		return nil, nil, service.ErrNotConnected
+	case err != nil:
+		return nil, nil, err
+	}
+	delivery.Memory.Release() // the engine reserves what comes out of Benthos
+	messages, err := message.From(delivery.Batch)
+	return messages, delivery.Settle, err
+}
+
+// processor adapts a service to Benthos, one part at a time. Benthos sets a failure on the part.
+type processor struct {
+	*bridge.Service
+	verdicts bool
+}
+
+// Process implements service.Processor.
+func (p processor) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+	var failure error
+	made, err := p.Run(ctx, service.MessageBatch{m}, []int{message.IndexOf(m)}, 1, func(err error) error {
+		failure = err
+		return err
+	})
+	if err == nil {
+		err = failure
+	}
+	switch {
+	case err == nil:
+		return made, nil
+	case p.verdicts && ports.IsContent(failure) && ports.RetriesServices(ctx):
+		err = errors.New(err.Error())
+	}
+	return nil, External(err)
+}
+
+// output adapts a producer to Benthos, one part at a time. It keeps receipts, because the outputs around it repeat whole batches.
+type output struct {
+	ports.Producer
+	instance *bridge.Instance
+}
+
+// Connect implements service.BatchOutput.
+func (o *output) Connect(ctx context.Context) error { return o.Open(ctx) }
+
+// WriteBatch implements service.BatchOutput.
+func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) error {
+	if unconnected(o.Producer) != nil {
+		return service.ErrNotConnected
+	}
+	return messages.WalkWithBatchedErrors(func(i int, m *service.Message) error {
+		return External(message.WriteOnce(o, m, func() error {
+			if err := unconnected(o.Producer); err != nil { // on a new connection this part would overtake one that has failed
+				return err
+			}
+			return o.instance.Write(ctx, messages[i:i+1:i+1], asItIs)
+		}))
+	})
+}
+
+// asItIs adjusts nothing. With it, a part is written even if a mapping has changed its metadata term.
+func asItIs(*component.Message) {}
+
+// inTurn is the port of a producer with Type.InTurn.
+type inTurn struct {
+	ports.Producer
+	instance *bridge.Instance
+	path     string
+	// writes says to what the expressions in the options may write.
+	writes message.Writes
+}
+
+func newInTurn(instance *bridge.Instance, path string) *inTurn {
+	p := &inTurn{instance.Producer(), instance, path, message.WritesNowhere}
+	instance.Config.Walk(func(_ string, option component.Option, owner *component.Config) {
+		if option.Type == component.TypeTemplate && strings.Contains(owner.String(option.Name), "${!") {
+			p.writes = message.WritesInside
+		}
+	})
+	return p
+}
+
+// Produce implements ports.Producer.
+func (p *inTurn) Produce(ctx context.Context, batch ports.Batch) error {
+	own, err := message.Own(batch)
+	if err != nil {
+		return err
+	}
+	return ports.InTurn(own.Parts(), func(i int) error {
+		if err := p.instance.Write(ctx, own.LendRange(i, i+1, p.writes), asItIs); err != nil {
+			return fmt.Errorf("%s: produce: %w", p.path, err)
+		}
+		return nil
+	})
+}

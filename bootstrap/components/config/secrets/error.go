@@ -1,0 +1,35 @@
+package secrets
+
+import (
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+)
+
+// Error returns an error of the same kind without the secrets; nil for nil.
+func (s *Secrets) Error(err error) error {
+	hidden := s.Secrets.Error(err)
+	if hidden == nil || errors.Is(err, hidden) { // it has none
+		return err
+	}
+	if fault, is := err.(*document.Fault); is { //nolint:errorlint // one that is wrapped keeps its place by Unwrap
+		return &document.Fault{File: fault.File, Line: fault.Line, What: s.Hide(fault.What)}
+	}
+	if some, is := errors.AsType[*ports.PartErrors](err); is { // the failures of the parts are shown one by one
+		failed := make(map[int]error, len(some.Failed))
+		for i, failure := range some.Failed {
+			failed[i] = s.Error(failure)
+		}
+		return &ports.PartErrors{Failed: failed}
+	}
+	return hidden
+}
+
+// Errors removes the secrets from each error of a list, in place.
+func (s *Secrets) Errors(list []error) []error {
+	for i := range list {
+		list[i] = s.Error(list[i])
+	}
+	return list
+}

@@ -1,0 +1,33 @@
+package cron_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/cron"
+)
+
+// A schedule copied from Interlok would mean other days here, and nobody would be told.
+func TestNumberedWeekdaysOfQuartz(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"0 0 8 ? * 2-6":       true,
+		"0 0 8 ? * 2-6 *":     true,
+		"0 8 ? * 1":           true,
+		"0 0 8 ? * MON,4 ":    true,
+		"0 0 8 ? * 7":         true,
+		"0 0 8 ? * 2/2":       true,
+		"0 0 8 ? * MON-FRI":   false,
+		"0 0 8 ? * MON-FRI/2": false,
+		"0 0 8 ? * */2 *":     false,
+		"0 0 8 1 * ?":         false,
+		"0 0 8 1-7 2 ? *":     false,
+		"0 0 8 * * 2-6":       false,
+		"0 8 * * 1":           false,
+	} {
+		_, err := cron.Parse(text, time.UTC)
+		if refused && (err == nil || !strings.Contains(err.Error(), "Want names, such as MON-FRI")) || !refused && err != nil {
+			t.Errorf("%s: %v, want it refused: %t", text, err, refused)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package httpbenthos
+
+import (
+	"context"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// output adapts the producer to Benthos's output interface. It keeps receipts, because the outputs around it repeat whole batches.
+type output struct {
+	instance  *bridge.Instance
+	multipart bool
+}
+
+func newOutput(instance *bridge.Instance, parsed *service.ParsedConfig) (service.BatchOutput, service.BatchPolicy, int, error) {
+	if producer, is := instance.Component.(*httpclient.Producer); is {
+		producer.FailOver()
+	}
+	batching, err := parsed.FieldBatchPolicy("batching")
+	if err == nil {
+		err = instance.Component.Open(context.Background()) // it only reads files
+	}
+	return &output{instance, instance.Config.Bool("batch_as_multipart")}, batching, instance.Config.Int("max_in_flight"), err
+}
+
+// Connect does nothing.
+func (*output) Connect(context.Context) error { return nil }
+
+// Close ends the connections.
+func (o *output) Close(ctx context.Context) error { return o.instance.Component.Close(ctx) }
+
+// WriteBatch delivers messages, and reports which parts have failed.
+func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) error {
+	ctx, done := message.WhileAwaited(ctx, messages)
+	defer done()
+	keys := message.Keys(messages)
+	if o.multipart {
+		return o.request(ctx, messages, keys, keys[0]+message.Members(messages))
+	}
+	failed := map[int]error{}
+	for i, m := range messages {
+		err := ctx.Err()
+		if err == nil {
+			err = message.WriteOnce(o, m, func() error { return o.request(ctx, messages[i:i+1:i+1], keys[i:], keys[i]) })
+		}
+		if err != nil {
+			failed[i] = err
+		}
+	}
+	if len(failed) == 0 || len(messages) == 1 {
+		return failed[0]
+	}
+	refused := service.NewBatchError(messages, &ports.PartErrors{Failed: failed})
+	for i, failure := range failed {
+		refused = refused.Failed(i, failure)
+	}
+	return refused
+}
+
+// request sends messages with these keys in one request. name identifies it among the requests for its first part.
+func (o *output) request(ctx context.Context, messages service.MessageBatch, keys []string, name string) error {
+	type request struct {
+		by   *output
+		name string
+	}
+	repeated := message.IsRepeat(request{o, name}, messages[0])
+	return wrapped.External(o.instance.Write(ctx, messages, func(part *component.Message) {
+		part.Key, part.PossibleDuplicate = keys[part.Origin], part.PossibleDuplicate || repeated
+	}))
+}

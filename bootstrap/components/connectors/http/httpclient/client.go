@@ -1,0 +1,220 @@
+// Package httpclient sends messages over HTTP: the producer "http", which is also called "http_client", the service "http", and the input
+// "http_client".
+//
+// A message counts as delivered when the receiver answers 2xx, and not before. All requests for it carry the same Idempotency-Key,
+// and every one after the first carries Possible-Duplicate: true, so that a receiver can tell a repeat from a new message.
+package httpclient
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Client sends requests made from messages. It is safe for concurrent use.
+type Client struct {
+	config
+	http   *http.Client
+	tokens *tokens // nil without OAuth 2
+	shared *Shared
+	sign   func(*http.Request) error
+	log    *slog.Logger
+}
+
+const (
+	// idleConnections is how many connections to a receiver stay open for the next messages.
+	idleConnections = 64
+	maxRedirects    = 10
+)
+
+func newClient(c config, shared *Shared, log *slog.Logger) (*Client, error) {
+	settings, sign, err := c.security.load()
+	if err != nil {
+		return nil, err
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, idleConnections
+	if settings != nil {
+		transport.TLSClientConfig = settings
+	}
+	if c.proxy != nil {
+		transport.Proxy = http.ProxyURL(c.proxy)
+	}
+	if c.http1 {
+		transport.ForceAttemptHTTP2 = false
+		transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
+	}
+	client := &Client{config: c, shared: shared, sign: sign, log: log, http: &http.Client{Transport: transport}}
+	client.http.CheckRedirect = client.checkRedirect
+	client.tokens = newTokens(&c, transport, shared, log)
+	return client, nil
+}
+
+// checkRedirect follows a redirect only if the same request goes there. For 301, 302 and 303 net/http turns a POST into a GET without a
+// body, so that a server that answers 200 to it has not got the message.
+func (c *Client) checkRedirect(request *http.Request, before []*http.Request) error {
+	if !c.followRedirects || request.Method != before[0].Method && !c.polls {
+		return http.ErrUseLastResponse
+	}
+	if len(before) >= maxRedirects {
+		return fmt.Errorf("%d redirects in a row", maxRedirects)
+	}
+	request.Header.Del("Referer") // it would have the query of the URL, which may have a secret in it
+	return nil
+}
+
+// close ends idle connections.
+func (c *Client) close() { c.http.CloseIdleConnections() }
+
+// delivery is what is known of a message whose requests are sent.
+type delivery struct {
+	// key is the Idempotency-Key; repeated says that the message may have been sent before.
+	key      string
+	repeated bool
+	// leave ends when the next master may send the message as well, so that it need not wait here for its next attempt.
+	leave context.Context //nolint:containedctx // it lives as long as one call
+}
+
+// send sends a message until the receiver has it, or repeating is over.
+func (c *Client) send(ctx context.Context, messages []*component.Message, d delivery) (*answer, error) {
+	pauses := backoff.NewExponentialBackOff()
+	pauses.InitialInterval, pauses.MaxInterval, pauses.Multiplier, pauses.RandomizationFactor = c.retryPeriod, c.maxPause, 2, 0
+	for attempt := 0; ; attempt++ {
+		got, err := c.attempt(ctx, messages, d)
+		err = c.shared.hide(err)
+		if err == nil || component.IsContent(err) || errors.Is(err, component.ErrNotSent) {
+			return got, err
+		}
+		if attempt >= c.retries || ctx.Err() != nil {
+			return nil, err
+		}
+		d.repeated = true
+		pause := max(min(pauses.NextBackOff(), c.maxPause), pauseAfter(err))
+		component.HostFrom(ctx).Retrying(err, pause)
+		c.log.Debug("the request failed, trying again", "error", err, "pause", pause)
+		if stopped := d.sleep(ctx, pause); stopped != nil {
+			return nil, fmt.Errorf("%w, after: %w", stopped, err)
+		}
+	}
+}
+
+// sleep pauses before the next attempt. It returns component.ErrNotSent if the message may be left meanwhile.
+func (d delivery) sleep(ctx context.Context, pause time.Duration) error {
+	var left <-chan struct{}
+	if d.leave != nil {
+		left = d.leave.Done()
+	}
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-left:
+		return component.ErrNotSent
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// attempt sends one request as soon as the receiver and the rate limit allow it.
+func (c *Client) attempt(ctx context.Context, messages []*component.Message, d delivery) (*answer, error) {
+	address, err := c.address.expand(ctx, messages)
+	if err != nil {
+		return nil, &component.ContentError{Err: err}
+	}
+	for held := c.shared.holds.postpone(address, errHeld); held != nil; held = c.shared.holds.postpone(address, errHeld) {
+		held = c.shared.hide(fmt.Errorf("%s %s: %w", c.verb, plainURL(address), held))
+		if c.failsOver {
+			return nil, held
+		}
+		pause := pauseAfter(held)
+		component.HostFrom(ctx).Retrying(held, pause)
+		if stopped := d.sleep(ctx, pause); stopped != nil {
+			return nil, fmt.Errorf("%w, after: %w", stopped, held)
+		}
+	}
+	for c.access != nil {
+		pause, err := c.access(ctx)
+		if err == nil && pause <= 0 {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !wait.Sleep(ctx, pause) {
+			return nil, ctx.Err()
+		}
+	}
+	return c.once(ctx, address, messages, d)
+}
+
+// once sends one request.
+func (c *Client) once(ctx context.Context, address *url.URL, messages []*component.Message, d delivery) (*answer, error) {
+	if c.timeout > 0 && !c.streams {
+		limited, cancel := context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+		ctx = limited
+	}
+	request, body, err := c.request(ctx, address, messages, d)
+	if err != nil {
+		return nil, err
+	}
+	place := request.Method + " " + plainURL(address)
+	if c.dumpLevel != "" {
+		c.dump(ctx, "request", place, request.Header, body)
+	}
+	response, err := c.http.Do(request) //nolint:bodyclose // read closes it, or passes it on
+	if err != nil {
+		if inner, is := errors.AsType[*url.Error](err); is {
+			err = inner.Err // the text around it has the URL with its query
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = fmt.Errorf("no answer within %s (timeout): %w", c.timeout, err)
+		}
+		return nil, fmt.Errorf("%s: %w", place, err)
+	}
+	got, err := c.read(ctx, response)
+	if c.dumpLevel != "" {
+		c.dump(ctx, response.Status, place, response.Header, []byte(withoutCredentials(got.body, request.Header)))
+	}
+	if !c.isSuccess(response.StatusCode) {
+		err = c.refusal(address, request, response, got.body)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", place, err)
+	}
+	got.address = address
+	messages[0].Answer = "HTTP " + strconv.Itoa(response.StatusCode)
+	return got, nil
+}
+
+// plainURL is a URL as messages show it: without login, query and fragment, which may be secret.
+func plainURL(u *url.URL) string {
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}
+
+// dumpLevels are Benthos's levels as those of the log.
+var dumpLevels = map[string]slog.Level{
+	"TRACE": adapter.LevelTrace, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERROR": slog.LevelError, "FATAL": slog.LevelError,
+}
+
+// dump writes a request or an answer into the log, without its credentials.
+func (c *Client) dump(ctx context.Context, what, place string, header http.Header, content []byte) {
+	shown := header.Clone()
+	maps.DeleteFunc(shown, func(name string, _ []string) bool { return credential.Is(name) })
+	c.log.Log(ctx, dumpLevels[c.dumpLevel], "HTTP "+what, "url", place, "headers", shown, "content", string(content))
+}

@@ -1,0 +1,95 @@
+package httpclient
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// config is what a Client is made from.
+type config struct {
+	// url is the source of the option, and address the same with escaping. url, verb and the values of headers are templates.
+	url      string
+	address  urlTemplate
+	verb     string
+	headers  map[string]string
+	metadata httpmeta.Filter
+	// bodyVerbs, if not empty, are the methods that have a body.
+	bodyVerbs []string
+	// allHeaders, if not nil, names the metadata for every header of an answer, and separator joins the values of one.
+	allHeaders *httpmeta.Names
+	separator  string
+	// wholeAnswer: a multipart answer stays one part.
+	wholeAnswer bool
+	// extract selects the headers of an answer that become metadata.
+	extract  httpmeta.Filter
+	security security
+	bearer   string
+	oauth2   oauth2Config
+	proxy    *url.URL
+	http1    bool
+	gzip     bool
+
+	timeout time.Duration
+	// retries is how often a request is repeated, after pauses that grow from retryPeriod to maxPause.
+	retries               int
+	retryPeriod, maxPause time.Duration
+	followRedirects       bool
+	// backoffOn, dropOn and successfulOn are status codes with a meaning of their own.
+	backoffOn, dropOn, successfulOn []int
+	anyStatus                       bool
+	dumpLevel                       string
+	// multipart sends all parts of a message in one request; explicit are its parts if the file lists them.
+	multipart bool
+	explicit  []multipartField
+	// polls is set for the input. Its requests have no content but the payload, which may be empty.
+	polls   bool
+	payload string
+	// redirectIsAnswer treats a 3xx as an ordinary response, as the service does when it does not follow redirects.
+	redirectIsAnswer bool
+	// wantsBody: the answer is used, so an answer that breaks off is a failure.
+	wantsBody bool
+	// streams: the body of the answer is passed on unread, and no timeout applies to it.
+	streams bool
+	// failsOver: a request to a receiver that has asked for a pause fails without being sent, so that a fallback can take the message.
+	failsOver bool
+	// access asks the rate limit, and returns how long to wait; nil without one.
+	access func(ctx context.Context) (time.Duration, error)
+}
+
+// multipartField is a part of a request that the file describes by templates.
+type multipartField struct{ contentType, disposition, body string }
+
+// readConfig reads the common options, and reports their errors to them. The errors do not quote a URL, which may have a secret in it.
+func readConfig(options *component.Config, env component.Env) config {
+	c := config{
+		url: options.String("url"), verb: options.String("verb"), bodyVerbs: options.Strings("body_verbs"), headers: options.Map("headers"),
+		metadata: httpmeta.Read(options.Object("metadata")), extract: httpmeta.Read(options.Object("extract_headers")),
+		security: readSecurity(options, env.Dir), bearer: options.String("bearer_token"), oauth2: readOAuth2(options.Object("oauth2")),
+		http1: options.Bool("disable_http2"), gzip: options.String("compression") == "gzip",
+		timeout: options.Duration("timeout"), retries: options.Int("retries"),
+		retryPeriod: options.Duration("retry_period"), maxPause: options.Duration("max_retry_backoff"),
+		followRedirects: options.Bool("follow_redirects"),
+		backoffOn:       options.Ints("backoff_on"), dropOn: options.Ints("drop_on"), successfulOn: options.Ints("successful_on"),
+		anyStatus: options.Bool("any_status"), dumpLevel: options.String("dump_request_log_level"), multipart: options.Bool("batch_as_multipart"),
+	}
+	var err error
+	if c.address, err = parseURLTemplate(c.url); err != nil {
+		options.Errorf("url", "an expression cannot be parsed")
+	} else if _, err := parseURL(c.url); err != nil && !strings.Contains(c.url, "${!") {
+		options.Errorf("url", wantURL)
+	}
+	if _, err := parseURL(c.oauth2.tokenURL); c.oauth2.enabled && err != nil {
+		options.Errorf("oauth2", "token_url: want the address that gives out tokens, such as https://login.example.com/token")
+	}
+	if text := options.String("proxy_url"); text != "" {
+		if c.proxy, err = url.Parse(text); err != nil || c.proxy.Host == "" {
+			options.Errorf("proxy_url", "want the address of a proxy, such as http://proxy:3128")
+		}
+	}
+	return c
+}

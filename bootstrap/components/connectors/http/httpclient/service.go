@@ -1,0 +1,93 @@
+package httpclient
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Service replaces the content of each part with the receiver's answer. It is safe for concurrent use.
+type Service struct {
+	base
+	parallel bool
+}
+
+func newService(options *component.Config, env component.Env) (*Service, error) {
+	s := &Service{parallel: options.Bool("parallel")}
+	err := s.init(options, env)
+	s.config.wantsBody, s.config.redirectIsAnswer = true, !s.config.followRedirects
+	s.config.wholeAnswer = !options.Bool("split_response")
+	if headers := options.Object("response_headers"); headers.Bool("enabled") {
+		s.config.allHeaders = new(httpmeta.NewNames(headers.String("prefix"), headers.Strings("spellings")))
+		s.config.separator = headers.String("separator")
+	}
+	return s, err
+}
+
+// Process sends each part, or all in one request. A part whose request fails carries the failure.
+func (s *Service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	client, err := s.client()
+	if err != nil {
+		return nil, err
+	}
+	if s.config.multipart && len(parts) > 0 {
+		return client.ask(ctx, parts), nil
+	}
+	answers := make([][]*component.Message, len(parts))
+	var asking sync.WaitGroup
+	for i := range parts {
+		ask := func() { answers[i] = client.ask(ctx, parts[i:i+1:i+1]) }
+		if s.parallel && len(parts) > 1 {
+			asking.Go(ask)
+		} else {
+			ask()
+		}
+	}
+	asking.Wait()
+	return slices.Concat(answers...), nil
+}
+
+func (c *Client) ask(ctx context.Context, parts []*component.Message) []*component.Message {
+	got, err := c.send(ctx, parts, delivery{key: c.requestKey(ctx, parts), repeated: parts[0].PossibleDuplicate})
+	var answers []*component.Message
+	if err == nil {
+		answers, err = c.messages(parts, got)
+	}
+	if err == nil {
+		return answers
+	}
+	for _, part := range parts {
+		if refused, is := errors.AsType[*statusError](err); is {
+			part.Metadata[metaStatus] = refused.status
+		}
+		part.Err = err
+	}
+	return parts
+}
+
+// requestKey names a request by the message, the step, the number of the part if it is not the first, and what is sent where: a step may
+// have several requests, and a message several identical parts. Releases 0.1.0 and 0.2.0 send the same key.
+func (c *Client) requestKey(ctx context.Context, parts []*component.Message) string {
+	first := parts[0]
+	if first.Key == "" {
+		return uuid.NewString()
+	}
+	sum := fnv.New64a()
+	address, _ := component.Render(ctx, c.url, parts) // what is wrong shows when the request is made
+	verb, _ := component.Render(ctx, c.verb, parts)
+	_, _ = sum.Write([]byte(verb + " " + address + "\n")) // never fails
+	for _, part := range parts {
+		_, _ = sum.Write(part.Content)
+	}
+	stepAndNumber := strings.TrimPrefix(first.Key, first.ID+"!")
+	return first.ID + "/" + strings.TrimSuffix(stepAndNumber, "/1") + "/" + hex.EncodeToString(sum.Sum(nil))
+}

@@ -1,0 +1,170 @@
+package jetstream_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	natsjs "github.com/nats-io/nats.go/jetstream"
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// A server that starts anew knows the ids of the messages that a stream still has. Where it has given them away, a repeat comes twice, so
+// the engine has to mark it.
+func TestWhoRecognisesRepeats(t *testing.T) {
+	b := newBroker(t)
+	for name, test := range map[string]struct {
+		config natsjs.StreamConfig
+		knows  bool
+	}{
+		"LIMITS": {natsjs.StreamConfig{}, true},
+		"QUEUE":  {natsjs.StreamConfig{Retention: natsjs.WorkQueuePolicy}, false},
+		"WANTED": {natsjs.StreamConfig{Retention: natsjs.InterestPolicy}, false},
+		"MEMORY": {natsjs.StreamConfig{Storage: natsjs.MemoryStorage}, false},
+		"SHORT":  {natsjs.StreamConfig{MaxAge: time.Minute, Duplicates: time.Minute}, true},
+	} {
+		test.config.Name = name
+		b.client(test.config)
+		var log logBuffer
+		p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: "+name, "subject: "+name+".x", "duplicate-window: 1m")
+		if p.Idempotent() {
+			t.Errorf("%s: known before there was a connection", name)
+		}
+		open(t, p)
+		if p.Idempotent() != test.knows {
+			t.Errorf("%s: idempotent is %v", name, p.Idempotent())
+		}
+	}
+}
+
+// A stream that removes old messages keeps the newest term all the same while its master publishes.
+func TestFenceOutlivesTheLimits(t *testing.T) {
+	b := newBroker(t)
+	b.client(natsjs.StreamConfig{Name: "DONE", MaxMsgs: 4})
+	var log logBuffer
+	options := []string{"url: " + b.ClientURL(), "stream: DONE", "subject: DONE.x", "fence: DONE.term"}
+	older, newer := newProducer(t, &log, options...), newProducer(t, &log, options...)
+	open(t, older)
+	open(t, newer)
+	say := func(p ports.Producer, id, term string) error {
+		return p.Produce(within(t), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
+	}
+	if err := say(older, "first", "7:a"); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 20 {
+		if err := say(newer, fmt.Sprint(i), "8:b"); err != nil {
+			t.Fatal(err)
+		}
+		if err := say(older, fmt.Sprint("late ", i), "7:a"); !errors.Is(err, ports.ErrFenced) {
+			t.Fatalf("after %d messages: %v", i+1, err)
+		}
+	}
+	if !strings.Contains(log.String(), "max_msgs 4") {
+		t.Errorf("nobody says that the stream removes the term: %s", log.String())
+	}
+}
+
+// gate is a fake gate, open or shut.
+type gate struct{ shut error }
+
+func (g gate) Check() error           { return g.shut }
+func (gate) Context() context.Context { return context.Background() }
+func (gate) Term() string             { return "" }
+
+// An older master that wakes up when the stream has removed the newer term is kept out by its own gate. The newer one goes on after a rest.
+func TestFenceAfterARest(t *testing.T) {
+	b := newBroker(t)
+	b.client(natsjs.StreamConfig{Name: "DONE", MaxMsgs: 4})
+	var log logBuffer
+	options := []string{"url: " + b.ClientURL(), "stream: DONE", "subject: DONE.x", "fence: DONE.term"}
+	older, newer := newProducer(t, &log, options...), newProducer(t, &log, options...)
+	open(t, older)
+	open(t, newer)
+	say := func(p ports.Producer, g gate, id, term string) error {
+		return p.Produce(ports.WithGate(within(t), g), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
+	}
+	rest := func() {
+		for range 10 {
+			b.publish("DONE.others", "x")
+		}
+	}
+	leads, led := gate{}, gate{fmt.Errorf("%w for a while", ports.ErrGateShut)}
+	if err := errors.Join(say(older, leads, "1", "7:a"), say(newer, leads, "2", "8:b")); err != nil {
+		t.Fatal(err)
+	}
+	rest()
+	if err := say(older, led, "late", "7:a"); !errors.Is(err, ports.ErrGateShut) {
+		t.Errorf("the older master: %v", err)
+	}
+	if err := say(newer, leads, "3", "8:b"); err != nil {
+		t.Errorf("the newer master: %v", err)
+	}
+	if err := say(older, leads, "later", "7:a"); !errors.Is(err, ports.ErrFenced) {
+		t.Errorf("the older master, when the newer one has written again: %v", err)
+	}
+	for _, message := range b.stored("DONE") {
+		if strings.HasPrefix(string(message.Data), "late") {
+			t.Errorf("%s was stored", message.Data)
+		}
+	}
+}
+
+// What a message gives no subject for, or is too long for the server, is not tried again.
+func TestContentThatNoStreamTakes(t *testing.T) {
+	b := newBroker(t, func(o *server.Options) { o.MaxPayload = 1000 })
+	b.client(natsjs.StreamConfig{Name: "DONE"})
+	var log logBuffer
+	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: 'DONE.${! content() }'")
+	open(t, p)
+	for _, content := range []string{"a b", "", strings.Repeat("x", 2000)} {
+		if err := p.Produce(within(t), batch(content, ports.MetaMessageID, "1")); !ports.IsContent(err) {
+			t.Errorf("%.10q: %v", content, err)
+		}
+	}
+	// The other parts of the message are published.
+	err := p.Produce(within(t), message.NewBatch(service.MessageBatch{
+		service.NewMessage([]byte("a")), service.NewMessage([]byte("a b")), service.NewMessage([]byte("c")),
+	}))
+	if some, named := errors.AsType[*ports.PartErrors](err); !named || len(some.Failed) != 1 || !ports.IsContent(some.Failed[1]) || len(b.stored("DONE")) != 2 {
+		t.Errorf("%v", err)
+	}
+}
+
+// A stream that keeps nothing cannot have a fence.
+func TestFenceWithoutAPlace(t *testing.T) {
+	b := newBroker(t)
+	b.client(natsjs.StreamConfig{Name: "DONE", Retention: natsjs.InterestPolicy})
+	var log logBuffer
+	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "fence: DONE.term")
+	if err := p.Open(within(t)); err == nil || !strings.Contains(err.Error(), "retention: interest") {
+		t.Error(err)
+	}
+}
+
+// Ids that a header cannot hold are different messages to the stream.
+func TestIDsThatAHeaderCannotHold(t *testing.T) {
+	b := newBroker(t)
+	b.client(natsjs.StreamConfig{Name: "DONE"})
+	var log logBuffer
+	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x")
+	open(t, p)
+	ids := []string{"A", "A ", " A", "A\n", "A\r\nNats-Rollup: all", "Ä"}
+	for range 2 {
+		for _, id := range ids {
+			if err := p.Produce(within(t), batch("x", ports.MetaMessageID, id)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if stored := b.stored("DONE"); len(stored) != len(ids) {
+		t.Errorf("%d messages for %d ids", len(stored), len(ids))
+	}
+}

@@ -1,0 +1,279 @@
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/opening"
+	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+var errNotOpen = errors.New("not open")
+
+// openPatience is how long Open waits for a refusal. After that the component connects in the background.
+const openPatience = time.Second
+
+// connection has the options that the consumer and the producer share, and the state of the connection.
+type connection struct {
+	brokers          []string
+	options          []kgo.Opt
+	timeout, refresh time.Duration
+	topic            topicSpec
+	log              *slog.Logger
+	scope            *component.Scope
+
+	mu      sync.Mutex
+	problem error
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+func checkTopicName(config *component.Config, option string) {
+	if name := config.String(option); name != "" && (!topicName.MatchString(name) || name == "." || name == "..") {
+		config.Errorf(option, "%q is not a valid name: use up to 249 letters, digits, dots, _ and -", name)
+	}
+}
+
+func newConnection(config *component.Config, env component.Env) *connection {
+	c := &connection{
+		brokers: readBrokers(config), timeout: config.Duration("connect-timeout"), refresh: config.Duration("refresh"), scope: env.Adapter,
+		topic: topicSpec{name: config.String("topic"), create: config.Bool("create-topic"), partitions: config.Int("partitions"), replicas: config.Int("replicas")},
+		log:   env.Logger.With("component", env.Path, "topic", config.String("topic")),
+	}
+	c.options = c.clientOptions(config)
+	checkTopicName(config, "topic")
+	if config.Has("partitions") && !c.topic.create {
+		config.Errorf("partitions", "applies only to a topic that is created; set create-topic: true, or remove it")
+	}
+	return c
+}
+
+func (c *connection) clientOptions(config *component.Config) []kgo.Opt {
+	options := []kgo.Opt{
+		kgo.SeedBrokers(c.brokers...), kgo.ClientID(config.String("client-id")), kgo.DisableClientMetrics(),
+		kgo.DialTimeout(c.timeout), kgo.RequestTimeoutOverhead(c.timeout),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(c.refresh),
+		kgo.RetryBackoffFn(func(failures int) time.Duration { return 10 * time.Millisecond << min(max(failures, 0), 6) }),
+		kgo.RetryTimeoutFn(func(key int16) time.Duration {
+			// If these were repeated, the first request could arrive late and overwrite a newer commit, or end the next transaction.
+			if key == kmsg.OffsetCommit.Int16() || key == kmsg.EndTxn.Int16() {
+				return time.Nanosecond
+			}
+			return c.timeout / 2
+		}),
+	}
+	if secure := readTLS(config); secure != nil {
+		options = append(options, kgo.DialTLSConfig(secure))
+	}
+	if login := readLogin(config); login != nil {
+		options = append(options, kgo.SASL(login))
+	}
+	return options
+}
+
+func readBrokers(config *component.Config) (brokers []string) {
+	for _, list := range config.Strings("brokers") {
+		for broker := range strings.SplitSeq(list, ",") {
+			broker = strings.TrimSpace(broker)
+			host, port, err := net.SplitHostPort(broker)
+			if number, badPort := strconv.ParseUint(port, 10, 16); err != nil || badPort != nil || number == 0 || host == "" || strings.ContainsAny(host, "/@ ") {
+				config.Errorf("brokers", "entry %d is not host:port, such as kafka.example.com:9092", len(brokers)+1)
+			}
+			brokers = append(brokers, broker)
+		}
+	}
+	return brokers
+}
+
+func readLogin(config *component.Config) sasl.Mechanism {
+	user, password := config.String("user"), config.String("password")
+	switch {
+	case user == "":
+		for _, option := range []string{"password", "sasl"} {
+			if config.Has(option) {
+				config.Errorf(option, "needs user")
+			}
+		}
+		return nil
+	case password == "":
+		config.Errorf("user", "needs password")
+		return nil
+	case config.String("sasl") == "plain":
+		return plain.Auth{User: user, Pass: password}.AsMechanism()
+	case config.String("sasl") == "scram-sha-256":
+		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	}
+	return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+}
+
+func readTLS(config *component.Config) *tls.Config {
+	ca, cert, key := config.Path("ca-file"), config.Path("cert-file"), config.Path("key-file")
+	if !config.Bool("tls") && ca+cert+key == "" {
+		return nil
+	}
+	if config.Has("tls") && !config.Bool("tls") {
+		config.Errorf("tls", "is false, but ca-file, cert-file and key-file need TLS")
+	}
+	result := &tls.Config{MinVersion: tls.VersionTLS12}
+	if ca != "" {
+		var err error
+		if result.RootCAs, err = certs.LoadPool(ca); err != nil {
+			config.Errorf("ca-file", "%v", err)
+		}
+	}
+	switch {
+	case cert == "" && key != "":
+		config.Errorf("key-file", "needs cert-file")
+	case cert != "" && key == "":
+		config.Errorf("cert-file", "needs key-file")
+	case cert != "":
+		pair, err := tls.LoadX509KeyPair(cert, key)
+		if err != nil {
+			config.Errorf("cert-file", "%v", err)
+		}
+		result.Certificates = []tls.Certificate{pair}
+	}
+	return result
+}
+
+// client is a Kafka client whose calls can be interrupted.
+type client struct {
+	*kgo.Client
+	// interrupt fails all requests, now and later.
+	interrupt context.CancelFunc
+	// close interrupts the client and waits for its goroutines. It may be called repeatedly and concurrently.
+	close func()
+}
+
+// newClient returns a client that outlives ctx. It connects when it is first used.
+func (c *connection) newClient(ctx context.Context, extra ...kgo.Opt) (*client, error) {
+	life, interrupt := context.WithCancel(context.WithoutCancel(ctx))
+	made, err := kgo.NewClient(slices.Concat(c.options, extra, []kgo.Opt{kgo.WithContext(life)})...)
+	if err != nil {
+		interrupt()
+		return nil, fmt.Errorf("set up the Kafka client: %w", err)
+	}
+	return &client{Client: made, interrupt: interrupt, close: sync.OnceFunc(func() {
+		interrupt()
+		made.Close()
+	})}, nil
+}
+
+// open returns the client for the requests in admin.go. It fails only if the brokers refuse the login or the topic.
+func (c *connection) open(ctx context.Context) (admin, error) {
+	made, err := c.newClient(ctx)
+	if err != nil {
+		return admin{}, err
+	}
+	a := admin{client: made, timeout: c.timeout}
+	soon, done := opening.Attempt(ctx, c.scope, strings.Join(c.brokers, ","), openPatience)
+	defer done()
+	if _, err = a.ensure(soon, c.topic); isRefusal(err) {
+		a.close()
+		return admin{}, c.explain(err)
+	}
+	c.report(err)
+	return a, nil
+}
+
+// test implements component.ConnectionTester. operation is what the component needs to do with the topic.
+func (c *connection) test(ctx context.Context, operation kmsg.ACLOperation) error {
+	made, err := c.newClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer made.close()
+	a := admin{client: made, timeout: c.timeout}
+	topic, err := a.describe(ctx, c.topic.name)
+	switch {
+	case errors.Is(err, errNoTopic) && c.topic.create:
+		return nil
+	case err == nil && !topic.allows(operation):
+		err = fmt.Errorf("the user may not %s the topic %s: %w", strings.ToLower(operation.String()), topic.name, kerr.TopicAuthorizationFailed)
+	case err == nil:
+		_, err = a.offsets(ctx, topic, logEnd) // this reaches each leader, at the address that it advertises
+	}
+	return c.explain(err)
+}
+
+// Unconnected implements component.Connector.
+func (c *connection) Unconnected() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.problem
+}
+
+// report records why the component cannot work, or nil, and logs a change.
+func (c *connection) report(err error) {
+	err = c.explain(err)
+	c.mu.Lock()
+	before := c.problem
+	c.problem = err
+	c.mu.Unlock()
+	switch {
+	case err == nil && before != nil:
+		c.log.Info("Kafka is available")
+	case isRefusal(err) && (before == nil || before.Error() != err.Error()):
+		c.log.Error("Kafka cannot be used", "error", err)
+	case err != nil && before == nil:
+		c.log.Warn("Kafka is unavailable, trying again", "error", err)
+	}
+}
+
+// refusalError is a failure that an operator has to correct.
+type refusalError struct{ error }
+
+func (e refusalError) Unwrap() error { return e.error }
+
+func refusal(format string, args ...any) error { return refusalError{fmt.Errorf(format, args...)} }
+
+func isRefusal(err error) bool {
+	return errors.As(err, new(refusalError)) || errors.As(err, new(*tls.CertificateVerificationError)) || remedy(err) != ""
+}
+
+var remedies = map[*kerr.Error]string{
+	kerr.SaslAuthenticationFailed:           "check user, password and sasl",
+	kerr.UnsupportedSaslMechanism:           "set sasl to a mechanism that the broker has enabled",
+	kerr.IllegalSaslState:                   "this listener expects no login; remove user and password",
+	kerr.TopicAuthorizationFailed:           "grant the user access to the topic",
+	kerr.GroupAuthorizationFailed:           "grant the user Read on the consumer group",
+	kerr.TransactionalIDAuthorizationFailed: "grant the user Write on the transactional id",
+	kerr.InvalidSessionTimeout:              "set session-timeout to at least the broker's group.min.session.timeout.ms",
+	kerr.InvalidTransactionTimeout:          "set timeout to at most the broker's transaction.max.timeout.ms",
+	kerr.OffsetMetadataTooLarge:             "set the broker's offset.metadata.max.bytes to at least its default, 4096",
+}
+
+func remedy(err error) string {
+	answer, _ := errors.AsType[*kerr.Error](err)
+	return remedies[answer]
+}
+
+// explain adds the brokers and what to do.
+func (c *connection) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("kafka at %s: %w", strings.Join(c.brokers, ","), err)
+	if text := remedy(err); text != "" {
+		return fmt.Errorf("%w (%s)", err, text)
+	}
+	return err
+}

@@ -1,0 +1,310 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/ledger"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/progress"
+	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// producer writes to a topic. A transactional id allows one transaction at a time, so one goroutine writes the parts of all waiting calls
+// in a common transaction.
+type producer struct {
+	*connection
+	format   recordFormat
+	allNodes bool
+	// name is the same on all nodes, and transactionalID is that of this node.
+	name, transactionalID  string
+	compression            string
+	window                 int
+	linger, produceTimeout time.Duration
+	links                  *links
+	// gaveUp is set when a call has returned without the result of its transaction.
+	gaveUp atomic.Bool
+	// throttledUntil is the end of the last pause that a broker has imposed, in Unix milliseconds.
+	throttledUntil atomic.Int64
+	queued         signal
+
+	mu      sync.Mutex // guards running and calls
+	running *running
+	calls   []*call
+}
+
+// call is a Produce that waits. Its items belong to the writer until done is closed.
+type call struct {
+	items []*item
+	done  chan struct{}
+}
+
+// item is one part on its way.
+type item struct {
+	record kgo.Record
+	key    ledger.Key
+	term   component.Term
+	// origin is set on all nodes for a part of a message from Kafka.
+	origin *origin
+	part   progress.Part
+
+	decided bool
+	answer  string
+	err     error
+}
+
+func (it *item) succeed(answer string) { it.decided, it.answer = true, answer }
+
+func (it *item) fail(err error) { it.decided, it.err = true, err }
+
+// sharesTransaction reports whether two items can be in one transaction.
+func (it *item) sharesTransaction(other *item) bool {
+	if it.origin == nil || other.origin == nil {
+		return it.origin == other.origin && it.term == other.term
+	}
+	return it.origin.session == other.origin.session
+}
+
+func undecided(items []*item) []*item {
+	return slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.decided })
+}
+
+var notInTopicName = regexp.MustCompile(`[^a-zA-Z0-9_-]`)
+
+func newProducer(config *component.Config, env component.Env) (*producer, error) {
+	p := &producer{
+		connection: newConnection(config, env), allNodes: env.AllNodes,
+		format:      recordFormat{topic: config.String("topic"), hasKey: config.String("key") != "", patterns: config.Strings("metadata")},
+		compression: config.String("compression"), window: config.Int("duplicate-window"),
+		linger: config.Duration("linger"), produceTimeout: config.Duration("timeout"), links: linksOf(env), queued: newSignal(),
+	}
+	for _, pattern := range p.format.patterns {
+		if _, err := path.Match(pattern, ""); err != nil {
+			config.Errorf("metadata", "%q is not a valid pattern", pattern)
+		}
+	}
+	checkTopicName(config, "transactional-id")
+	p.name = fmt.Sprintf("understudy.%.200s.%s", notInTopicName.ReplaceAllString(env.Path, "."), digest(env.Path, p.topic.name))
+	if p.transactionalID = cmp.Or(config.String("transactional-id"), p.name); p.transactionalID == p.topic.name {
+		config.Errorf("transactional-id", "is the name of the state topic, so it must differ from topic")
+	}
+	if p.allNodes {
+		if config.Has("duplicate-window") {
+			config.Errorf("duplicate-window", "needs a single master; remove it from a workflow with nodes: all")
+		}
+		// Nodes that fail both look-ups share an id. They then abort each other's transactions, which is slow but safe.
+		host, _ := os.Hostname()
+		dir, _ := filepath.Abs(env.StateDir)
+		p.transactionalID += "." + digest(host, dir)
+	}
+	return p, nil
+}
+
+func digest(a, b string) string {
+	sum := sha256.Sum256([]byte(a + "\x00" + b))
+	return fmt.Sprintf("%x", sum[:6])
+}
+
+// Restrict implements component.Restricter.
+func (p *producer) Restrict(declared component.Capabilities) component.Capabilities {
+	if p.allNodes {
+		declared.RemovesDuplicates, declared.Fences = false, false
+	}
+	return declared
+}
+
+// TestConnection implements component.ConnectionTester.
+func (p *producer) TestConnection(ctx context.Context) error {
+	return p.test(ctx, kmsg.ACLOperationWrite)
+}
+
+// Open implements component.Producer. The transactional id is taken by the first Produce, which has the term.
+func (p *producer) Open(ctx context.Context) error {
+	a, err := p.open(ctx)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.running = start(ctx, func(ctx context.Context, _ <-chan struct{}) {
+		w := &writer{producer: p, admin: a, host: component.HostFrom(ctx)}
+		defer a.close()
+		defer w.disconnect()
+		w.run(ctx)
+	})
+	return nil
+}
+
+// Close implements component.Producer.
+func (p *producer) Close(ctx context.Context) error {
+	p.mu.Lock()
+	r := p.running
+	p.running = nil
+	p.mu.Unlock()
+	r.close(ctx)
+	return nil
+}
+
+// Produce implements component.Producer.
+func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	c := &call{done: make(chan struct{})}
+	for _, part := range parts {
+		c.items = append(c.items, p.itemOf(part))
+	}
+	if err := p.await(ctx, c); err != nil {
+		return err
+	}
+	failed := map[int]error{}
+	var common error
+	for i, it := range c.items {
+		if parts[i].Answer = it.answer; it.err != nil {
+			failed[i] = it.err
+		}
+		if it.err != nil && (len(parts) == 1 || errors.Is(it.err, component.ErrFenced) || errors.Is(it.err, component.ErrNotSent) || errors.Is(it.err, component.ErrNotLeading)) {
+			common = it.err
+		}
+	}
+	if common != nil || len(failed) == 0 {
+		return common
+	}
+	return &component.PartErrors{Failed: failed}
+}
+
+func (p *producer) itemOf(part *component.Message) *item {
+	it := &item{key: ledger.KeyOf(p.topic.name, part.Key), term: part.Term}
+	if p.allNodes {
+		it.origin, it.part = p.links.find(part.ID), partOf(p.name, part)
+	}
+	var err error
+	if it.record, err = p.format.record(part); err != nil {
+		it.fail(err)
+	}
+	return it
+}
+
+// await queues a call and waits for the writer.
+func (p *producer) await(ctx context.Context, c *call) (err error) {
+	p.mu.Lock()
+	if p.running == nil {
+		p.mu.Unlock()
+		return errNotOpen
+	}
+	p.calls = append(p.calls, c)
+	p.mu.Unlock()
+	p.queued.send()
+
+	limit := time.NewTimer(p.produceTimeout)
+	defer limit.Stop()
+	for stopping := component.HostFrom(ctx).Stopping().Done(); err == nil; {
+		select {
+		case <-c.done:
+			return nil
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-limit.C:
+			err = cmp.Or(p.Unconnected(), p.explain(p.timedOut()))
+		case <-stopping:
+			if stopping = nil; !p.allNodes && p.Unconnected() != nil {
+				err = component.ErrNotSent
+			}
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if i := slices.Index(p.calls, c); i >= 0 {
+		p.calls = slices.Delete(p.calls, i, i+1)
+	} else {
+		p.gaveUp.Store(true)
+	}
+	return err
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (p *producer) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
+	p.throttledUntil.Store(time.Now().Add(pause).UnixMilli())
+}
+
+func (p *producer) timedOut() error {
+	if time.Since(time.UnixMilli(p.throttledUntil.Load())) < p.produceTimeout {
+		return fmt.Errorf("no confirmation within %v, because the quota of this client is used up; raise the quota or timeout", p.produceTimeout)
+	}
+	return fmt.Errorf("no confirmation within %v", p.produceTimeout)
+}
+
+// run serves the calls until ctx ends. While there are none, it checks the connection.
+func (w *writer) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		idle := w.refresh
+		if w.Unconnected() != nil {
+			idle = min(idle, time.Second)
+		}
+		select {
+		case <-w.queued:
+			wait.Sleep(ctx, w.linger)
+			w.serve(ctx)
+		case <-time.After(idle):
+			if _, err := w.admin.ensure(ctx, w.topic); ctx.Err() == nil {
+				w.report(err)
+			}
+		case <-ctx.Done():
+		}
+	}
+}
+
+// serve decides the items of all waiting calls, in their order and in as few transactions as possible.
+func (w *writer) serve(ctx context.Context) {
+	w.mu.Lock()
+	calls := w.calls
+	w.calls = nil
+	w.mu.Unlock()
+	var items []*item
+	for _, c := range calls {
+		defer close(c.done)
+		items = append(items, undecided(c.items)...)
+	}
+	for len(items) > 0 {
+		n := transactionSize(items)
+		err := w.write(ctx, items[:n])
+		switch {
+		case errors.Is(err, component.ErrFenced), errors.Is(err, component.ErrNotLeading):
+		case ctx.Err() == nil:
+			w.report(err)
+		}
+		if err != nil {
+			for _, it := range undecided(items) { // later items must not overtake
+				it.fail(w.explain(err))
+			}
+			return
+		}
+		items = items[n:]
+	}
+}
+
+// transactionSize returns how many of the first items go into one transaction. A repeated key waits for the result of its first write.
+func transactionSize(items []*item) int {
+	seen := make(map[ledger.Key]bool, len(items))
+	for i, it := range items {
+		if seen[it.key] || !it.sharesTransaction(items[0]) {
+			return i
+		}
+		seen[it.key] = true
+	}
+	return len(items)
+}

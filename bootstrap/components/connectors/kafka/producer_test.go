@@ -1,0 +1,250 @@
+package kafka_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// afterRecords is a hook that runs once, when the broker has stored the next records and before the transaction is committed.
+type afterRecords struct {
+	buffered atomic.Int64
+	do       atomic.Pointer[func()]
+}
+
+func (a *afterRecords) OnProduceRecordBuffered(*kgo.Record) { a.buffered.Add(1) }
+
+func (a *afterRecords) OnProduceRecordUnbuffered(_ *kgo.Record, err error) {
+	if a.buffered.Add(-1) > 0 || err != nil {
+		return
+	}
+	if do := a.do.Swap(nil); do != nil {
+		(*do)()
+	}
+}
+
+func (n *node) hookedProducer(p *topic, term component.Term, options string) (sender, *afterRecords) {
+	n.t.Helper()
+	instance, err := n.build(producerKind, fmt.Sprintf("topic: %s, %s", p.name, options))
+	must(n.t, err)
+	hook := &afterRecords{}
+	kafka.AddHook(instance, hook)
+	must(n.t, instance.Open(within(n.t)))
+	n.t.Cleanup(func() { must(n.t, instance.Close(context.WithoutCancel(n.t.Context()))) })
+	producer, _ := instance.(component.Producer)
+	return sender{Producer: producer, t: n.t, term: term}, hook
+}
+
+// loseCommitAnswer starts a Produce whose transaction is committed, and cuts the connections before the answer arrives. It returns the result.
+func loseCommitAnswer(s sender, hook *afterRecords, proxy *testserver.Proxy, out *topic, parts []*component.Message) error {
+	dropping, result := make(chan func(), 1), make(chan error, 1)
+	hook.do.Store(new(func() { dropping <- proxy.DropAnswers() }))
+	go func() { result <- s.try(parts...) }()
+	end := <-dropping
+	out.read() // returns when the transaction has ended
+	end()
+	return <-result
+}
+
+func testLostCommitAnswer(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	proxy, login := b.proxy(t)
+	s, hook := newNode(t, false).hookedProducer(out, component.Term{Number: 1, Node: "a"}, login)
+	s.send("first")
+	parts := s.parts("a", "b", "c")
+	must(t, loseCommitAnswer(s, hook, proxy, out, parts))
+	out.expect("first", "a", "b", "c")
+	t.Logf("the repeat was answered with: %s", parts[0].Answer)
+}
+
+func testSharedTransactions(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	s := newNode(t, false).producer(out, 1, out.direct()+", linger: 200ms")
+	const calls = 32
+	answers := make([]string, calls)
+	var workers sync.WaitGroup
+	for i := range calls {
+		workers.Go(func() {
+			parts := s.parts(fmt.Sprint(i, "a"), fmt.Sprint(i, "b"), "common")
+			if err := s.try(parts...); err != nil {
+				t.Error(err)
+			}
+			answers[i] = parts[1].Answer
+		})
+	}
+	workers.Wait()
+	records := out.read()
+	if len(records) != 2*calls+1 {
+		t.Fatalf("%d records, want %d", len(records), 2*calls+1)
+	}
+	for i, answer := range answers {
+		at := slices.IndexFunc(records, func(r *kgo.Record) bool { return string(r.Value) == fmt.Sprint(i, "b") })
+		want := fmt.Sprintf("topic %s, partition 0, offset %d", out.name, records[at].Offset)
+		if answer != want && answer != "written by an earlier attempt" || string(records[at-1].Value) != fmt.Sprint(i, "a") {
+			t.Errorf("call %d: the answer is %q, want %q; the record before is %q", i, answer, want, records[at-1].Value)
+		}
+	}
+
+	before := out.ends()[0]
+	for i := range calls {
+		workers.Go(func() { _ = s.try(s.parts(fmt.Sprint(i, "c"))...) })
+	}
+	workers.Wait()
+	if transactions := out.ends()[0] - before - calls; transactions > calls/2 {
+		t.Errorf("%d concurrent calls took %d transactions", calls, transactions)
+	}
+}
+
+func testLateOldMaster(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	options := out.direct() + ", transactional-id: " + out.name + "-state"
+	current := newNode(t, false)
+	next := current.producer(out, 8, options)
+	next.send("new 1")
+
+	old := newNode(t, false).producer(out, 7, options)
+	if fenced, is := errors.AsType[*component.FencedError](old.try(old.parts("old")...)); !is || fenced.By != next.term {
+		t.Fatalf("the old master's write: %v", fenced)
+	}
+	next.send("new 2")
+	if strings.Contains(current.log.String(), "FENCED") || strings.Contains(current.log.String(), "EPOCH") {
+		t.Error("the old master has displaced the new one")
+	}
+
+	// An old master that was frozen after it had read the markers takes the id.
+	_, _, err := out.newClient(kgo.TransactionalID(out.name + "-state")).ProducerID(within(t))
+	must(t, err)
+	next.send("new 3")
+	out.expect("new 1", "new 2", "new 3")
+}
+
+// testLateRetry: a message that was in flight at a takeover waits for an operator, while far more than the window is written.
+func testLateRetry(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	options := out.direct() + ", duplicate-window: 1000"
+	newNode(t, false).producer(out, 1, options).send("held")
+	second := newNode(t, false).producer(out, 2, options)
+	others := numbered("other ", 4000)
+	for some := range slices.Chunk(others, 500) {
+		second.send(some...)
+	}
+	second.send("held")
+	out.expect(append([]string{"held"}, others...)...)
+}
+
+func testRefusedRecords(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1, "max.message.bytes", "2000", "cleanup.policy", "compact")
+	s := newNode(t, false).producer(out, 1, out.direct()+", replicas: 1")
+	// Part 1 is too large only with its framing, so it fails within a transaction.
+	parts := s.parts("a", strings.Repeat("b", 1900), "c", strings.Repeat("d", 3000), "no key", "f")
+	for _, i := range []int{0, 1, 2, 3, 5} {
+		parts[i].Metadata["kafka_key"] = fmt.Sprint(i)
+	}
+	refused, _ := errors.AsType[*component.PartErrors](s.try(parts...))
+	if refused == nil || len(refused.Failed) != 3 {
+		t.Fatalf("the result is %v", refused)
+	}
+	for i, want := range map[int]string{1: "MESSAGE_TOO_LARGE", 3: "takes at most 2000", 4: "has no key"} {
+		if err := refused.Failed[i]; !component.IsContent(err) || !strings.Contains(err.Error(), want) {
+			t.Errorf("part %d: %v, want a content failure with %q", i, err, want)
+		}
+	}
+	out.expect("a", "c", "f")
+
+	// The operator raises the limit and retries.
+	change := kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: out.name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "max.message.bytes", Value: new("5000")}},
+	}
+	response := request[*kmsg.IncrementalAlterConfigsResponse](out, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{change}})
+	must(t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
+	eventually(t, "the larger record is taken", func() bool { return s.try(parts[3]) == nil })
+	out.expect("a", "c", "f", strings.Repeat("d", 3000))
+}
+
+func testReplacedDestination(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	s := newNode(t, false).producer(out, 1, out.direct())
+	s.send("before")
+	out.replace()
+	s.send("after")
+	out.expect("after")
+}
+
+func testForeignStateTopic(t *testing.T, b *broker) {
+	out, expiring, foreign := b.newTopic(t, 1), b.newTopic(t, 1), b.newTopic(t, 1, "cleanup.policy", "compact")
+	must(t, foreign.client.ProduceSync(within(t), kgo.KeyStringRecord("order", "17")).FirstErr())
+	for state, want := range map[*topic]string{expiring: "cleanup.policy=compact", foreign: "not a marker"} {
+		s := newNode(t, false).producer(out, 1, out.direct()+", transactional-id: "+state.name)
+		eventually(t, "the state topic is refused", func() bool { return strings.Contains(fmt.Sprint(s.Produce(within(t), s.parts("x"))), want) })
+	}
+	out.expect()
+}
+
+// A transaction of another id stands for one that the coordinator has forgotten: initialising the producer's id ends neither.
+func testHangingTransaction(t *testing.T, b *broker) {
+	out, state := b.newTopic(t, 1), b.newTopic(t, 1, "cleanup.policy", "compact")
+	other := state.newClient(kgo.TransactionalID(state.name+"-other"), kgo.TransactionTimeout(5*time.Minute))
+	eventually(t, "a transaction begins", func() bool { return other.BeginTransaction() == nil })
+	must(t, other.ProduceSync(within(t), kgo.KeyStringRecord("key", "value")).FirstErr())
+
+	s := newNode(t, false).producer(out, 1, out.direct()+", connect-timeout: 2s, transactional-id: "+state.name)
+	eventually(t, "the error names the transaction", func() bool {
+		return strings.Contains(fmt.Sprint(s.Produce(within(t), s.parts("x"))), "the transaction at offset 0 has not ended")
+	})
+	out.expect()
+}
+
+func testQuota(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	setQuota := func(remove bool) {
+		entry := kmsg.AlterClientQuotasRequestEntry{
+			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &out.name}},
+			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000, Remove: remove}},
+		}
+		response := request[*kmsg.AlterClientQuotasResponse](out, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}})
+		must(t, kerr.ErrorForCode(response.Entries[0].ErrorCode))
+	}
+	setQuota(false)
+	s := newNode(t, false).producer(out, 1, out.direct()+", timeout: 3s, client-id: "+out.name)
+	var sent []string
+	var err error
+	eventually(t, "the error names the quota", func() bool {
+		if err == nil {
+			sent = append(sent, fmt.Sprint(len(sent), strings.Repeat("x", 100_000)))
+		}
+		err = s.Produce(within(t), s.parts(sent[len(sent)-1]))
+		return strings.Contains(fmt.Sprint(err), "quota of this client is used up")
+	})
+	setQuota(true)
+	s.send(sent[len(sent)-1])
+	out.expect(sent...)
+}
+
+func testCompression(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	codecs := []string{"none", "gzip", "snappy", "lz4", "zstd"} // in the order of their numbers in the protocol
+	for _, codec := range codecs {
+		newNode(t, true).producer(out, 0, out.direct()+", compression: "+codec).send(strings.Repeat(codec, 1000))
+	}
+	c := newNode(t, false).consumer(out, out.direct())
+	for i, r := range out.read() {
+		if c.done(strings.Repeat(codecs[i], 1000)); int(r.Attrs.CompressionType()) != i {
+			t.Errorf("%s: the record has codec %d", codecs[i], r.Attrs.CompressionType())
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/ledger"
+)
+
+const (
+	markersPerSnapshot = 2000
+	// lookBack is the number of offsets that normally includes the last snapshot. A transaction takes one for its marker and one for its end.
+	lookBack = 2*markersPerSnapshot + 500
+)
+
+func ledgerLimits(window int) ledger.Limits {
+	return ledger.Limits{Window: window, Tail: 1000, Markers: markersPerSnapshot, MarkerKeys: 20_000}
+}
+
+// stateTopic reads the committed markers of a producer.
+type stateTopic struct {
+	admin  admin
+	topic  topicInfo
+	limits ledger.Limits
+	// markers are those from the offset first up to next.
+	markers     []ledger.Marker
+	first, next int64
+}
+
+// openStateTopic creates the topic if it is missing.
+func openStateTopic(ctx context.Context, a admin, name string, replicas int, limits ledger.Limits) (*stateTopic, error) {
+	topic, err := a.ensure(ctx, topicSpec{name: name, create: true, partitions: 1, replicas: replicas, configs: map[string]string{
+		"cleanup.policy": "compact", "segment.bytes": "16777216", "max.message.bytes": fmt.Sprint(defaultMaxBytes),
+	}})
+	if err != nil {
+		return nil, fmt.Errorf("the producer needs a state topic with one partition and cleanup.policy=compact: %w", err)
+	}
+	configs, err := a.configs(ctx, name, "cleanup.policy")
+	if err != nil {
+		return nil, err
+	}
+	if policy, known := configs["cleanup.policy"]; known && policy != "compact" || len(topic.leaders) != 1 {
+		return nil, refusal("the state topic %s must have one partition and cleanup.policy=compact; correct that, or set another transactional-id", name)
+	}
+	return &stateTopic{admin: a, topic: topic, limits: limits, first: -1}, nil
+}
+
+// replay reads up to a place, and returns the ledger there. A second call reads only what is new.
+func (s *stateTopic) replay(ctx context.Context, upTo place) (*ledger.Ledger, error) {
+	starts, err := s.admin.offsets(ctx, s.topic, logStart)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := s.admin.offsets(ctx, s.topic, upTo)
+	if err != nil {
+		return nil, err
+	}
+	start, end := starts[0], ends[0]
+	for back := int64(lookBack); ; back *= 4 {
+		if s.first < 0 {
+			s.first = max(start, end-back)
+			s.next, s.markers = s.first, nil
+		}
+		if err := s.readTo(ctx, end); err != nil {
+			return nil, fmt.Errorf("read the state topic %s: %w", s.topic.name, err)
+		}
+		replayed, complete := ledger.Replay(s.limits, s.markers)
+		switch {
+		case complete && (len(s.markers) > 0 || s.first <= start):
+			return replayed, nil
+		case s.first <= start:
+			return nil, refusal("records were deleted from the state topic %s; delete the topic to continue without knowing what was written", s.topic.name)
+		}
+		s.first = -1
+	}
+}
+
+// readTo fails at a transaction that does not end. Only its outcome would show whether its records were written.
+func (s *stateTopic) readTo(ctx context.Context, end int64) error {
+	for progressed := time.Now(); s.next < end; {
+		from := s.next
+		if err := s.fetch(ctx); err != nil {
+			return err
+		}
+		if s.next > from {
+			progressed = time.Now()
+		} else if time.Since(progressed) > s.admin.timeout {
+			return fmt.Errorf("the transaction at offset %d has not ended; if that lasts, see \"Hanging transactions\" in the manual", from)
+		}
+	}
+	return nil
+}
+
+func (s *stateTopic) fetch(ctx context.Context) error {
+	wanted := kmsg.NewFetchRequestTopicPartition()
+	wanted.FetchOffset, wanted.PartitionMaxBytes = s.next, 8<<20
+	request := kmsg.NewPtrFetchRequest()
+	request.IsolationLevel, request.MinBytes, request.MaxWaitMillis = stableEnd.isolation, 1, int32((100 * time.Millisecond).Milliseconds())
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic.name, TopicID: s.topic.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+	response, err := ask[*kmsg.FetchResponse](ctx, s.admin.timeout, s.admin.Broker(int(s.topic.leaders[0])), request)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return err
+	}
+	options := kgo.ProcessFetchPartitionOpts{Topic: s.topic.name, Offset: s.next, IsolationLevel: kgo.ReadCommitted()}
+	for _, topic := range response.Topics {
+		for i := range topic.Partitions {
+			fetched, next := kgo.ProcessFetchPartition(options, &topic.Partitions[i], kgo.DefaultDecompressor(), nil)
+			if fetched.Err != nil {
+				return fetched.Err
+			}
+			for _, r := range fetched.Records {
+				marker, err := ledger.Decode(r.Key, r.Value)
+				if err != nil {
+					return refusal("offset %d: %w; set another transactional-id", r.Offset, err)
+				}
+				s.markers = append(s.markers, marker)
+			}
+			s.next = max(s.next, next)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package sql_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
+)
+
+// insert is the statement of these tests, with the placeholders of the database.
+func insert(s *server, table string) string {
+	marks := "$1, $2, $3"
+	if s.driver == "mysql" {
+		marks = "?, ?, ?"
+	}
+	return "statement: insert into " + table + " (customer, total, content) values (" + marks + ")"
+}
+
+// What a message says stays text, each message is written once, however often it is produced, and whole or not at all.
+func TestEachMessageOnce(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists orders")
+		query("create table orders (customer varchar(40) not null, total decimal(10,2) check (total >= 0), content varchar(200))")
+		p := producer(t, "url: "+s.url, insert(s, "orders"), "values: [this.customer, this.total, content().string()]")
+		produce := func(id string, parts ...string) error { return p.Produce(t.Context(), batch(id, "7:a", parts...)) }
+		hostile := `{"customer":"'); drop table orders; -- \" \\ $1 ?","total":1.10}`
+		for range 2 {
+			must(t, produce("a", hostile))
+			must(t, produce("a ", `{"customer":"of another id"}`))
+			must(t, produce("A", `{"customer":"one","total":1}`, `{"customer":"two","total":2}`))
+			if err := produce("b", `{"customer":"good","total":1}`, `{"customer":"bad","total":-1}`); !ports.IsContent(err) || !strings.Contains(err.Error(), "part 2") {
+				t.Errorf("a violated check: %v", err)
+			}
+			if err := produce("c", `{"customer":"`+strings.Repeat("x", 41)+`"}`); !ports.IsContent(err) {
+				t.Errorf("a value that does not fit: %v", err)
+			}
+			if err := produce("d", `{}`); !ports.IsContent(err) {
+				t.Errorf("a value that is missing: %v", err)
+			}
+		}
+		if got, want := query("select customer, total from orders order by total desc, customer"), "two|2.00\n'); drop table orders; -- \" \\ $1 ?|1.10\none|1.00\nof another id|"; got != want &&
+			got != "of another id|\n"+strings.TrimSuffix(want, "\nof another id|") {
+			t.Errorf("%s", got)
+		}
+	})
+}
+
+// A master of an older term writes nothing any more, and hears which one is newer; those of one term do not wait for each other.
+func TestFence(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists notes")
+		query("create table notes (customer varchar(40), total int, content varchar(40))")
+		options := []string{"url: " + s.url, insert(s, "notes"), `values: ['meta("term")', '1', '"x"']`}
+		older, newer := producer(t, options...), producer(t, options...)
+		must(t, older.Produce(t.Context(), batch("1", "9:b", "x")))
+		must(t, newer.Produce(t.Context(), batch("2", "10:a", "x")))
+		err := older.Produce(t.Context(), batch("3", "9:b", "x"))
+		if fenced, is := errors.AsType[*ports.FencedError](err); !is || fenced.By.String() != "10:a" || !errors.Is(err, ports.ErrFenced) {
+			t.Errorf("%v", err)
+		}
+		must(t, older.Produce(t.Context(), batch("4", "", "x"))) // of a node without an election
+		var all sync.WaitGroup
+		for i := range 24 {
+			all.Go(func() {
+				err := []ports.Producer{older, newer}[i%2].Produce(t.Context(), batch(fmt.Sprintf("c%d", i), fmt.Sprintf("%d:a", 20+i/4), "x"))
+				if err != nil && !errors.Is(err, ports.ErrFenced) {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		if got := query("select number from understudy_fence where adapter = 'shop'"); got != "25" {
+			t.Errorf("the newest term is %s", got)
+		}
+	})
+}
+
+// A produce waits for a server that is away for a while, and leaves the message to the next master if its workflow stops.
+func TestServerIsAway(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists late")
+		query("create table late (customer varchar(40), total int, content varchar(40))")
+		p := producer(t, "url: "+s.url, insert(s, "late"), "values: ['\"x\"', '1', content()]", "timeout: 60s")
+		must(t, p.Produce(t.Context(), batch("before", "30:a", "x")))
+		s.stop()
+		produced := make(chan error, 1)
+		go func() { produced <- p.Produce(t.Context(), batch("while it is away", "30:a", "y")) }()
+		for late := time.Now().Add(20 * time.Second); ports.MissingConnection(p) == nil; {
+			if time.Now().After(late) {
+				t.Fatal("nobody says that there is no connection")
+			}
+		}
+		must(t, s.start())
+		must(t, <-produced)
+		if got := query("select content from late order by content"); got != "x\ny" {
+			t.Errorf("%q", got)
+		}
+	})
+}
+
+// What is wrong with the options is said before a server is asked, without the password.
+func TestFaults(t *testing.T) {
+	for name, test := range map[string]struct{ options, want string }{
+		"content in the statement": {"url: postgres://h/d\nstatement: insert into a values ('${! this.x }')", "message content must not be part of a statement: put $1 there"},
+		"too few values":           {"url: postgres://h/d\nstatement: insert into a values ($1, '$3', $2)\nvalues: [this.a]", "the statement has 2 placeholders ($1), and here are 1 values"},
+		"no expression":            {"url: mysql://h/d\nstatement: insert into a values (?)\nvalues: ['this is']", `value 1, "this is": want an expression of Bloblang`},
+		"other database":           {"url: oracle://u:SECRET@h\nstatement: x", "want one that begins with postgres:// or mysql://"},
+		"unreadable":               {"url: 'mysql://u:SECRET@h:port/d'\nstatement: x", "want mysql://user:password@host:3306/database"},
+		"certificate":              {"url: mysql://h/d\nstatement: x\nca-file: /nowhere", "/nowhere"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := bridgetest.Try(producerType, env, test.options)
+			if text := fmt.Sprint(err); !strings.Contains(text, test.want) || strings.Contains(text, "SECRET") {
+				t.Error(text)
+			}
+		})
+	}
+}

@@ -1,0 +1,92 @@
+package ftp
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/remote/remotetest"
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// optionsFor returns options for the server at an address, each followed by a comma.
+func optionsFor(server *testserver.Vsftpd, address, dir string) string {
+	return fmt.Sprintf("url: 'ftp://%s@%s', password: %s, ca-file: %s, directory: %q,", server.User, address, server.Password, server.CAFile, dir)
+}
+
+func TestFaults(t *testing.T) {
+	t.Parallel()
+	for _, plain := range []bool{false, true} {
+		t.Run(fmt.Sprint("plain=", plain), func(t *testing.T) {
+			server := testserver.StartVsftpd(t, testserver.VsftpdOptions{Plain: plain})
+			remotetest.Faults(t, remotetest.Server{Freeze: server.Freeze, Restart: server.Restart, Unconditional: "rename: false,", Locate: func(t *testing.T, more string) files.Location {
+				options := more + optionsFor(server, server.Address, t.TempDir())
+				if plain {
+					options = strings.Replace(options, "ca-file: "+server.CAFile, "tls: false", 1)
+				}
+				return remotetest.Locate(t, backend(), options)
+			}})
+		})
+	}
+}
+
+func TestTLSAndLogins(t *testing.T) {
+	t.Parallel()
+	server, plain := testserver.StartVsftpd(t, testserver.VsftpdOptions{}), testserver.StartVsftpd(t, testserver.VsftpdOptions{Plain: true})
+	implicit := testserver.StartVsftpd(t, testserver.VsftpdOptions{Implicit: true})
+	changed := func(server *testserver.Vsftpd, old, to string) files.Location {
+		return remotetest.Locate(t, backend(), strings.Replace(optionsFor(server, server.Address, "."), old, to, 1))
+	}
+	remotetest.WantError(t, remotetest.Probe(t.Context(), changed(server, server.Password, "wrong")), "refused the login of anonymous", "530")
+	remotetest.WantError(t, remotetest.Probe(t.Context(), changed(server, "anonymous@", "stranger@")), "refused the login of stranger")
+	remotetest.WantError(t, remotetest.Probe(t.Context(), changed(server, server.CAFile, implicit.CAFile)), "certificate", "set ca-file")
+	remotetest.WantError(t, remotetest.Probe(t.Context(), changed(server, "ca-file: "+server.CAFile, "tls: false")), "must use encryption")
+	remotetest.WantError(t, remotetest.Probe(t.Context(), changed(plain, "", "")), "does not offer TLS")
+
+	at := changed(implicit, "ftp://", "ftps://")
+	remotetest.Must(t, remotetest.Write(t.Context(), at, "order", remotetest.Random(100_000)))
+	if got, err := os.ReadFile(filepath.Join(implicit.Home, "order")); err != nil || !bytes.Equal(got, remotetest.Random(100_000)) {
+		t.Errorf("with implicit TLS, the login folder got %d other bytes: %v", len(got), err)
+	}
+	if err := remotetest.Write(t.Context(), at, "a\r\nDELE order", nil); !component.IsContent(err) {
+		t.Errorf("want a content failure for a line break in a name, got %v", err)
+	}
+}
+
+func TestFolders(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartVsftpd(t, testserver.VsftpdOptions{})
+	remotetest.Must(t, errors.Join(os.Mkdir(filepath.Join(server.Home, "[in]"), 0o700), os.Symlink("other", filepath.Join(server.Home, "[in]", "link")),
+		os.WriteFile(filepath.Join(server.Home, "file"), nil, 0o600)))
+	if err := remotetest.Probe(t.Context(), remotetest.Locate(t, backend(), optionsFor(server, server.Address, "missing/too"))); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("a missing folder gives %v", err)
+	}
+	remotetest.WantError(t, remotetest.Probe(t.Context(), remotetest.Locate(t, backend(), optionsFor(server, server.Address, "file"))), "check that it is a folder")
+	at := remotetest.Locate(t, backend(), optionsFor(server, server.Address, "[in]"))
+	var listed []files.Entry
+	remotetest.Must(t, at.Storage.List(t.Context(), at.Directory, func(entry files.Entry) error { listed = append(listed, entry); return nil }))
+	if len(listed) != 1 || listed[0].Name != "link" || !listed[0].Irregular {
+		t.Errorf("a folder whose name is a pattern has %+v", listed)
+	}
+}
+
+func TestFullDiskAndForbiddenCommands(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartVsftpd(t, testserver.VsftpdOptions{FileLimit: 100_000, Deny: "RNFR"})
+	at := remotetest.Locate(t, backend(), optionsFor(server, server.Address, "."))
+	for _, size := range []int{110_000, 20 << 20} {
+		remotetest.WantError(t, remotetest.Write(t.Context(), at, "large", remotetest.Random(size)), "quota is probably full")
+	}
+	remotetest.Must(t, remotetest.Write(t.Context(), at, "small", remotetest.Random(100)))
+	remotetest.WantError(t, at.Storage.Rename(t.Context(), "small", "other", false), "set rename: false")
+	if names, err := remotetest.Names(t.Context(), at); err != nil || fmt.Sprint(names) != "[small]" {
+		t.Errorf("the folder has %q: %v", names, err)
+	}
+}

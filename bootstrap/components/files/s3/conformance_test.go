@@ -1,0 +1,47 @@
+package s3
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/remote/remotetest"
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/plugins/component/componenttest"
+)
+
+func TestMain(m *testing.M) {
+	componenttest.ServeIfPlugin(Components()...)
+	os.Exit(m.Run())
+}
+
+func (s *store) testConformance(t *testing.T) {
+	for _, definition := range Components() {
+		t.Run(string(definition.Spec.Kind), func(t *testing.T) {
+			t.Parallel()
+			const wrong = "wrong-secret-7Qx"
+			componenttest.Run(t, definition, func(t *testing.T) componenttest.Fixture {
+				proxy := componenttest.NewProxy(t, s.Address)
+				options := s.options(proxy.Address())
+				fixture := remotetest.Fixture(definition, proxy, options, strings.Replace(options, testserver.S3SecretKey, wrong, 1))
+				fixture.Secrets = []string{testserver.S3SecretKey, wrong}
+				direct, objects := remotetest.Locate(t, backend(), strings.Replace(options, proxy.Address(), s.Address, 1)), 0
+				fixture.Put = func(content []byte) error {
+					objects++
+					return remotetest.Write(t.Context(), direct, fmt.Sprintf("%03d", objects), content)
+				}
+				fixture.Received = func() (contents [][]byte, err error) {
+					names, err := remotetest.Names(t.Context(), direct)
+					for _, name := range names {
+						content, failed := remotetest.Read(t.Context(), direct, name)
+						contents, err = append(contents, content), errors.Join(err, failed)
+					}
+					return contents, err
+				}
+				return fixture
+			})
+		})
+	}
+}

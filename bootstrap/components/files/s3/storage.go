@@ -1,0 +1,175 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/remote"
+)
+
+// storage implements files.Storage and files.Copier.
+type storage struct {
+	client    *minio.Core
+	transport *transport
+	bucket    string
+	// amazon is set for an endpoint of AWS, which is known to honour conditional writes.
+	amazon      bool
+	conditional bool
+	// partSize and copySize are the most that one request uploads or copies.
+	partSize, copySize int64
+	log                *slog.Logger
+	// warned is done when a listing has had a key that is no path.
+	warned sync.Once
+}
+
+// Features implements files.Storage.
+func (s *storage) Features() files.Features {
+	return files.Features{AtomicWrite: true, Exclusive: s.conditional, TimeStep: time.Second}
+}
+
+// Close implements files.Storage.
+func (s *storage) Close() error {
+	s.transport.CloseIdleConnections()
+	return nil
+}
+
+// entryOf drops the fraction of the time, which only a listing has.
+func entryOf(name string, object *minio.ObjectInfo) files.Entry {
+	return files.Entry{Name: name, Size: object.Size, ModTime: object.LastModified.UTC().Truncate(time.Second), Version: object.ETag, Irregular: object.Size < 0}
+}
+
+// List implements files.Storage.
+func (s *storage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
+	prefix := keyOf(dir) + "/"
+	if prefix == "./" || prefix == "/" {
+		prefix = ""
+	}
+	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, FetchOwner: new(false)}) {
+		if object.Err != nil {
+			return s.failed("list", dir, object.Err)
+		}
+		if object.Key == prefix { // the placeholder that consoles create for a folder
+			continue
+		}
+		name, inside := strings.CutPrefix(object.Key, prefix)
+		name, isDir := strings.CutSuffix(name, "/")
+		if !inside || !remote.IsBaseName(name) {
+			s.warned.Do(func() {
+				s.log.Warn("keys with an empty folder name, or with . or .. as a name, are ignored", "bucket", s.bucket, "key", object.Key)
+			})
+			continue
+		}
+		entry := entryOf(name, &object)
+		entry.Dir = isDir
+		if err := visit(entry); err != nil {
+			return err
+		}
+	}
+	return ctx.Err() // the library ends a cancelled listing as if it were complete
+}
+
+// Stat implements files.Storage.
+func (s *storage) Stat(ctx context.Context, name string) (files.Entry, error) {
+	if err := checkKey(keyOf(name)); err != nil {
+		return files.Entry{}, err
+	}
+	object, err := s.client.StatObject(ctx, s.bucket, keyOf(name), minio.StatObjectOptions{})
+	if err != nil {
+		return files.Entry{}, s.failed("stat", name, err)
+	}
+	return entryOf(name, &object), nil
+}
+
+// Open implements files.Storage.
+func (s *storage) Open(ctx context.Context, file files.Entry, offset int64) (io.ReadCloser, error) {
+	if err := checkKey(keyOf(file.Name)); err != nil {
+		return nil, err
+	}
+	var options minio.GetObjectOptions
+	if file.Version != "" {
+		options.Set("If-Match", quote(file.Version))
+	}
+	if offset > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	body, object, header, err := s.client.GetObject(ctx, s.bucket, keyOf(file.Name), options)
+	switch {
+	case responseOf(err).StatusCode == http.StatusRequestedRangeNotSatisfiable && offset >= file.Size:
+		return http.NoBody, nil
+	case isPreconditionFailed(err):
+		return nil, s.failed("read", file.Name, files.ErrChanged)
+	case err != nil:
+		return nil, s.failed("read", file.Name, err)
+	case file.Version != "" && object.ETag != file.Version:
+		err = files.ErrChanged
+	case offset > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)):
+		err = errors.New("the server has ignored the requested range")
+	}
+	if err != nil {
+		return nil, errors.Join(s.failed("read", file.Name, err), body.Close())
+	}
+	missing := object.Size
+	if file.Version != "" {
+		missing = max(missing, file.Size-offset)
+	}
+	return &download{ReadCloser: body, name: file.Name, missing: missing}, nil
+}
+
+// download fails if it ends early. HTTP detects that only if the response has a length.
+type download struct {
+	io.ReadCloser
+	name    string
+	missing int64
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.ReadCloser.Read(p)
+	d.missing -= int64(n)
+	switch {
+	case errors.Is(err, io.EOF) && d.missing <= 0:
+		return n, io.EOF
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		err = fmt.Errorf("the transfer has ended %d bytes early", d.missing)
+	}
+	return n, remote.Failed("read", d.name, err)
+}
+
+// Rename implements files.Storage.
+func (s *storage) Rename(context.Context, string, string, bool) error { return errors.ErrUnsupported }
+
+// MakeDir implements files.Storage. A prefix needs no creating.
+func (s *storage) MakeDir(context.Context, string) error { return nil }
+
+// Remove implements files.Storage.
+func (s *storage) Remove(ctx context.Context, file files.Entry) error {
+	if file.Dir {
+		return nil
+	}
+	if err := checkKey(keyOf(file.Name)); err != nil {
+		return err
+	}
+	conditional := ctx
+	if file.Version != "" && s.conditional {
+		conditional = withIfMatch(ctx, file.Version)
+	} else if err := files.Recheck(file, func() (files.Entry, error) { return s.Stat(ctx, file.Name) }); err != nil {
+		return err
+	}
+	err := s.client.RemoveObject(conditional, s.bucket, keyOf(file.Name), minio.RemoveObjectOptions{})
+	if isPreconditionFailed(err) {
+		if _, err := s.Stat(ctx, file.Name); err != nil { // some stores answer alike for a missing object
+			return err
+		}
+		err = files.ErrChanged
+	}
+	return s.failed("remove", file.Name, err)
+}

@@ -1,0 +1,96 @@
+package s3
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/remote"
+)
+
+// maxRead bounds one Read of a response, and with it one wait of the watchdog.
+const maxRead = 1 << 20
+
+// transport aborts a request whose server makes no progress.
+type transport struct {
+	*http.Transport
+	timeout time.Duration
+}
+
+func newTransport(config *tls.Config, timeout time.Duration) *transport {
+	return &transport{timeout: timeout, Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: 64,
+		// A connection is still being opened after its request has been aborted.
+		DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSHandshakeTimeout: timeout,
+		// Less than the 20 s after which S3 closes a connection, because a write on a closed one is not repeated.
+		IdleConnTimeout: 15 * time.Second,
+		// An object that is stored with Content-Encoding: gzip must arrive unchanged.
+		DisableCompression: true,
+	}}
+}
+
+type ifMatchKey struct{}
+
+// withIfMatch makes the requests of a context conditional on an ETag. The library has no such option for a delete.
+func withIfMatch(ctx context.Context, etag string) context.Context {
+	return context.WithValue(ctx, ifMatchKey{}, etag)
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	ctx, abort := context.WithCancelCause(request.Context())
+	watchdog := remote.NewWatchdog(t.timeout, abort)
+	request = request.Clone(ctx)
+	if etag, is := ctx.Value(ifMatchKey{}).(string); is && request.Method == http.MethodDelete {
+		request.Header.Set("If-Match", quote(etag))
+	}
+	if request.Body != nil && request.Body != http.NoBody {
+		request.Body = requestBody{request.Body, watchdog}
+	}
+	watchdog.Start()
+	response, err := t.Transport.RoundTrip(request)
+	watchdog.Stop()
+	if err != nil {
+		// After a silent cut the idle connections are dead too, and each would cost a timeout.
+		if errors.Is(err, context.Cause(ctx)) && !errors.Is(err, context.Canceled) {
+			t.CloseIdleConnections()
+		}
+		abort(nil)
+		return nil, err
+	}
+	response.Body = responseBody{response.Body, watchdog, abort}
+	return response, nil
+}
+
+type requestBody struct {
+	io.ReadCloser
+	watchdog *remote.Watchdog
+}
+
+func (b requestBody) Read(p []byte) (int, error) {
+	b.watchdog.Progress(0)
+	return b.ReadCloser.Read(p)
+}
+
+type responseBody struct {
+	body     io.ReadCloser
+	watchdog *remote.Watchdog
+	abort    context.CancelCauseFunc
+}
+
+func (b responseBody) Read(p []byte) (int, error) {
+	b.watchdog.Start()
+	defer b.watchdog.Stop()
+	return b.body.Read(p[:min(len(p), maxRead)])
+}
+
+func (b responseBody) Close() error {
+	defer b.abort(nil)
+	return b.body.Close()
+}
+
+func quote(etag string) string { return `"` + etag + `"` }

@@ -1,0 +1,179 @@
+package s3
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/remote/remotetest"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// These tests use local mocks, for what SeaweedFS cannot be made to do.
+
+func serve(t *testing.T, handler http.HandlerFunc) string {
+	t.Helper()
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func mock(t *testing.T, handler http.HandlerFunc) files.Location {
+	t.Helper()
+	return remotetest.Locate(t, backend(), fmt.Sprintf("url: %q, bucket: orders, prefix: in, access-key: a, secret-key: s", serve(t, handler)))
+}
+
+func describe(w http.ResponseWriter) {
+	w.Header().Set("ETag", `"1"`)
+	w.Header().Set("Last-Modified", "Mon, 01 Jan 2024 00:00:00 GMT")
+}
+
+func TestRefusals(t *testing.T) {
+	t.Parallel()
+	refusing := func(code string) files.Location {
+		return mock(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodHead {
+				w.WriteHeader(http.StatusNotFound)
+				return
+			}
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprintf(w, "<Error><Code>%s</Code><Message>no</Message><Region>eu-west-1</Region></Error>", code)
+		})
+	}
+	for code, want := range map[string]string{
+		"QuotaExceeded": "quota is full", "NotImplemented": "conditional: false", "AuthorizationHeaderMalformed": `region "eu-west-1"`, "SlowDown": "SlowDown",
+	} {
+		remotetest.WantError(t, remotetest.Write(t.Context(), refusing(code), "order", remotetest.Random(10)), want)
+	}
+	if err := remotetest.Write(t.Context(), refusing("EntityTooLarge"), "order", remotetest.Random(10)); !component.IsContent(err) {
+		t.Errorf("want a content failure, got %v", err)
+	}
+	if err := remotetest.Write(t.Context(), refusing("SlowDown"), `order\`, nil); !component.IsContent(err) {
+		t.Errorf("want a content failure for a backslash, got %v", err)
+	}
+}
+
+func TestOddStore(t *testing.T) {
+	t.Parallel()
+	at := mock(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Query().Has("list-type"):
+			fmt.Fprint(w, "<ListBucketResult>")
+			for _, key := range []string{"in/", "in/good", "in/..", "in/../up", "elsewhere", "in//"} {
+				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", key)
+			}
+			fmt.Fprint(w, "</ListBucketResult>")
+		case strings.HasSuffix(r.URL.Path, "/copy") && r.Method == http.MethodHead:
+			w.WriteHeader(http.StatusNotFound)
+		case strings.HasSuffix(r.URL.Path, "/copy"): // a failure after the status has been sent
+			fmt.Fprint(w, "<Error><Code>InternalError</Code></Error>")
+		case r.Method == http.MethodHead:
+			describe(w)
+			w.Header().Set("Content-Length", "10")
+		default: // it ignores conditions and ranges, and ends early
+			describe(w)
+			fmt.Fprint(w, "12345")
+		}
+	})
+	if names, err := remotetest.Names(t.Context(), at); err != nil || fmt.Sprint(names) != "[good]" {
+		t.Errorf("want only names inside the folder, got %q: %v", names, err)
+	}
+	_, err := remotetest.Read(t.Context(), at, "good")
+	remotetest.WantError(t, err, "5 bytes early")
+	file := files.Entry{Name: "in/good", Size: 10, Version: "1"}
+	_, err = at.Storage.Open(t.Context(), file, 5)
+	remotetest.WantError(t, err, "ignored the requested range")
+	copier, _ := at.Storage.(files.Copier)
+	remotetest.WantError(t, copier.Copy(t.Context(), file, "in/copy"), "not confirmed")
+	if err := remotetest.Write(t.Context(), at, "good", nil); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("a store that ignores conditions must not overwrite; got %v", err)
+	}
+}
+
+// TestCredentialSources gives every source that it enables a file or a mock, and disables the others.
+func TestCredentialSources(t *testing.T) {
+	dir := t.TempDir()
+	file := func(name, text string) string {
+		remotetest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		return filepath.Join(dir, name)
+	}
+	issuer := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		const later = "2100-01-01T00:00:00Z"
+		switch {
+		case r.FormValue("WebIdentityToken") == "jwt":
+			fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>`+
+				`<AccessKeyId>WEB</AccessKeyId><SecretAccessKey>s</SecretAccessKey><Expiration>%s</Expiration>`+
+				`</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, later)
+		case strings.HasSuffix(r.URL.Path, "/token"), strings.HasSuffix(r.URL.Path, "/"):
+			fmt.Fprint(w, "INSTANCE")
+		default:
+			fmt.Fprintf(w, `{"Code": "Success", "AccessKeyId": %q, "SecretAccessKey": "s", "Expiration": %q}`, path.Base(r.URL.Path), later)
+		}
+	})
+	bucket := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+		id, _, _ := strings.Cut(credential, "/")
+		fmt.Fprintf(w, "<ListBucketResult><Contents><Key>by-%s</Key></Contents></ListBucketResult>", id)
+	})
+	shared := "AWS_SHARED_CREDENTIALS_FILE=" + file("credentials",
+		"[default]\naws_access_key_id=DEFAULT\naws_secret_access_key=s\n[shop]\naws_access_key_id=SHOP\naws_secret_access_key=s\n")
+	const keys = "AWS_ACCESS_KEY_ID=ENV"
+	for _, c := range []struct {
+		options, want string
+		env           []string
+	}{
+		{"", "[by-ENV]", []string{keys, "AWS_SECRET_ACCESS_KEY=s", shared}},
+		{"", "environment: no access key with its secret", []string{keys, shared}},
+		{"", "[by-DEFAULT]", []string{shared}},
+		{"", "[by-SHOP]", []string{shared, "AWS_PROFILE=shop"}},
+		{"profile: shop", "[by-SHOP]", []string{keys, "AWS_SECRET_ACCESS_KEY=s", shared}},
+		{"", "no AWS credentials were found (profile:", []string{shared, "AWS_PROFILE=typo", "AWS_EC2_METADATA_DISABLED="}},
+		{"", "[by-WEB]", []string{"AWS_WEB_IDENTITY_TOKEN_FILE=" + file("token", "jwt"), "AWS_ROLE_ARN=arn"}},
+		{"", "[by-CONTAINER]", []string{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + issuer + "/CONTAINER"}},
+		{"credentials: role", "[by-INSTANCE]", []string{shared, "AWS_EC2_METADATA_DISABLED="}},
+		{"", "role: AWS_EC2_METADATA_DISABLED is set", nil},
+		{"credentials: none", "[by-]", []string{shared}},
+	} {
+		for _, variable := range os.Environ() {
+			if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+				t.Setenv(name, "")
+			}
+		}
+		for _, variable := range append([]string{
+			"AWS_SHARED_CREDENTIALS_FILE=" + file("empty", ""), "AWS_CONFIG_FILE=" + file("empty", ""), "AWS_EC2_METADATA_DISABLED=true",
+			"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + issuer, "AWS_ENDPOINT_URL_STS=" + issuer,
+		}, c.env...) {
+			name, value, _ := strings.Cut(variable, "=")
+			t.Setenv(name, value)
+		}
+		names, err := remotetest.Names(t.Context(), remotetest.Locate(t, backend(), fmt.Sprintf("url: %q, bucket: orders, %s", bucket, c.options)))
+		if got := fmt.Sprint(names, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s with %q: want %q, got %s", c.options, c.env, c.want, got)
+		}
+	}
+}
+
+func TestWrongOptions(t *testing.T) {
+	t.Parallel()
+	for options, want := range map[string]string{
+		"url: 's3://orders'":                                               "want a URL such as https://",
+		"url: 'http://127.0.0.1/orders'":                                   "set bucket and prefix",
+		"url: 'http://a:s@127.0.0.1'":                                      "must not contain credentials",
+		"url: 'http://127.0.0.1', prefix: a/../b":                          "prefix: must not contain",
+		"url: 'http://127.0.0.1', access-key: a":                           "set both access-key and secret-key",
+		"url: 'http://127.0.0.1', part-size: 1MiB":                         "between 5MiB and 5GiB",
+		"url: 'http://127.0.0.1', credentials: environment, profile: shop": "profile: has no effect",
+	} {
+		if _, err := remotetest.TryLocate(backend(), options+", bucket: orders"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: want %q, got %v", options, want, err)
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package charset_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+)
+
+func TestEncodeNamesTheMissingCharacter(t *testing.T) {
+	for _, name := range []string{"windows-1252", "shift_jis"} {
+		encoder, err := charset.NewEncoder(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = encoder.Encode([]byte(strings.Repeat("Smith\n", 5000) + "to Łukasz\n"))
+		if want := "U+0141 'Ł' in line 5001"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", name, err, want)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package csv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const (
+	// metaTitle has the lines above the header, and metaNotes the row of units and the footer, one in each line.
+	metaTitle, metaNotes = "csv_title", "csv_notes"
+
+	auto = "auto"
+	none = "none"
+
+	// footerAuto refuses a last row that looks like a footer. footerTotal leaves out a last row that looks like a total.
+	footerAuto, footerTotal = -1, -2
+)
+
+// options are those of the service csv.
+type options struct {
+	// separator is a character, auto or none.
+	separator string
+	quotes    quoting
+	// headerRow is the line of the header, or 0 if it is detected. With columns, 0 means that there is no header.
+	headerRow int
+	unitsRow  bool
+	// footer is a number of rows, footerAuto or footerTotal.
+	footer           int
+	columns, numbers []string
+	// decimal is "" if it is not set.
+	decimal                              string
+	trim, keepEmptyRows, failShortRows   bool
+	skipEmptyLines, nullCells, fileOrder bool
+}
+
+var serviceSpec = component.Spec{
+	Name: "csv", Summary: "Reads a CSV file into JSON objects.",
+	Capabilities: component.Capabilities{Pure: true},
+	Options: []component.Option{
+		{Name: "separator", Type: component.TypeString, Default: auto,
+			Doc: "`auto` detects a comma, semicolon, tab or `|`, or follows Excel's `sep=;`. Otherwise `tab`, any character, or " +
+				"`none` for a file with one column."},
+		{Name: "quotes", Type: component.TypeString, Default: "standard", Choices: []string{"standard", "loose", none},
+			Doc: "`loose` and `none` are for files with [stray quotes](#quotes)."},
+		{Name: "header-row", Type: component.TypeString, Default: auto,
+			Doc: "The line of the header, counted from 1 with empty lines included. The lines above it may contain any text."},
+		{Name: "units-row", Type: component.TypeBool, Default: "false", Doc: "`true` leaves out the first row below the header."},
+		{Name: "footer", Type: component.TypeString, Default: auto,
+			Doc: "How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last " +
+				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total " +
+				"Fitness,0`, the file fails."},
+		{Name: "columns", Type: component.TypeStrings, Doc: "The names for a file without a header. Together with `header-row`, they replace the header."},
+		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers). All other cells are strings."},
+		{Name: "decimal", Type: component.TypeString, Doc: "The decimal mark, `.` or `,`; by default `.`."},
+		{Name: "trim", Type: component.TypeBool, Default: "true", Doc: "Removes white space around names and unquoted cells. A quoted cell is always kept exactly."},
+		{Name: "empty-rows", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "keep", "separated"},
+			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines; `separated` never does."},
+		{Name: "short-rows", Type: component.TypeString, Default: "fill", Choices: []string{"fill", "fail"},
+			Doc: "`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files."},
+		{Name: "empty-cells", Type: component.TypeString, Default: "keep", Choices: []string{"keep", "as-null"}, Doc: "`as-null` turns empty cells into `null`."},
+		{Name: "key-order", Type: component.TypeString, Default: "sorted", Choices: []string{"sorted", "file"},
+			Doc: "`file` writes the keys in the order of the columns. A mapping that parses the result sorts them again."},
+	},
+}
+
+func readOptions(config *component.Config) (*options, error) {
+	var errs errorList
+	o := &options{
+		separator:      config.String("separator"),
+		quotes:         map[string]quoting{"loose": quotesLoose, none: quotesNone}[config.String("quotes")],
+		unitsRow:       config.Bool("units-row"),
+		columns:        config.Strings("columns"),
+		numbers:        config.Strings("numbers"),
+		decimal:        config.String("decimal"),
+		trim:           config.Bool("trim"),
+		keepEmptyRows:  config.String("empty-rows") != "skip",
+		skipEmptyLines: config.String("empty-rows") == "separated",
+		failShortRows:  config.String("short-rows") == "fail",
+		nullCells:      config.String("empty-cells") == "as-null",
+		fileOrder:      config.String("key-order") == "file",
+	}
+	count := func(name string, least int, words map[string]int, allowed string) int {
+		value := config.String(name)
+		n, isWord := words[value]
+		if isWord {
+			return n
+		}
+		n, err := strconv.Atoi(value)
+		if err != nil || n < least {
+			errs.add(fmt.Errorf("%s: %q must be %s", name, value, allowed))
+		}
+		return n
+	}
+	o.headerRow = count("header-row", 1, map[string]int{auto: 0}, "auto or a line number from 1; for a file without a header, set columns")
+	o.footer = count("footer", 0, map[string]int{auto: footerAuto, "total": footerTotal, none: 0}, "auto, none, total or a number of rows")
+	if o.separator == "tab" {
+		o.separator = "\t"
+	}
+	if o.separator != auto && o.separator != none && checkSeparator("separator", o.separator) != nil {
+		errs.add(fmt.Errorf("separator: %q must be auto, none, tab or one character", o.separator))
+	}
+	if o.decimal != "" {
+		errs.add(checkDecimal(o.decimal))
+	}
+	if len(o.columns) > 0 {
+		o.columns = uniqueNames(o.columns)
+		if missing, found := o.missingNumber(o.columns); found {
+			errs.add(fmt.Errorf("numbers: %q is not one of columns", missing))
+		}
+	}
+	return o, errors.Join(errs...)
+}
+
+func checkDecimal(value string) error {
+	if value != "." && value != "," {
+		return fmt.Errorf("decimal: %q must be a point or a comma", value)
+	}
+	return nil
+}
+
+// missingNumber returns a column of the option numbers that is not among the names.
+func (o *options) missingNumber(names []string) (name string, found bool) {
+	for _, name := range o.numbers {
+		if !slices.Contains(names, name) {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// readService is the service csv. It turns a file into a JSON array with an object for each row.
+type readService struct {
+	options *options
+	log     *slog.Logger
+}
+
+func newReadService(config *component.Config, env component.Env) (native.Each, error) {
+	o, err := readOptions(config)
+	return (&readService{options: o, log: env.Logger}).read, err
+}
+
+func (s *readService) read(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+	content, err := m.AsBytes()
+	if err != nil {
+		return nil, err
+	}
+	rows, left, err := readTable(ctx, s.options, content)
+	if err != nil {
+		return nil, fmt.Errorf("CSV: %w", err)
+	}
+	m.SetBytes(rows)
+	for _, key := range []string{metaTitle, metaNotes} {
+		if lines := left.texts(key); len(lines) > 0 {
+			m.MetaSetMut(key, strings.Join(lines, "\n"))
+		}
+	}
+	log := s.log
+	if name, found := m.MetaGet("fs_name"); found {
+		log = log.With("file", name)
+	}
+	left.log(log)
+	return service.MessageBatch{m}, nil
+}

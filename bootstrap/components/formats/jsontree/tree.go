@@ -1,0 +1,243 @@
+// Package jsontree reads and writes JSON without changing the order of keys or the digits of numbers, and selects from it with JSONPath.
+//
+// A value is nil, a bool, a string, a json.Number, an *Array or an *Object.
+package jsontree
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+)
+
+// maxDepth is the deepest nesting that is read.
+const maxDepth = 1000
+
+// Array is a JSON array.
+type Array struct{ Items []any }
+
+// Object is a JSON object that keeps its keys in the order of their insertion. The zero value is empty.
+type Object struct {
+	keys   []string
+	values map[string]any
+}
+
+// Keys returns the keys in order. The caller must not change the slice.
+func (o *Object) Keys() []string { return o.keys }
+
+// Get returns the value of a key.
+func (o *Object) Get(key string) (value any, found bool) {
+	value, found = o.values[key]
+	return value, found
+}
+
+// Set adds a key at the end, or replaces its value in place.
+func (o *Object) Set(key string, value any) {
+	if o.values == nil {
+		o.values = map[string]any{}
+	}
+	if _, found := o.values[key]; !found {
+		o.keys = append(o.keys, key)
+	}
+	o.values[key] = value
+}
+
+// DeleteFunc removes the keys for which remove returns true.
+func (o *Object) DeleteFunc(remove func(key string) bool) {
+	o.keys = slices.DeleteFunc(o.keys, func(key string) bool {
+		if !remove(key) {
+			return false
+		}
+		delete(o.values, key)
+		return true
+	})
+}
+
+// SortKeys orders the keys.
+func (o *Object) SortKeys(compare func(a, b string) int) { slices.SortFunc(o.keys, compare) }
+
+// Children returns the values in an array or an object, and nil for any other value.
+func Children(value any) []any {
+	switch value := value.(type) {
+	case *Array:
+		return value.Items
+	case *Object:
+		children := make([]any, len(value.keys))
+		for i, key := range value.keys {
+			children[i] = value.values[key]
+		}
+		return children
+	}
+	return nil
+}
+
+// Map returns a deep copy of a value, in which each scalar is replaced by the result of convert.
+func Map(value any, convert func(scalar any) any) any {
+	switch value := value.(type) {
+	case *Array:
+		copied := &Array{Items: make([]any, len(value.Items))}
+		for i, item := range value.Items {
+			copied.Items[i] = Map(item, convert)
+		}
+		return copied
+	case *Object:
+		copied := &Object{}
+		for _, key := range value.keys {
+			copied.Set(key, Map(value.values[key], convert))
+		}
+		return copied
+	}
+	return convert(value)
+}
+
+// Memory estimates the bytes that a tree needs besides its texts. Many small objects need fifty times as much as their JSON.
+type Memory int64
+
+// Add counts a value, and returns a *budget.LimitError if the tree needs more than four times the limit for a result.
+func (m *Memory) Add(isObject bool) error {
+	const valueBytes, objectBytes, factor = 40, 340, 4
+	if *m += valueBytes; isObject {
+		*m += objectBytes
+	}
+	return budget.CheckSize(int64(*m) / factor)
+}
+
+// Parse reads one JSON document. Of a key that occurs twice, the last value is used.
+func Parse(text []byte) (any, error) {
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	if !utf8.Valid(text) {
+		return nil, errors.New("invalid JSON: the text is not UTF-8")
+	}
+	if hasLoneSurrogate(text) {
+		return nil, errors.New("invalid JSON: a string has half of a surrogate pair")
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	value, err := parseValue(decoder, new(Memory), 0)
+	if limit := (*budget.LimitError)(nil); errors.As(err, &limit) {
+		return nil, err
+	} else if err != nil {
+		return nil, fmt.Errorf("invalid JSON at byte %d: %w", decoder.InputOffset(), err)
+	}
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("invalid JSON at byte %d: there is more content after the document", decoder.InputOffset())
+	}
+	return value, nil
+}
+
+// hasLoneSurrogate finds the escapes that encoding/json would silently replace by U+FFFD.
+func hasLoneSurrogate(text []byte) bool {
+	is := func(at int, second string) bool {
+		return at+6 <= len(text) && text[at] == '\\' && text[at+1] == 'u' && text[at+2]|0x20 == 'd' && bytes.IndexByte([]byte(second), text[at+3]|0x20) >= 0
+	}
+	for i := 0; i < len(text); i++ {
+		switch {
+		case text[i] != '\\':
+		case is(i, "89ab") && is(i+6, "cdef"):
+			i += 11
+		case is(i, "89abcdef"):
+			return true
+		default:
+			i++
+		}
+	}
+	return false
+}
+
+func parseValue(decoder *json.Decoder, memory *Memory, depth int) (any, error) {
+	token, err := decoder.Token()
+	delimiter, nests := token.(json.Delim)
+	if err == nil {
+		err = memory.Add(delimiter == '{')
+	}
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil, io.ErrUnexpectedEOF
+	case err != nil || !nests:
+		return token, err
+	case depth == maxDepth:
+		return nil, fmt.Errorf("nested more than %d deep", maxDepth)
+	}
+	array, object := &Array{}, &Object{}
+	for decoder.More() {
+		var key json.Token
+		if delimiter == '{' {
+			if key, err = decoder.Token(); err != nil {
+				return nil, err
+			}
+		}
+		value, err := parseValue(decoder, memory, depth+1)
+		if err != nil {
+			return nil, err
+		}
+		if name, is := key.(string); is {
+			object.Set(name, value)
+		} else {
+			array.Items = append(array.Items, value)
+		}
+	}
+	if _, err := decoder.Token(); err != nil {
+		return nil, err
+	}
+	if delimiter == '{' {
+		return object, nil
+	}
+	return array, nil
+}
+
+// Text returns a string as it is, and any other value as JSON.
+func Text(value any) string {
+	if text, is := value.(string); is {
+		return text
+	}
+	return string(Append(nil, value))
+}
+
+// Append writes a value as JSON without white space.
+func Append(out []byte, value any) []byte {
+	switch value := value.(type) {
+	case nil:
+		return append(out, "null"...)
+	case string:
+		return appendString(out, value)
+	case *Array:
+		out = append(out, '[')
+		for i, item := range value.Items {
+			if i > 0 {
+				out = append(out, ',')
+			}
+			out = Append(out, item)
+		}
+		return append(out, ']')
+	case *Object:
+		out = append(out, '{')
+		for i, key := range value.keys {
+			if i > 0 {
+				out = append(out, ',')
+			}
+			out = Append(append(appendString(out, key), ':'), value.values[key])
+		}
+		return append(out, '}')
+	}
+	return fmt.Append(out, value)
+}
+
+func appendString(out []byte, text string) []byte {
+	const special, escapes = "\"\\\b\f\n\r\t", `"\bfnrt`
+	out = append(out, '"')
+	for _, c := range []byte(text) {
+		if i := bytes.IndexByte([]byte(special), c); i >= 0 {
+			out = append(out, '\\', escapes[i])
+		} else if c < ' ' {
+			out = fmt.Appendf(out, `\u%04X`, c)
+		} else {
+			out = append(out, c)
+		}
+	}
+	return append(out, '"')
+}

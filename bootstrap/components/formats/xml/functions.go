@@ -1,0 +1,188 @@
+package xml
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
+)
+
+// init adds the methods to the global Bloblang environment, the only one that interpolations use.
+func init() {
+	text, spec := bloblang.NewStringParam, bloblang.NewPluginSpec
+	namespaces := bloblang.NewAnyParam("namespaces").Default(map[string]any{})
+	for name, method := range map[string]struct {
+		spec *bloblang.PluginSpec
+		make bloblang.MethodConstructorV2
+	}{
+		"parse_xml": {
+			spec().Param(bloblang.NewBoolParam("cast").Default(false)).Param(bloblang.NewAnyParam("lists").Default([]any{})).
+				Param(text("form").Default(string(xmljson.Simple))),
+			newParseXML,
+		},
+		"format_xml": {spec().Param(text("indent").Default("")), newFormatXML},
+		"xpath":      {spec().Param(text("path")).Param(namespaces), newXPath(false)},
+		"xpath_all":  {spec().Param(text("path")).Param(namespaces), newXPath(true)},
+		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
+		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
+	} {
+		if err := bloblang.RegisterMethodV2(name, method.spec, method.make); err != nil {
+			panic(fmt.Sprintf("%s: %v", name, err)) // only the definitions above could be wrong
+		}
+	}
+}
+
+// parseValue parses the target of a method. A string is text already, so the encoding in its declaration no longer applies.
+func parseValue(value any, parse func(string) (*dom.Document, error)) (*dom.Document, error) {
+	if text, is := value.(string); is && utf8.ValidString(text) && !strings.Contains(text, "\x00") {
+		return parse(strings.TrimPrefix(text, charset.BOM))
+	}
+	content, err := bloblang.ValueAsBytes(value)
+	if err != nil {
+		return nil, err
+	}
+	text, err := dom.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	return parse(text)
+}
+
+func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
+	cast, castErr := args.GetBool("cast")
+	form, formErr := args.GetString("form")
+	lists, listsErr := args.Get("lists")
+	options := xmljson.Options{Form: xmljson.Form(form), Cast: cast}
+	names, valid := lists.([]any)
+	for _, name := range names {
+		text, is := name.(string)
+		valid = valid && is
+		options.Lists = append(options.Lists, text)
+	}
+	if !valid {
+		return nil, errors.New(`lists must be a list of element names, such as ["item"]`)
+	}
+	if err := errors.Join(castErr, formErr, listsErr, options.Check()); err != nil {
+		return nil, err
+	}
+	return func(value any) (any, error) {
+		doc, err := parseValue(value, dom.Parse)
+		if err != nil {
+			return nil, err
+		}
+		text, err := xmljson.ToJSON(doc, options)
+		if err != nil {
+			return nil, err
+		}
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber()
+		var result any
+		err = decoder.Decode(&result)
+		return result, err
+	}, nil
+}
+
+func newFormatXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
+	indent, err := args.GetString("indent")
+	if err := errors.Join(err, xmljson.CheckIndent(indent)); err != nil {
+		return nil, err
+	}
+	return func(value any) (any, error) {
+		text, err := xmljson.ToXML(value, indent)
+		return string(text), err
+	}, nil
+}
+
+// newXPath returns the constructor of xpath, or with all of xpath_all.
+func newXPath(all bool) bloblang.MethodConstructorV2 {
+	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+		path, err := compileArguments(args)
+		if err != nil {
+			return nil, err
+		}
+		return func(value any) (any, error) {
+			doc, err := parseValue(value, parseForXPath)
+			if err != nil {
+				return nil, err
+			}
+			values, err := evaluate(path, doc, all)
+			switch {
+			case err != nil:
+				return nil, err
+			case all:
+				return values, nil
+			case len(values) == 0:
+				return nil, nil //nolint:nilnil // null is a value here
+			}
+			return values[0], nil
+		}, nil
+	}
+}
+
+func compileArguments(args *bloblang.ParsedParams) (*xpath.Expression, error) {
+	source, pathErr := args.GetString("path")
+	given, namespacesErr := args.Get("namespaces")
+	if err := errors.Join(pathErr, namespacesErr); err != nil {
+		return nil, err
+	}
+	prefixes, valid := given.(map[string]any)
+	namespaces := map[string]string{}
+	for prefix, uri := range prefixes {
+		text, is := uri.(string)
+		valid = valid && is
+		namespaces[prefix] = text
+	}
+	if !valid {
+		return nil, errors.New(`namespaces must be an object of prefixes, such as {"o": "urn:orders"}`)
+	}
+	return xpath.Compile(source, namespaces)
+}
+
+// evaluate returns the value of an expression, or the text of the first or of all nodes that it selects. Strings are copied, so that they
+// do not keep the whole document in memory.
+func evaluate(path *xpath.Expression, doc *dom.Document, all bool) ([]any, error) {
+	result, err := path.Evaluate(doc)
+	if err != nil {
+		return nil, err
+	}
+	switch result := result.(type) {
+	case []xpath.Node:
+		if !all {
+			result = result[:min(len(result), 1)]
+		}
+		values, size := make([]any, len(result)), 0
+		for i, node := range result {
+			text := node.Value(doc)
+			size += len(text)
+			if err := budget.CheckSize(int64(size)); err != nil {
+				return nil, err
+			}
+			values[i] = strings.Clone(text)
+		}
+		return values, nil
+	case float64:
+		if math.IsNaN(result) || math.IsInf(result, 0) {
+			return nil, fmt.Errorf("XPath %.200s returns %s: a value is missing, is not a number, or is divided by zero; append .catch(null) or .catch(0) if that is expected",
+				path, xpath.FormatNumber(result))
+		}
+		if result == 0 {
+			result = 0 // not -0
+		}
+		return []any{result}, nil
+	case string:
+		return []any{strings.Clone(result)}, nil
+	default:
+		return []any{result}, nil
+	}
+}

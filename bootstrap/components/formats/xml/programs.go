@@ -1,0 +1,202 @@
+package xml
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/program"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+func programOptions(name string, more []component.Option) []component.Option {
+	return append([]component.Option{
+		{Name: "program", Type: component.TypeString, Default: name, Doc: "The name or path of the program."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "1m", Doc: "The time for one message."},
+	}, more...)
+}
+
+var xsdSpec = component.Spec{
+	Name: "xsd", Summary: "Validates a document against an XML Schema, with xmllint.",
+	Options: programOptions("xmllint", []component.Option{
+		{Name: "schema", Type: component.TypeString, Required: true, Example: "order.xsd", Doc: "The schema file. What it imports or includes must be local files."},
+	}),
+}
+
+var xsltSpec = component.Spec{
+	Name: "xslt", Summary: "Transforms a document with an XSLT 1.0 stylesheet, with xsltproc.",
+	Options: programOptions("xsltproc", []component.Option{
+		{Name: "stylesheet", Type: component.TypeString, Required: true, Example: "order.xsl", Doc: "The stylesheet file. What it imports or includes must be local files."},
+		{Name: "parameters", Type: component.TypeMap, Doc: "String values for `xsl:param`, with `${! }`; at most 16 KiB together."},
+		{Name: "parameters-from", Type: component.TypeString,
+			Doc: "A Bloblang expression that returns an object with more parameters, such as `metadata()`. Keys that are not XML names are left out."},
+		{Name: "half-even", Type: component.TypeBool, Default: "false",
+			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. This applies to calls in the stylesheet file itself that have " +
+				"a literal picture and the default decimal format."},
+		noResultOption("if-empty",
+			"If the output is empty, `fail` fails the message, and `filter` drops it."),
+		{Name: "trust-paths", Type: component.TypeBool, Default: "false",
+			Doc: "Accept a stylesheet that computes the argument of `document()` or calls `dyn:evaluate`. A document could then " +
+				"choose a file to read."},
+	}),
+}
+
+// programConfig returns an error if any option has one, so that no program is started for it.
+func programConfig(options *component.Config, env component.Env) (program.Config, error) {
+	if options.Duration("timeout") <= 0 {
+		options.Errorf("timeout", "must be positive")
+	}
+	return program.Config{Dir: env.Dir, Launcher: child.LauncherOf(env), Program: options.String("program"), Timeout: options.Duration("timeout")}, options.Err()
+}
+
+func newXSD(options *component.Config, env component.Env) (native.Each, error) {
+	config, err := programConfig(options, env)
+	if err != nil {
+		return nil, err
+	}
+	schema, err := program.NewSchema(context.Background(), config, options.String("schema"))
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+		doc, err := parseForProgram(m)
+		if err == nil {
+			err = schema.Validate(ctx, doc)
+		}
+		if err != nil {
+			return nil, classify("XSD", err)
+		}
+		return service.MessageBatch{m}, nil
+	}, nil
+}
+
+// transformer is the service xslt.
+type transformer struct {
+	stylesheet *program.Stylesheet
+	parameters map[string]*service.InterpolatedString
+	// more returns further parameters. It may be nil.
+	more *bloblang.Executor
+	// filter drops a message whose result is empty, instead of failing it.
+	filter bool
+}
+
+func newXSLT(options *component.Config, env component.Env) (native.Each, error) {
+	config, err := programConfig(options, env)
+	if err != nil {
+		return nil, err
+	}
+	parameters := map[string]*service.InterpolatedString{}
+	for name, text := range options.Map("parameters") {
+		if !dom.IsQName(name) {
+			return nil, fmt.Errorf("parameters: %q cannot be the name of a parameter", name)
+		}
+		if parameters[name], err = service.NewInterpolatedString(text); err != nil {
+			return nil, fmt.Errorf("parameters: %s: %w", name, err)
+		}
+	}
+	stylesheet, err := program.NewStylesheet(context.Background(), config, options.String("stylesheet"), options.Bool("trust-paths"))
+	if err != nil {
+		return nil, err
+	}
+	if options.Bool("half-even") {
+		stylesheet = stylesheet.WithHalfEven()
+	}
+	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter}
+	if source := options.String("parameters-from"); source != "" {
+		if t.more, err = bloblang.Parse(source); err != nil {
+			return nil, fmt.Errorf("parameters-from: %w", err)
+		}
+	}
+	return func(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+		results, err := t.transform(ctx, m)
+		if err != nil {
+			return nil, classify("XSLT", err)
+		}
+		return results, nil
+	}, nil
+}
+
+func (t transformer) transform(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+	doc, err := parseForProgram(m)
+	if err != nil {
+		return nil, err
+	}
+	values, err := t.moreParameters(m)
+	if err != nil {
+		return nil, &program.DocumentError{Err: fmt.Errorf("parameters-from: %w", err)}
+	}
+	for name, parameter := range t.parameters {
+		if values[name], err = parameter.TryString(m); err != nil {
+			return nil, &program.DocumentError{Err: fmt.Errorf("parameter %s: %w", name, err)}
+		}
+	}
+	output, err := t.stylesheet.Transform(ctx, doc, values)
+	switch {
+	case err != nil:
+		return nil, err
+	case emptyResult.Match(output) && t.filter:
+		return nil, nil
+	case emptyResult.Match(output):
+		return nil, &program.DocumentError{Err: fmt.Errorf("the result is empty: %s. Correct the stylesheet, or set if-empty: %s to drop such messages",
+			describe(doc), choiceFilter)}
+	}
+	if err := budget.Grow(ctx, int64(len(output)-doc.Size())); err != nil {
+		return nil, err
+	}
+	m.SetBytes(output)
+	return service.MessageBatch{m}, nil
+}
+
+func (t transformer) moreParameters(m *service.Message) (map[string]string, error) {
+	values := map[string]string{}
+	if t.more == nil {
+		return values, nil
+	}
+	result, err := m.BloblangQueryValue(t.more)
+	if err != nil {
+		return nil, err
+	}
+	object, is := result.(map[string]any)
+	if !is {
+		return nil, errors.New("the result must be an object")
+	}
+	for name, value := range object {
+		if value != nil && name != "" && dom.NCNameLength(name) == len(name) {
+			values[name] = bloblang.ValueToString(value)
+		}
+	}
+	return values, nil
+}
+
+// emptyResult matches output that has only white space, with or without an XML declaration.
+var emptyResult = regexp.MustCompile(`^(?:<\?xml\s[^>]*>)?\s*$`)
+
+func parseForProgram(m *service.Message) (*dom.Document, error) {
+	doc, err := parseMessage(m, dom.Parse)
+	if err == nil {
+		err = doc.CheckPrefixes()
+	}
+	if err != nil {
+		return nil, &program.DocumentError{Err: err}
+	}
+	return doc, nil
+}
+
+// classify marks for the engine whether another attempt can help.
+func classify(step string, err error) error {
+	err = fmt.Errorf("%s: %w", step, err)
+	if _, is := errors.AsType[*program.DocumentError](err); is {
+		return &ports.ContentError{Err: err}
+	}
+	return &message.ExternalError{Err: err}
+}

@@ -1,0 +1,122 @@
+package xml
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The operators of the xml service. The first has the name and the options that it has in Redpanda Connect.
+const (
+	operatorToJSON   = "to_json"
+	operatorFromJSON = "from_json"
+	operatorSplit    = "split"
+)
+
+var xmlSpec = component.Spec{
+	Name: "xml", Summary: "Converts XML to JSON and back, or splits a document.",
+	Capabilities: component.Capabilities{Pure: true},
+	Options: []component.Option{
+		{Name: "operator", Type: component.TypeString, Default: operatorToJSON, Choices: []string{operatorToJSON, operatorFromJSON, operatorSplit},
+			Doc: "What the service does."},
+		{Name: "form", Type: component.TypeString, Default: string(xmljson.Simple),
+			Choices: []string{string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)},
+			Doc:     "For `to_json`. See [XML in JSON](#xml-in-json)."},
+		{Name: "cast", Type: component.TypeBool, Default: "false", Doc: "For `to_json`. Convert numbers, `true` and `false` from text."},
+		{Name: "lists", Type: component.TypeStrings, Doc: "For `to_json`. Elements that are a list even if there is only one."},
+		{Name: "path", Type: component.TypeString, Doc: "Required for `split`. An XPath expression. Each element that it selects becomes a part."},
+		{Name: "namespaces", Type: component.TypeMap, Doc: "For `split`. The namespaces of the prefixes in `path`: `{o: 'urn:orders'}`."},
+		noResultOption("if-none",
+			"For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message."),
+		{Name: "indent", Type: component.TypeString,
+			Doc: "For `from_json`. White space for each level, such as two spaces. Elements that contain text are not indented inside."},
+	},
+}
+
+func newXML(config *component.Config, _ component.Env) (native.Each, error) {
+	var apply native.Each
+	var err error
+	switch config.String("operator") {
+	case operatorToJSON:
+		apply, err = newToJSON(config)
+	case operatorFromJSON:
+		apply, err = newFromJSON(config)
+	case operatorSplit:
+		apply, err = newSplit(config)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+		results, err := apply(ctx, m)
+		if err != nil {
+			return nil, fmt.Errorf("XML: %w", err)
+		}
+		return results, nil
+	}, nil
+}
+
+func newToJSON(config *component.Config) (native.Each, error) {
+	options := xmljson.Options{Form: xmljson.Form(config.String("form")), Cast: config.Bool("cast"), Lists: config.Strings("lists")}
+	if err := options.Check(); err != nil {
+		return nil, err
+	}
+	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
+		doc, err := parseMessage(m, dom.Parse)
+		if err != nil {
+			return nil, err
+		}
+		text, err := xmljson.ToJSON(doc, options)
+		if err != nil {
+			return nil, err
+		}
+		m.SetBytes(text)
+		return service.MessageBatch{m}, nil
+	}, nil
+}
+
+func newFromJSON(config *component.Config) (native.Each, error) {
+	indent := config.String("indent")
+	if err := xmljson.CheckIndent(indent); err != nil {
+		return nil, err
+	}
+	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
+		value, err := orderedValue(m)
+		if err != nil {
+			return nil, err
+		}
+		text, err := xmljson.ToXML(value, indent)
+		if err != nil {
+			return nil, err
+		}
+		m.SetBytes(text)
+		return service.MessageBatch{m}, nil
+	}, nil
+}
+
+// orderedValue returns the content of a message for ToXML. A message can have JSON text, a parsed value or both. Only the text has the order
+// of the keys, and only the value that a mapping has built has types such as bytes. Text that was generated from a value has sorted keys.
+func orderedValue(m *service.Message) (any, error) {
+	if m.HasStructured() && !m.HasBytes() {
+		return m.AsStructured()
+	}
+	content, err := m.AsBytes()
+	if err != nil {
+		return nil, err
+	}
+	if content, err = charset.JSON(content); err != nil {
+		return nil, err
+	}
+	value, sorted, err := xmljson.ParseJSON(content)
+	if err == nil && sorted && m.HasStructured() {
+		return m.AsStructured()
+	}
+	return value, err
+}

@@ -1,0 +1,139 @@
+package xml
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// splitter makes a part of each element that a path selects.
+type splitter struct {
+	path *xpath.Expression
+	// filter drops a message without a match, instead of failing it.
+	filter bool
+	// byPrefix is set if the names in the path match by how an element is written, because no namespaces are given.
+	byPrefix bool
+}
+
+func newSplit(config *component.Config) (native.Each, error) {
+	source, namespaces, filter := config.String("path"), config.Map("namespaces"), config.String("if-none") == choiceFilter
+	if source == "" {
+		return nil, fmt.Errorf("operator %s requires a path, such as /orders/order", operatorSplit)
+	}
+	path, err := xpath.Compile(source, namespaces)
+	if err != nil {
+		return nil, err
+	}
+	if !path.SelectsNodes() {
+		return nil, fmt.Errorf("XPath %s returns a value, but %s requires elements", source, operatorSplit)
+	}
+	return splitter{path, filter, len(namespaces) == 0}.split, nil
+}
+
+func (s splitter) split(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+	doc, err := parseMessage(m, parseForXPath)
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.path.Evaluate(doc)
+	if err != nil {
+		return nil, err
+	}
+	nodes, _ := result.([]xpath.Node)
+	if len(nodes) == 0 && !s.filter {
+		return nil, fmt.Errorf("the path %s matches no element: %s. Correct path and namespaces, or set if-none: %s to drop such messages",
+			s.path, describe(doc), choiceFilter)
+	}
+	if err := budget.CheckParts(len(nodes)); err != nil {
+		return nil, err
+	}
+	if err := s.checkSpellings(doc, nodes); err != nil {
+		return nil, err
+	}
+	parts := make(service.MessageBatch, len(nodes))
+	// Nested matches and inherited namespaces can make the parts far larger than the document.
+	size, reserved := int64(0), int64(doc.Size())
+	for i, node := range nodes {
+		element, is := node.Element(doc)
+		if !is {
+			return nil, fmt.Errorf("the path %s matches a node that is not an element, and cannot become a document", s.path)
+		}
+		content := doc.Extract(element)
+		size += int64(len(content))
+		if err := errors.Join(ctx.Err(), budget.CheckSize(size)); err != nil {
+			return nil, err
+		}
+		if size > reserved {
+			if err := budget.Grow(ctx, int64(doc.Size())); err != nil {
+				return nil, err
+			}
+			reserved += int64(doc.Size())
+		}
+		parts[i] = m.Copy()
+		parts[i].SetBytes(content)
+	}
+	return parts, nil
+}
+
+// checkSpellings fails if the path has selected only elements without a prefix, and so has missed the same element with one.
+func (s splitter) checkSpellings(doc *dom.Document, selected []xpath.Node) error {
+	if !s.byPrefix {
+		return nil
+	}
+	type place struct{ namespace, name, parent string }
+	placeOf := func(n dom.Node) place {
+		return place{doc.Name(n).Namespace, doc.Name(n).Local(), doc.Name(doc.Parent(n)).Local()}
+	}
+	places := map[place]bool{}
+	for _, node := range selected {
+		element, is := node.Element(doc)
+		switch {
+		case !is || doc.Name(element).Namespace == "":
+		case doc.Name(element).Prefix() != "":
+			return nil // the path does not depend on prefixes, as with *
+		default:
+			places[placeOf(element)] = true
+		}
+	}
+	for n := dom.Root; len(places) > 0 && n < doc.End(dom.Root); n++ {
+		if name := doc.Name(n); doc.Kind(n) == dom.Element && name.Prefix() != "" && places[placeOf(n)] {
+			return doc.Errorf(n, `the path %s matches <%.80s> but not <%.80s>, which is in the same namespace; set namespaces: {"": %.200q}`,
+				s.path, name.Local(), name.Qualified, name.Namespace)
+		}
+	}
+	return nil
+}
+
+// describe names the root element and the first namespaces of a document.
+func describe(doc *dom.Document) string {
+	const maxNamespaces = 5
+	var root string
+	var namespaces, described []string
+	for n := dom.Root; n < doc.End(dom.Root) && len(namespaces) < maxNamespaces; n++ {
+		if doc.Kind(n) != dom.Element {
+			continue
+		}
+		name := doc.Name(n)
+		if root == "" {
+			root = name.Qualified
+		}
+		if name.Namespace != "" && !slices.Contains(namespaces, name.Namespace) {
+			namespaces = append(namespaces, name.Namespace)
+			described = append(described, fmt.Sprintf("<%.80s> is in the namespace %.200q", name.Qualified, name.Namespace))
+		}
+	}
+	if len(described) == 0 {
+		described = []string{"no element is in a namespace"}
+	}
+	return fmt.Sprintf("the root element is <%.80s>, and %s", root, strings.Join(described, ", "))
+}

@@ -1,0 +1,48 @@
+// Package xml provides the services xml, xsd and xslt, and the Bloblang methods for XML. The work is done in its subpackages: dom parses,
+// xpath selects, xmljson converts, and program runs xmllint and xsltproc.
+package xml
+
+import (
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Components returns the definitions of the services.
+func Components() []component.Definition {
+	return []component.Definition{native.Define(xmlSpec, newXML), native.Define(xsdSpec, newXSD), native.Define(xsltSpec, newXSLT)}
+}
+
+// parseMessage decodes the content of a message and parses it.
+func parseMessage(m *service.Message, parse func(string) (*dom.Document, error)) (*dom.Document, error) {
+	content, err := m.AsBytes()
+	if err != nil {
+		return nil, err
+	}
+	text, err := dom.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	return parse(text)
+}
+
+// parseForXPath parses a text whose names must be resolved.
+func parseForXPath(text string) (*dom.Document, error) {
+	doc, err := dom.ParseSequence(text)
+	if err != nil {
+		return nil, err
+	}
+	return doc, doc.CheckPrefixes()
+}
+
+// The values of the options that decide about a message for which a step has no result.
+const (
+	choiceFail   = "fail"
+	choiceFilter = "filter"
+)
+
+func noResultOption(name, doc string) component.Option {
+	return component.Option{Name: name, Type: component.TypeString, Default: choiceFail, Choices: []string{choiceFail, choiceFilter}, Doc: doc}
+}

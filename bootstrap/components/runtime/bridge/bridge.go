@@ -1,0 +1,93 @@
+// Package bridge runs the components of the public API, plugins/component, behind the ports of the engine. It converts messages and
+// failures in both directions, evaluates the options that contain Bloblang, and is the component.Host.
+package bridge
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Instance is a component that has been built, but not opened.
+type Instance struct {
+	Spec      component.Spec
+	Component component.Component
+	// Config has the options, with their positions.
+	Config *component.Config
+	// Unnamed drops the ids of a consumer's deliveries. See message.Request.
+	Unnamed bool
+
+	env         component.Env
+	expressions []evaluator
+	traits      component.Traits
+	// templates is nil unless the component renders them itself.
+	templates *templates
+}
+
+// Build makes an instance from parsed options. The error joins all *component.OptionError.
+func Build(definition component.Definition, config *component.Config, env component.Env) (*Instance, error) {
+	in := &Instance{Spec: definition.Spec, Config: config, env: env}
+	if in.Spec.RendersTemplates {
+		in.templates = compileTemplates(config)
+	}
+	in.expressions = compile(config, in.templates == nil)
+	built, err := definition.BuildParsed(config, env)
+	if err != nil {
+		return nil, err
+	}
+	in.Component, in.traits = built, TraitsOf(definition, config)
+	return in, nil
+}
+
+// Consumer returns the port of a consumer. memory may be nil.
+func (in *Instance) Consumer(memory *budget.Budget) ports.Consumer {
+	source, _ := in.Component.(component.Consumer) // Build has checked the kind
+	c := &consumer{port: port{in}, source: source, memory: memory}
+	if rescanner, is := source.(component.Rescanner); is {
+		return rescanningConsumer{c, rescanner}
+	}
+	return c
+}
+
+// Service returns the port of a service.
+func (in *Instance) Service() *Service {
+	step, _ := in.Component.(component.Service) // Build has checked the kind
+	return &Service{port: port{in}, step: step, opening: make(chan struct{}, 1)}
+}
+
+// Producer returns the port of a producer.
+func (in *Instance) Producer() ports.Producer { return &producer{port{in}} }
+
+// evaluates reports whether expressions may run on the messages of a call, and so write to them.
+func (in *Instance) evaluates() bool { return len(in.expressions) > 0 || in.templates != nil }
+
+// port is what the three kinds of ports have in common.
+type port struct{ in *Instance }
+
+func (p port) capabilities() component.Capabilities {
+	return component.CapabilitiesOf(p.in.Spec, p.in.Component)
+}
+
+// Open opens the component.
+func (p port) Open(ctx context.Context) error {
+	return p.failure(p.in.Component.Open(p.in.newHost(ctx, nil).attach(ctx)))
+}
+
+// Close closes the component.
+func (p port) Close(ctx context.Context) error { return p.failure(p.in.Component.Close(ctx)) }
+
+// Unconnected implements ports.Connector.
+func (p port) Unconnected() error {
+	if connector, is := p.in.Component.(component.Connector); is {
+		return connector.Unconnected()
+	}
+	return nil
+}
+
+// misuse is the error for a result that the API does not allow.
+func (p port) misuse(format string, args ...any) error {
+	return fmt.Errorf("%s: %s %s %s; report that to its author", p.in.env.Path, p.in.Spec.Kind, p.in.Spec.Name, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,157 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+type consumer struct {
+	port
+	source component.Consumer
+	memory *budget.Budget
+	// opened is the host of the last Open.
+	opened atomic.Pointer[host]
+}
+
+type rescanningConsumer struct {
+	*consumer
+	component.Rescanner
+}
+
+// Open implements ports.Consumer.
+func (c *consumer) Open(ctx context.Context) error {
+	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
+	c.opened.Store(h)
+	return c.failure(c.source.Open(component.WithHost(ctx, h)))
+}
+
+// Receive implements ports.Consumer.
+func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
+	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
+	if opened := c.opened.Load(); opened != nil {
+		h.opened = opened.opened
+	}
+	from, err := c.source.Receive(component.WithHost(ctx, h))
+	switch {
+	case errors.Is(err, component.ErrEndOfInput):
+		return nil, ports.ErrEndOfInput
+	case err != nil:
+		return nil, c.failure(err)
+	case from == nil:
+		return nil, c.misuse("returned neither a delivery nor an error")
+	}
+	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
+	delivery.Redelivered = from.Redelivered
+	if component.IsContent(from.Fault) {
+		delivery.Fault = &ports.ContentError{Err: from.Fault}
+	}
+	if reserved, is := from.Reservation.(*budget.Reservation); is {
+		delivery.Memory = reserved
+	} else if from.Reservation != nil {
+		from.Reservation.Release() // it is not of this budget, so the engine reserves the size itself
+	}
+	if len(from.Parts) == 0 || slices.Contains(from.Parts, nil) {
+		err = c.misuse("returned a delivery with a missing part")
+	} else if hasStream(from.Parts) && (!c.in.traits.Streams && !c.in.env.MayStream || len(from.Parts) > 1 || from.ID == "") {
+		err = c.misuse("returned a stream, which needs Traits.Streams or Env.MayStream, an ID and a single part")
+	}
+	if err != nil {
+		delivery.Memory.Release()
+		return nil, errors.Join(err, delivery.Settle(ctx, err))
+	}
+	parts := Import(from.Parts)
+	if c.in.Spec.Capabilities.SenderWaits {
+		message.Request{ID: from.ID, Digest: from.Digest}.AttachTo(parts) //nolint:contextcheck // parts have contexts of their own
+	}
+	if c.in.Unnamed {
+		delivery.MessageID, delivery.Digest = "", ""
+	}
+	if from.Reply != nil || from.Respond != nil {
+		parts, delivery.Settle = c.replier(parts, from, delivery.Settle) //nolint:contextcheck // parts have contexts of their own
+	}
+	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
+		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))
+	}
+	if stream := from.Parts[0].Stream; stream != nil {
+		parts[0].MetaSetMut(message.MetaByReference, true)
+		c.in.offerStream(delivery, stream)
+	}
+	delivery.Batch = message.NewBatch(parts)
+	return delivery, nil
+}
+
+// Import converts the content and the metadata of parts.
+func Import(parts []*component.Message) service.MessageBatch {
+	messages := make(service.MessageBatch, len(parts))
+	for i, part := range parts {
+		messages[i] = service.NewMessage(part.Content)
+		for key, value := range part.Metadata {
+			messages[i].MetaSetMut(key, value)
+		}
+	}
+	return messages
+}
+
+// replier returns parts that steps can reply to, and a settle that passes the response or the replies to the consumer before it
+// acknowledges the message.
+func (c *consumer) replier(
+	parts service.MessageBatch, from *component.Delivery, settle func(context.Context, error) error,
+) (service.MessageBatch, func(context.Context, error) error) {
+	parts, replies := parts.WithSyncResponseStore()
+	var made atomic.Pointer[ports.Response]
+	message.AttachResponder(parts, func(response ports.Response) { made.Store(&response) })
+	reply, respond := from.Reply, from.Respond // from has the content, which the engine may be done with long before
+	return parts, func(ctx context.Context, failure error) error {
+		switch response, messages := made.Load(), slices.Concat(replies.Read()...); {
+		case failure != nil:
+		case response != nil && respond != nil:
+			respond(ctx, component.Response(*response))
+		case response != nil:
+			reply(c.in.Export(ctx, service.MessageBatch{service.NewMessage(response.Content)}))
+		case len(messages) > 0 && reply != nil:
+			reply(c.in.Export(ctx, messages))
+		}
+		return settle(ctx, failure)
+	}
+}
+
+func (c *consumer) settler(settle func(context.Context, error) error) func(context.Context, error) error {
+	return func(ctx context.Context, failure error) error {
+		if settle == nil {
+			return nil
+		}
+		if failure != nil {
+			failure = settlement(failure)
+		}
+		return c.failure(settle(ctx, failure))
+	}
+}
+
+// Redelivers implements ports.Consumer.
+func (c *consumer) Redelivers() bool { return c.capabilities().Redelivers }
+
+// Backlog implements ports.Backlogger.
+func (c *consumer) Backlog() (ports.Backlog, bool) {
+	if backlogger, is := c.source.(component.Backlogger); is {
+		backlog, measured := backlogger.Backlog()
+		return ports.Backlog(backlog), measured
+	}
+	return ports.Backlog{}, false
+}
+
+// messageID returns the id under which the cluster knows a message that has this id in its source.
+func (in *Instance) messageID(id string) string {
+	if id == "" || in.Spec.QualifiedIDs {
+		return id
+	}
+	return in.env.Path + "@" + component.ShortID(id)
+}

@@ -1,0 +1,169 @@
+package bridge
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// evaluator is an option with Bloblang in it.
+type evaluator struct {
+	option string
+	// bind returns the function that evaluates the option for a part of a batch. Binding may cost as much as the batch has parts.
+	bind func(batch service.MessageBatch) func(i int) ([]any, error)
+}
+
+// compile parses the expressions in a configuration, optionally with its templates, and reports their errors to it.
+func compile(config *component.Config, withTemplates bool) (all []evaluator) {
+	config.Walk(func(path string, option component.Option, owner *component.Config) {
+		switch {
+		case withTemplates && option.Type == component.TypeTemplate && owner.String(option.Name) != "":
+			text := owner.String(option.Name)
+			template, err := parseTemplate(text, option.NotNull)
+			if err != nil {
+				owner.Errorf(option.Name, "%q: %v", text, err)
+				return
+			}
+			all = append(all, templateEvaluator(path, template))
+		case option.Type == component.TypeExpressions && len(owner.Strings(option.Name)) > 0:
+			expressions := owner.Strings(option.Name)
+			mapping, err := parseExpressions(expressions)
+			if err != nil {
+				owner.Errorf(option.Name, "%v", err)
+				return
+			}
+			all = append(all, evaluator{path, func(batch service.MessageBatch) func(int) ([]any, error) {
+				return func(i int) ([]any, error) { return query(path, mapping, len(expressions), batch[i]) }
+			}})
+		}
+	})
+	return all
+}
+
+// evaluate sets Evaluated in the part that belongs to each message.
+func (in *Instance) evaluate(messages service.MessageBatch, parts []*component.Message) {
+	for _, e := range in.expressions {
+		bound := e.bind(messages)
+		for i, part := range parts {
+			if part.Evaluated == nil {
+				part.Evaluated = make(map[string]component.Evaluation, len(in.expressions))
+			}
+			values, err := bound(i)
+			part.Evaluated[e.option] = component.Evaluation{Values: values, Err: component.Content(err)}
+		}
+	}
+}
+
+// Sample returns a part as a producer would get it, for component.Destination. It returns nil for nil.
+func (in *Instance) Sample(from *component.Message) *component.Message {
+	if from == nil {
+		return nil
+	}
+	m := service.NewMessage(from.Content)
+	setMetadata(m, from.Metadata)
+	m.MetaSetMut(ports.MetaMessageID, "0")
+	part := in.export(m, 0, metadataOf(m))
+	part.Key, part.Total = part.ID, 1
+	in.evaluate(service.MessageBatch{m}, []*component.Message{part})
+	return part
+}
+
+var interpolation = regexp.MustCompile(`\$\{!([^}]*)\}`)
+
+// parseTemplate parses a text so that NaN and infinity fail. With notNull, null fails too, except in an expression that contains a }.
+func parseTemplate(text string, notNull bool) (*service.InterpolatedString, error) {
+	parsed, err := service.NewInterpolatedString(text)
+	if err != nil {
+		return nil, err
+	}
+	if _, static := parsed.Static(); static {
+		return parsed, nil
+	}
+	if notNull {
+		strict := interpolation.ReplaceAllString(text, "$${!($1).not_null()}")
+		if _, err := service.NewInterpolatedString(strict); err == nil {
+			text = strict
+		}
+	}
+	return service.NewInterpolatedString(guard.CheckedText(text))
+}
+
+func templateEvaluator(option string, template *service.InterpolatedString) evaluator {
+	if text, static := template.Static(); static {
+		values := []any{text}
+		constant := func(int) ([]any, error) { return values, nil } //nolint:unparam // the signature is that of every evaluator
+		return evaluator{option, func(service.MessageBatch) func(int) ([]any, error) { return constant }}
+	}
+	return evaluator{option, func(batch service.MessageBatch) func(int) ([]any, error) {
+		executor := batch.InterpolationExecutor(template)
+		return func(i int) ([]any, error) {
+			text, err := executor.TryString(i)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", option, err)
+			}
+			return []any{text}, nil
+		}
+	}}
+}
+
+// parseExpressions returns a mapping that stores the result of expression i in the field "v" + i.
+func parseExpressions(expressions []string) (*bloblang.Executor, error) {
+	var all strings.Builder
+	var invalid []string
+	for i, expression := range expressions {
+		if _, err := bloblang.Parse("root.v = " + expression); err != nil {
+			text, _, _ := strings.Cut(err.Error(), "\n")
+			invalid = append(invalid, fmt.Sprintf("value %d, %q: want an expression of Bloblang, such as this.id or meta(\"message-id\"): %s", i+1, expression, text))
+		}
+		fmt.Fprintf(&all, "root.v%d = %s\n", i, expression)
+	}
+	if len(invalid) > 0 {
+		return nil, fmt.Errorf("%s", strings.Join(invalid, "\n"))
+	}
+	return bloblang.Parse(all.String())
+}
+
+// query returns the values that such a mapping yields for a message. A missing value is nil.
+func query(option string, mapping *bloblang.Executor, count int, m *service.Message) ([]any, error) {
+	result, err := message.Query(m, mapping)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", option, err)
+	}
+	var object map[string]any
+	if result != nil {
+		if root, err := result.AsStructured(); err == nil {
+			object, _ = root.(map[string]any)
+		}
+	}
+	values := make([]any, count)
+	for i := range values {
+		if values[i], err = publicValue(object["v"+strconv.Itoa(i)]); err != nil {
+			return nil, fmt.Errorf("value %d: %w", i+1, err)
+		}
+	}
+	return values, nil
+}
+
+// publicValue converts a value of Bloblang to a type that component.Message allows. A list or an object must be valid as JSON.
+func publicValue(value any) (any, error) {
+	switch value := value.(type) {
+	case json.Number, time.Time:
+		return value, nil
+	case []any, map[string]any:
+		return value, message.CheckValue(value)
+	case fmt.Stringer:
+		return value.String(), nil
+	}
+	return value, nil
+}

@@ -1,0 +1,151 @@
+package bridge
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The public formats are the engine's. This does not compile if only one side gets a new one.
+var _ = [1]struct{}{}[component.FormatNewest-component.Format(ports.NewestForms)]
+
+// host answers a component from the values that the engine puts into contexts.
+type host struct {
+	in *Instance
+	// call is the context of the current call. opened is that of Open for a consumer, and call for others. Only their values are used.
+	call, opened context.Context
+	memory       *budget.Budget
+	// messages are those of the call, by Message.Origin. grown is what Reserve has added to the reservation of their message.
+	messages service.MessageBatch
+	grown    atomic.Int64
+}
+
+func (in *Instance) newHost(ctx context.Context, messages service.MessageBatch) *host {
+	return &host{in: in, call: ctx, opened: ctx, messages: messages}
+}
+
+func (h *host) attach(ctx context.Context) context.Context { return component.WithHost(ctx, h) }
+
+// Export converts messages for a call of the component that is not one of the API. The context has their Host.
+func (in *Instance) Export(ctx context.Context, messages service.MessageBatch) (context.Context, []*component.Message) {
+	parts := make([]*component.Message, len(messages))
+	for i, m := range messages {
+		parts[i] = in.export(m, i, metadataOf(m))
+	}
+	return in.newHost(ctx, messages).attach(ctx), parts
+}
+
+// origins returns the messages that parts are, or were derived from.
+func (h *host) origins(parts []*component.Message) (service.MessageBatch, error) {
+	batch := make(service.MessageBatch, len(parts))
+	for i, part := range parts {
+		if part == nil || part.Origin < 0 || part.Origin >= len(h.messages) {
+			return nil, port{h.in}.misuse("passed a part that is not of this call")
+		}
+		batch[i] = h.messages[part.Origin]
+	}
+	return batch, nil
+}
+
+func (h *host) Reply(parts []*component.Message) error {
+	batch, err := h.origins(parts)
+	if err != nil {
+		return err
+	}
+	for i, part := range parts {
+		batch[i] = batch[i].Copy()
+		batch[i].SetBytes(part.Content)
+		setMetadata(batch[i], part.Metadata)
+	}
+	return batch.AddSyncResponse()
+}
+
+func (h *host) Respond(response component.Response) { ports.Respond(h.call, ports.Response(response)) }
+
+func (h *host) Retrying(failure error, pause time.Duration) {
+	if failure != nil {
+		ports.TriesAgain(h.call, failure, pause)
+	}
+}
+
+func (h *host) Leads() error {
+	if err := ports.StillLeads(h.call); err != nil {
+		return &alsoError{err, component.ErrNotLeading}
+	}
+	return nil
+}
+
+func (h *host) Stopping() context.Context { return ports.Stopping(h.call) }
+
+func (h *host) Draining() bool { return ports.IsLast(h.call) }
+
+func (h *host) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
+	if h.messages == nil {
+		return h.memory.Reserve(ctx, bytes)
+	}
+	share := growth{h}
+	if err := share.Grow(ctx, bytes); err != nil {
+		return nil, err
+	}
+	return share, nil
+}
+
+// growth is the reservation of the message in work, which the engine releases.
+type growth struct{ h *host }
+
+func (growth) Release() {}
+
+func (g growth) Grow(ctx context.Context, bytes int64) error {
+	waiting, cancel := context.WithCancel(g.h.call) // it has the reservation
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	err := budget.Grow(waiting, bytes) //nolint:contextcheck // ctx ends it
+	switch {
+	case err == nil:
+		g.h.grown.Add(bytes)
+	case ports.IsContent(err):
+		return component.Content(err)
+	}
+	return err
+}
+
+func (h *host) Format() component.Format { return component.Format(ports.FormsIn(h.opened)()) }
+
+func (h *host) InFlight(id string) bool {
+	return ports.HistoryIn(h.opened).Undelivered(h.in.messageID(id))
+}
+
+// Awaits implements component.Awaiter.
+func (h *host) Awaits(id string) bool {
+	awaiter, is := ports.HistoryIn(h.opened).(component.Awaiter)
+	return is && awaiter.Awaits(h.in.messageID(id))
+}
+
+func (h *host) Finished(ctx context.Context, id string) (bool, error) {
+	return ports.HistoryIn(h.opened).Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
+}
+
+func (h *host) Takeover() component.Takeover {
+	vacancy := ports.VacancyIn(h.opened)
+	return component.Takeover{Since: vacancy.Since, Mirrored: vacancy.Mirrored}
+}
+
+func (h *host) LoadState(context.Context) (string, error) {
+	if memory := ports.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
+		return memory.Recall(h.in.env.Path), nil
+	}
+	return "", nil
+}
+
+func (h *host) SaveState(ctx context.Context, state string) error {
+	if memory := ports.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
+		return memory.Remember(ctx, h.in.env.Path, state)
+	}
+	return nil
+}

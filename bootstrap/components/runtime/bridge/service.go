@@ -1,0 +1,212 @@
+package bridge
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Service is the port of a service. It opens the service for the first message, because the engine does not open services.
+type Service struct {
+	port
+	step component.Service
+	// opening is a lock that a waiting message can give up.
+	opening chan struct{}
+	open    atomic.Bool
+}
+
+// Pure implements ports.PureService.
+func (s *Service) Pure() bool { return s.capabilities().Pure }
+
+// Merges implements ports.MergingService.
+func (s *Service) Merges() bool { return s.in.Spec.Merges }
+
+func (s *Service) ensureOpen(ctx context.Context) error {
+	if s.open.Load() {
+		return nil
+	}
+	select {
+	case s.opening <- struct{}{}:
+		defer func() { <-s.opening }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.open.Load() {
+		return nil
+	}
+	err := s.Open(ctx)
+	s.open.Store(err == nil)
+	return err
+}
+
+// Close implements ports.Service.
+func (s *Service) Close(ctx context.Context) error {
+	s.open.Store(false)
+	return s.port.Close(ctx)
+}
+
+// Process implements ports.Service.
+func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
+	own, err := message.Own(batch)
+	if err != nil {
+		return nil, s.failure(err)
+	}
+	writes := message.WritesNowhere
+	if s.in.evaluates() {
+		writes = message.WritesAnywhere
+	}
+	given := message.Numbered(own.MessagesFor(writes)) //nolint:contextcheck // parts have contexts of their own
+	made, err := s.Run(ctx, given, nil, len(given), unchanged)
+	if err != nil || len(made) == 0 {
+		return nil, err
+	}
+	message.Trace([]service.MessageBatch{made}, len(given), unchanged) //nolint:contextcheck // as above
+	return own.Become(made), nil
+}
+
+func unchanged(err error) error { return err }
+
+// Path returns the place of the service in the adapter.
+func (s *Service) Path() string { return s.in.env.Path }
+
+// Run calls the service for some of the total parts that a step has got. indexes has their positions among those; nil means all parts
+// in order. The failure of a single part passes through convert before it is set on the part.
+func (s *Service) Run(
+	ctx context.Context, given service.MessageBatch, indexes []int, total int, convert func(error) error,
+) (service.MessageBatch, error) {
+	if err := s.ensureOpen(ctx); err != nil {
+		return nil, err
+	}
+	parts, err := s.exportAll(ports.AttemptOf(ctx), given, indexes, total)
+	if err != nil {
+		return nil, s.failure(err)
+	}
+	h := s.in.newHost(ctx, given)
+	results, err := s.step.Process(h.attach(ctx), parts)
+	reportAnswers(ctx, parts)
+	if err != nil {
+		return nil, s.failure(err)
+	}
+	return s.importAll(ctx, h, results, convert)
+}
+
+func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
+	term, err := parseTerm(attempt.Term)
+	if err != nil {
+		return nil, err
+	}
+	parts := make([]*component.Message, len(given))
+	for i, m := range given {
+		part := s.in.export(m, i, metadataOf(m))
+		part.Index, part.Total = attempt.Before+i, attempt.Before+total
+		if indexes != nil {
+			part.Index = attempt.Before + max(indexes[i], 0)
+		}
+		part.Term, part.PossibleDuplicate = term, attempt.Repeated
+		if attempt.MessageID != "" {
+			part.ID, part.Key = attempt.MessageID, attempt.MessageID+"!"+cmp.Or(s.in.env.Step, attempt.Step)+"/"+strconv.Itoa(part.Index+1)
+		}
+		parts[i] = part
+	}
+	s.in.evaluate(given, parts)
+	return parts, nil
+}
+
+// importAll makes each result from a copy of its origin, so that it keeps what the engine and the consumer have attached to that.
+func (s *Service) importAll(
+	ctx context.Context, h *host, results []*component.Message, convert func(error) error,
+) (service.MessageBatch, error) {
+	given := h.messages
+	if len(results) > len(given) {
+		if err := budget.CheckParts(len(results)); err != nil {
+			return nil, s.failure(err)
+		}
+	}
+	made, grown := make(service.MessageBatch, len(results)), 0
+	for i, result := range results {
+		if result == nil || result.Origin < 0 || result.Origin >= len(given) {
+			return nil, s.misuse("returned a part that is nil or has an invalid Origin")
+		}
+		m := given[result.Origin].Copy()
+		failure := result.Err
+		if failure == nil && s.changesContent(m, result) {
+			grown += len(result.Content)
+			failure = setContent(m, result)
+		}
+		if failure != nil {
+			m.SetError(convert(s.failure(failure)))
+		}
+		setMetadata(m, result.Metadata)
+		made[i] = m
+	}
+	return made, s.failure(budget.Grow(ctx, int64(grown)-h.grown.Load()))
+}
+
+// changesContent lets an unchanged part keep its parsed content.
+func (s *Service) changesContent(m *service.Message, result *component.Message) bool {
+	if result.Field != "" {
+		return true
+	}
+	if s.in.Spec.IgnoresContent {
+		return result.Content != nil
+	}
+	before, _ := m.AsBytes() // Benthos never returns an error
+	return !bytes.Equal(before, result.Content)
+}
+
+func setContent(m *service.Message, result *component.Message) error {
+	if result.Field == "" {
+		m.SetBytes(result.Content)
+		return nil
+	}
+	content, err := message.Structured(m)
+	if err != nil {
+		return component.Content(fmt.Errorf("field: the content is no JSON object: %w", err))
+	}
+	shared, is := content.(map[string]any)
+	if !is {
+		return component.Content(errors.New("field: the content is no JSON object"))
+	}
+	decoder := json.NewDecoder(bytes.NewReader(result.Content))
+	decoder.UseNumber() // a key may have more digits than a float64
+	var value any
+	if err := decoder.Decode(&value); err != nil || len(bytes.TrimSpace(result.Content[decoder.InputOffset():])) > 0 {
+		return component.Content(fmt.Errorf("field: the value for %s is not valid JSON", result.Field))
+	}
+	object := maps.Clone(shared)
+	object[result.Field] = value
+	m.SetStructured(object)
+	return nil
+}
+
+// setMetadata writes only the differences, because the first write copies the metadata of a message.
+func setMetadata(m *service.Message, metadata map[string]any) {
+	var removed []string
+	_ = m.MetaWalkMut(func(key string, _ any) error { // the walk ends with the first error, and there is none
+		if _, kept := metadata[key]; !kept {
+			removed = append(removed, key)
+		}
+		return nil
+	})
+	for _, key := range removed {
+		m.MetaDelete(key)
+	}
+	for key, value := range metadata {
+		if before, found := m.MetaGetMut(key); !found || !equal(before, value) {
+			m.MetaSetMut(key, value)
+		}
+	}
+}

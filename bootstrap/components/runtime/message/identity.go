@@ -1,0 +1,129 @@
+package message
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// PartID returns the idempotency key of a part, which is the same in every attempt, even after other parts of its batch are done. It
+// consists of the message id, the part number from the second part on, and "!error" for an on-error, which may have the same receiver. It
+// is empty if the message has no id. i counts from 0. forms is the message's format version for a receiver that 0.1.0 can write to, and
+// otherwise the newest.
+func PartID(messages service.MessageBatch, i int, forms ports.Forms) string {
+	id := MetaText(messages[i], ports.MetaMessageID)
+	if id == "" {
+		return ""
+	}
+	if place, _ := PlaceOf(messages, i); place > 0 {
+		id += filename.PartSeparator(id, component.Format(forms)) + strconv.Itoa(place+1)
+	}
+	if members, joined := messages[i].Context().Value(joinedKey{}).(string); joined {
+		id += members
+	}
+	if extension, extended := messages[i].Context().Value(extensionKey{}).(string); extended {
+		id += extension
+	}
+	if MetaText(messages[i], ports.MetaErrorStep) != "" {
+		id += "!error"
+	}
+	return id
+}
+
+// joinedKey is the key of what Joined adds to the PartID of a part.
+type joinedKey struct{}
+
+// extensionKey is the key of what ExtendKeys adds to the PartID of a part.
+type extensionKey struct{}
+
+// ExtendKeys adds its suffix to the PartID of each part.
+func (b *Batch) ExtendKeys(suffixes []string) {
+	b.messages = slices.Clone(b.messages)
+	for i, suffix := range suffixes {
+		if suffix != "" {
+			b.messages[i] = withValue(b.messages[i], extensionKey{}, suffix)
+		}
+	}
+}
+
+// repackedKey is the key of the mark that Repacked sets.
+type repackedKey struct{}
+
+// Repacked marks the parts for an output with an archive or an unarchive inside. A part that these create inherits the id and position of
+// its first source part only.
+func Repacked(messages service.MessageBatch) service.MessageBatch {
+	out := make(service.MessageBatch, len(messages))
+	for i, m := range messages {
+		out[i] = withValue(m, repackedKey{}, true)
+	}
+	return out
+}
+
+// Keys returns the PartID of each part, for a receiver behind processors. The key of a Repacked part includes a hash of its content, and
+// parts that would still have the same key are numbered. A part without an id has no key.
+func Keys(messages service.MessageBatch) []string {
+	keys, seen := make([]string, len(messages)), map[string]int{}
+	for i, m := range messages {
+		key := PartID(messages, i, ports.NewestForms)
+		if key == "" {
+			continue
+		}
+		if m.Context().Value(repackedKey{}) != nil {
+			content, _ := m.AsBytes() // without content the send fails
+			key += hashSuffix(content)
+		}
+		if seen[key]++; seen[key] > 1 {
+			key += hashSuffix([]byte(strconv.Itoa(seen[key])))
+		}
+		keys[i] = key
+	}
+	return keys
+}
+
+func hashSuffix(data []byte) string {
+	sum := sha256.Sum256(data)
+	return "+" + hex.EncodeToString(sum[:16])
+}
+
+// Members returns a suffix that distinguishes these parts from any other set of parts, or "" if all belong to one message. A batch of
+// several messages needs it after the id of the first: after a takeover that message may be in a batch with others.
+func Members(parts service.MessageBatch) string {
+	several := slices.ContainsFunc(parts, func(part *service.Message) bool {
+		return MetaText(part, ports.MetaMessageID) != MetaText(parts[0], ports.MetaMessageID)
+	})
+	if !several {
+		return ""
+	}
+	var ids []byte
+	for i := range parts {
+		ids = strconv.AppendQuote(ids, PartID(parts, i, ports.NewestForms))
+	}
+	return hashSuffix(ids)
+}
+
+// Joined returns the parts that processors have made of a batch, with the Members of that batch in their PartID. From the second part on
+// their index is in it, too: several may have been made of one.
+func Joined(made service.MessageBatch, members string) service.MessageBatch {
+	out := make(service.MessageBatch, len(made))
+	for i, m := range made {
+		suffix := members
+		if i > 0 {
+			suffix = hashSuffix([]byte(members + "/" + strconv.Itoa(i)))
+		}
+		out[i] = withValue(m, joinedKey{}, suffix)
+	}
+	return out
+}
+
+// MetaText is a metadata value of a part as text, "" if there is none.
+func MetaText(part *service.Message, key string) string {
+	value, _ := part.MetaGet(key)
+	return value
+}

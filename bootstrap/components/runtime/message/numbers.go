@@ -1,0 +1,83 @@
+package message
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+)
+
+// floatDigits is how many decimal digits a float64 always keeps.
+const floatDigits = 15
+
+// ExactFloat returns the float64 that is nearest to a JSON number, and whether writing it gives the same number again.
+func ExactFloat(number string) (float64, bool) {
+	f, err := strconv.ParseFloat(number, 64)
+	if err != nil {
+		return f, false
+	}
+	if len(number) <= floatDigits && !strings.ContainsAny(number, "eE") {
+		return f, true
+	}
+	return f, significant(number) == significant(strconv.FormatFloat(f, 'e', -1, 64))
+}
+
+// significant returns the significant digits of a number.
+func significant(number string) string {
+	if at := strings.IndexAny(number, "eE"); at >= 0 {
+		number = number[:at]
+	}
+	return strings.Trim(strings.Replace(number, ".", "", 1), "+-0")
+}
+
+// ParseJSON parses exactly one JSON document. A number becomes a float64 if floats is set and that loses nothing, else a json.Number.
+func ParseJSON(content []byte, floats bool) (any, error) {
+	text, err := charset.JSON(content)
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckParsedSize(text); err != nil {
+		return nil, err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	var value any
+	if err := decoder.Decode(&value); err != nil {
+		return nil, err
+	}
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
+		return nil, errors.New("there is more content after the document; for one document a line, split the lines first")
+	}
+	if !floats {
+		return value, nil
+	}
+	return mapNumbers(value, func(number json.Number) any {
+		// A long integer can be written the same as its float, and still differ from it: int64() would show that.
+		if f, exact := ExactFloat(string(number)); exact && (math.Abs(f) <= 1<<53 || strings.ContainsAny(string(number), ".eE")) {
+			return f
+		}
+		return number
+	}), nil
+}
+
+// mapNumbers replaces each json.Number in a value, in place.
+func mapNumbers(value any, by func(json.Number) any) any {
+	switch value := value.(type) {
+	case json.Number:
+		return by(value)
+	case map[string]any:
+		for key, inner := range value {
+			value[key] = mapNumbers(inner, by)
+		}
+	case []any:
+		for i, inner := range value {
+			value[i] = mapNumbers(inner, by)
+		}
+	}
+	return value
+}

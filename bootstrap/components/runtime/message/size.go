@@ -1,0 +1,174 @@
+package message
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+)
+
+var _ ports.Sized = (*Batch)(nil)
+
+// Size returns about how many bytes of content the parts have. It does not serialize structured content.
+func (b *Batch) Size() (size int64) {
+	for _, part := range b.messages {
+		if part.HasBytes() {
+			content, _ := part.AsBytes() // it has no errors
+			size += int64(len(content))
+		} else if part.HasStructured() {
+			value, _ := part.AsStructured() // it is parsed already
+			size += SizeOf(value)
+		}
+	}
+	return size
+}
+
+// SizeOf returns about how many bytes a structured value has as JSON.
+func SizeOf(value any) (size int64) {
+	switch value := value.(type) {
+	case string:
+		return int64(len(value)) + 2
+	case []byte:
+		return int64(len(value)) + 2
+	case []any:
+		for _, element := range value {
+			size += SizeOf(element) + 1
+		}
+		return size + 2
+	case map[string]any:
+		for key, element := range value {
+			size += int64(len(key)) + SizeOf(element) + 4
+		}
+		return size + 2
+	}
+	return 4
+}
+
+// exceeds reports whether a value has more than limit bytes as JSON, with indent bytes of indentation for each level. It stops at the
+// limit, so it is quick for a value that refers to the same large value many times.
+func exceeds(value any, indent, limit int64) bool {
+	var walk func(value any, depth int64) bool
+	walk = func(value any, depth int64) bool {
+		limit -= 1 + 2*depth*indent
+		switch value := value.(type) {
+		case []any:
+			return slices.ContainsFunc(value, func(element any) bool { return walk(element, depth+1) }) || limit < 0
+		case map[string]any:
+			for key, element := range value {
+				if limit -= int64(len(key)) + 3; walk(element, depth+1) {
+					return true
+				}
+			}
+		case string, []byte:
+			limit -= SizeOf(value)
+		default:
+			limit--
+		}
+		return limit < 0
+	}
+	return walk(value, 0)
+}
+
+// CheckWrittenSize returns a *budget.LimitError if a value would exceed the limit for results when it is written as JSON or YAML, with
+// indent bytes of indentation for each level.
+func CheckWrittenSize(value any, indent int) error {
+	if limit := budget.CurrentLimits().Size; exceeds(value, int64(indent), limit) {
+		return budget.CheckSize(limit + 1)
+	}
+	return nil
+}
+
+// About how many bytes of memory parsed values need, apart from their text.
+const (
+	objectMemory = 336
+	valueMemory  = 40
+)
+
+// checkMemory returns a *budget.LimitError if parsed values would need too much memory. They may have four times the limit for the size
+// of a result, which by default is half of the node's memory.
+func checkMemory(memory int64) error {
+	if err := budget.CheckSize(memory / 4); err != nil {
+		return fmt.Errorf("the values would need about %d bytes of memory, of which a quarter counts: %w", memory, err)
+	}
+	return nil
+}
+
+// JSONCounts counts the elements of a JSON text.
+type JSONCounts struct {
+	// Objects is the number of objects, Members the number of their keys, and Values about the number of all values.
+	Objects, Members, Values int64
+}
+
+// CountJSON counts without parsing. The result means nothing for a text that is not JSON.
+func CountJSON(text []byte) (counts JSONCounts) {
+	quoted := false
+	for at := 0; at < len(text); at++ {
+		switch c := text[at]; {
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+			if c == '\\' {
+				at++
+			}
+		case c == '{':
+			counts.Objects++
+		case c == ':':
+			counts.Members++
+		case c == ',', c == '[':
+			counts.Values++
+		}
+	}
+	return counts
+}
+
+// CheckParsedSize returns a *budget.LimitError if a JSON text would need too much memory when it is parsed: [{},{},{}] needs more than a
+// hundred times its size.
+func CheckParsedSize(text []byte) error {
+	if int64(len(text))*objectMemory < budget.CurrentLimits().Size {
+		return nil
+	}
+	if start := bytes.TrimLeft(text, charset.BOM+" \t\r\n"); len(start) == 0 || start[0] != '[' && start[0] != '{' {
+		return nil
+	}
+	counts := CountJSON(text)
+	if err := checkMemory(int64(len(text)) + counts.Objects*objectMemory + counts.Values*valueMemory); err != nil {
+		return fmt.Errorf("the JSON is too large to be parsed at once (unarchive splits it without that): %w", err)
+	}
+	return nil
+}
+
+// CheckYAMLSize returns a *budget.LimitError if a YAML document exceeds the limit for results once its aliases are expanded.
+func CheckYAMLSize(document *yaml.Node) error {
+	limit := budget.CurrentLimits().Size
+	anchors := map[*yaml.Node]int64{}
+	var measure func(node *yaml.Node) int64
+	measure = func(node *yaml.Node) int64 {
+		if node.Alias != nil {
+			return anchors[node.Alias] // an anchor comes before its aliases; package yaml refuses one that contains itself
+		}
+		size := int64(len(node.Value)) + 2
+		for _, child := range node.Content {
+			size = min(size+measure(child), limit+1)
+		}
+		if node.Anchor != "" {
+			anchors[node] = size
+		}
+		return size
+	}
+	return budget.CheckSize(measure(document))
+}
+
+// CheckYAMLText returns a *budget.LimitError if a YAML text would need too much memory when it is parsed.
+func CheckYAMLText(text []byte) error {
+	const nodeMemory = 200 // a yaml.Node, and the value that is made of it
+	var nodes int64
+	for _, separator := range []string{"\n", ",", ":", "- ", "[", "{"} {
+		nodes += int64(bytes.Count(text, []byte(separator)))
+	}
+	return checkMemory(nodes * nodeMemory)
+}

@@ -1,0 +1,129 @@
+package message_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"google.golang.org/protobuf/proto"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
+)
+
+func limitResults(t *testing.T, size int64) {
+	t.Helper()
+	before := budget.CurrentLimits()
+	budget.SetLimits(budget.Limits{Size: size, Parts: before.Parts})
+	t.Cleanup(func() { budget.SetLimits(before) })
+}
+
+func isLimit(err error) bool { return errors.As(err, new(*budget.LimitError)) }
+
+// Each call is refused for a message of a few kilobytes, and works for a small one.
+func TestMethodsThatEnlarge(t *testing.T) {
+	limitResults(t, 50_000)
+	input := func(n int) map[string]any {
+		var list, deep any = make([]any, n), make([]any, n)
+		for range n / 2 {
+			deep = map[string]any{"key": deep}
+		}
+		words := make([]any, n)
+		for i := range words {
+			words[i] = "w"
+		}
+		return map[string]any{"text": strings.Repeat("a,", 3*n), "list": list, "words": words, "deep": deep, "verbs": strings.Repeat("%3[1]v", n)}
+	}
+	for call, want := range map[string]string{
+		`this.text.replace_all("a", this.text).length()`:                 "78",
+		`this.text.replace("", this.text).length()`:                      "168",
+		`this.text.replace_all_many(["a", this.text, ",", ""]).length()`: "36",
+		`this.text.re_replace_all("(a)", "${1}" + this.text).length()`:   "84",
+		`this.text.re_replace(".+", "$0".repeat(this.text.length()))`:    `"` + strings.Repeat("a,", 72) + `"`,
+		`(this.text + this.text).split(",").slice(6)`:                    `["a","a","a","a","a","a",""]`,
+		`this.text.bytes().split("").index(0).type()`:                    `"bytes"`,
+		`this.words.join(this.text)`:                                     `"wa,a,a,a,a,a,w"`,
+		`this.verbs.format(this.text)`:                                   `"a,a,a,a,a,a,a,a,a,a,a,a,"`,
+		`this.text.re_find_all("a").length()`:                            "6",
+		`this.text.re_find_all_submatch("(a)(,)").index(0)`:              `["a,","a",","]`,
+		`this.text.re_find_all_object("(?P<it>\\w)").index(0)`:           `{"0":"a","it":"a"}`,
+		`this.without("deep", "words", "verbs").explode("list")`:         `[{"list":null,"text":"a,a,a,a,a,a,"},{"list":null,"text":"a,a,a,a,a,a,"}]`,
+		`this.deep.collapse()`:                                           `{"key.0":null,"key.1":null}`,
+		`this.words.enumerated().index(1)`:                               `{"index":1,"value":"w"}`,
+		`this.text.repeat(this.list.length()).length()`:                  "24",
+		`range(0, this.text.length() * 10).length()`:                     "120",
+	} {
+		query, err := bloblang.Parse("root = " + call)
+		must(t, err)
+		result, err := query.Query(input(2))
+		if text, _ := json.Marshal(result); err != nil || string(text) != want {
+			t.Errorf("%s: %s, %v; want %s", call, text, err, want)
+		}
+		if _, err := query.Query(input(1000)); !isLimit(err) {
+			t.Errorf("%s of a large message: %v", call, err)
+		}
+	}
+}
+
+func TestSizesOfValues(t *testing.T) {
+	limitResults(t, 50_000)
+	var doubled, deep any = "x", "x"
+	for range 200 {
+		doubled, deep = []any{doubled, doubled}, []any{deep}
+	}
+	aliases := func(n int) error {
+		var node yaml.Node
+		must(t, yaml.Unmarshal([]byte("a: &a "+strings.Repeat("x", 1000)+"\nb: &b [*a, *a, *a]\nc: ["+strings.Repeat("*b, ", n)+"]"), &node))
+		return message.CheckYAMLSize(&node)
+	}
+	for name, c := range map[string]struct{ good, bad error }{
+		"shared values": {message.CheckWrittenSize([]any{deep, deep}, 0), message.CheckWrittenSize(doubled, 0)},
+		"indentation":   {message.CheckWrittenSize(deep, 1), message.CheckWrittenSize(deep, 4)},
+		"aliases":       {aliases(10), aliases(20)},
+		"YAML nodes":    {message.CheckYAMLText(bytes.Repeat([]byte("[],"), 100)), message.CheckYAMLText(bytes.Repeat([]byte("[],"), 1000))},
+		"JSON objects": {
+			message.CheckParsedSize([]byte(`["\"` + strings.Repeat("{},", 1000) + `"]`)), message.CheckParsedSize([]byte("[" + strings.Repeat("{},", 1000) + "1]")),
+		},
+	} {
+		if c.good != nil || !isLimit(c.bad) {
+			t.Errorf("%s: %v within the limit, %v beyond it", name, c.good, c.bad)
+		}
+	}
+}
+
+// The payload is byte for byte what package proto writes, and the limit is exact.
+func TestMarshalUpTo(t *testing.T) {
+	var batches []ports.Batch
+	for _, parts := range []int{1, 0, 1500, 2} {
+		var messages service.MessageBatch
+		for i := range parts {
+			messages = append(messages, service.NewMessage(bytes.Repeat([]byte("x"), i%200)))
+			messages[i].MetaSetMut("number", fmt.Sprint(i))
+		}
+		batches = append(batches, message.NewBatch(messages))
+	}
+	for _, forms := range []ports.Forms{0, ports.NewestForms} {
+		payload, err := message.Codec{}.Marshal(batches, forms)
+		must(t, err)
+		var parsed mirrorv1.Payload
+		must(t, proto.Unmarshal(payload, &parsed))
+		again, err := proto.MarshalOptions{Deterministic: true}.Marshal(&parsed)
+		must(t, err)
+		if !bytes.Equal(payload, again) || cap(payload) != len(payload) || string(parsed.GetBatches()[2].GetParts()[1499].GetMeta()[0].GetValue()) != "1499" {
+			t.Errorf("forms %d: %d bytes in a buffer of %d; package proto writes %d", forms, len(payload), cap(payload), len(again))
+		}
+		_, err = message.Codec{}.MarshalUpTo(batches, forms, int64(len(payload)))
+		must(t, err)
+		if _, err := (message.Codec{}).MarshalUpTo(batches, forms, int64(len(payload)-1)); !errors.Is(err, ports.ErrPayloadTooLarge) {
+			t.Errorf("one byte above the limit: %v", err)
+		}
+	}
+}

@@ -1,0 +1,166 @@
+// Package track reads from a message what the history finds it by: where it came from, and its business keys.
+package track
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+const (
+	// maxValue is the length of the longest value of a key, in bytes. A longer one is omitted.
+	maxValue = 256
+	// maxValues is how many values one key of a message can have, and maxBytes the size of those that are found at one step.
+	maxValues = 10_000
+	maxBytes  = 256 << 10
+	// maxMisses is after how many parts without any value a key counts as absent at this step.
+	maxMisses = 100
+)
+
+// Tracker implements ports.Tracker for one workflow.
+type Tracker struct {
+	origin origin
+	keys   []key
+	hide   func(string) string
+}
+
+type key struct {
+	name  string
+	query *bloblang.Executor
+}
+
+var _ ports.Tracker = (*Tracker)(nil)
+
+// New parses the business keys of a consumer's workflow. hide removes secrets from a text.
+func New(source document.Source, consumer ports.Spec, hide func(string) string) (*Tracker, []error) {
+	t := &Tracker{origin: originOf(consumer.Type), hide: hide}
+	if consumer.Track == nil {
+		return t, nil
+	}
+	var faults []error
+	for name, node := range document.Pairs(consumer.Track) {
+		if strings.Contains(node.Value, "${!") {
+			faults = append(faults, source.Fault(node.Line, "track.%s: %q: want an expression of Bloblang without ${! }, such as this.order.id", name.Value, node.Value))
+			continue
+		}
+		query, err := bloblang.Parse("root.value = " + node.Value)
+		if err != nil {
+			reason, _, _ := strings.Cut(err.Error(), "\n")
+			faults = append(faults, source.Fault(node.Line, "track.%s: %q: %s", name.Value, node.Value, strings.TrimRight(reason, ": ")))
+			continue
+		}
+		t.keys = append(t.keys, key{name.Value, query})
+	}
+	return t, faults
+}
+
+// Hide implements ports.Tracker.
+func (t *Tracker) Hide(text string) string { return t.hide(text) }
+
+// Origin implements ports.Tracker.
+func (t *Tracker) Origin(batch ports.Batch) (file, source string) {
+	file, source = t.origin(batch)
+	return t.hide(file), t.hide(source)
+}
+
+// collector gathers the distinct values of one key.
+type collector struct {
+	ports.Key
+	seen map[string]bool
+}
+
+// Keys implements ports.Tracker. An expression that fails gives no value, because a later service may make the message readable.
+func (t *Tracker) Keys(batches []ports.Batch, found uint64) ([]ports.Key, uint64) {
+	if found == 1<<len(t.keys)-1 {
+		return nil, found
+	}
+	collectors, room, parts := make([]collector, len(t.keys)), maxBytes, 0
+	for _, batch := range batches {
+		own, err := message.Own(batch)
+		if err != nil {
+			continue
+		}
+		for p := range own.Parts() {
+			var part *service.Message
+			for i, key := range t.keys {
+				c := &collectors[i]
+				if found&(1<<i) != 0 || len(c.Values) == 0 && parts >= maxMisses || c.Omitted && (room < maxValue || len(c.Values) == maxValues) {
+					continue
+				}
+				if part == nil {
+					part = copyWithoutCredentials(own, p)
+				}
+				t.collect(c, evaluate(key.query, part), &room)
+			}
+			parts++
+		}
+	}
+	var keys []ports.Key
+	for i, c := range collectors {
+		if len(c.Values) > 0 || c.Omitted {
+			c.Name = t.keys[i].name
+			keys, found = append(keys, c.Key), found|1<<i
+		}
+	}
+	return keys, found
+}
+
+// copyWithoutCredentials returns a part that an expression may write to.
+func copyWithoutCredentials(batch *message.Batch, i int) *service.Message {
+	part := message.NewBatch(batch.LendRange(i, i+1, message.WritesInside))
+	part.DropCredentials(nil)
+	return part.View()[0]
+}
+
+func evaluate(query *bloblang.Executor, part *service.Message) any {
+	result, err := message.Query(part, query)
+	if err != nil || result == nil {
+		return nil
+	}
+	root, _ := result.AsStructured() // nil after an error
+	object, _ := root.(map[string]any)
+	return object["value"]
+}
+
+// collect adds a value, or the items of a list.
+func (t *Tracker) collect(c *collector, value any, room *int) {
+	var text string
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			t.collect(c, item, room)
+		}
+	case string:
+		text = value
+	case []byte:
+		text = string(value)
+	case float64:
+		text = strconv.FormatFloat(value, 'f', -1, 64)
+	case time.Time:
+		text = value.Format(time.RFC3339Nano)
+	case bool, int, int64, uint64, fmt.Stringer: // the last is a number as it stands in JSON
+		text = fmt.Sprint(value)
+	}
+	switch text = t.hide(text); {
+	case text == "" || c.seen[text] || len(c.Values) > 0 && c.Values[0] == text:
+	case len(text) > min(maxValue, *room) || len(c.Values) == maxValues || !utf8.ValidString(text):
+		c.Omitted = true
+	default:
+		text = strings.Clone(text) // it may be a piece of a large content
+		if c.Values, *room = append(c.Values, text), *room-len(text); len(c.Values) == 2 {
+			c.seen = map[string]bool{}
+		}
+		if c.seen != nil {
+			c.seen[text] = true
+		}
+	}
+}

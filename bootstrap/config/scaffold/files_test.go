@@ -1,0 +1,88 @@
+package scaffold_test
+
+import (
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
+)
+
+// load writes a configuration, and reads it as a node does.
+func load(t *testing.T, networks []scaffold.Network, options scaffold.Options) *config.Config {
+	t.Helper()
+	options.Dir = t.TempDir()
+	if options.Join.IsValid() {
+		options.Key = load(t, networks, scaffold.Options{}).FailoverKeyFile
+	}
+	if _, err := scaffold.Write(scaffold.Machine{Hostname: "a", Networks: networks}, options); err != nil {
+		t.Fatal(err)
+	}
+	cfg, warnings, err := config.Load(config.Options{File: filepath.Join(options.Dir, "bootstrap.properties"), Search: []string{options.Dir}})
+	if err != nil || len(warnings) > 0 {
+		t.Fatalf("%v; warnings: %q", err, warnings)
+	}
+	return cfg
+}
+
+func TestRecommendedCluster(t *testing.T) {
+	t.Parallel()
+	node := load(t, networks, scaffold.Options{Members: 3})
+	if node.FailoverMembers != 3 || node.Witness || node.Properties()["cachesync.store"] != "disk" || node.Properties()["failover.interface"] != "eth0" ||
+		node.Management.Listen != "127.0.0.1:9180" || !node.Management.Fallback {
+		t.Errorf("a node: %v", node.Properties())
+	}
+	witness := load(t, networks, scaffold.Options{Members: 3, Witness: true, NodeID: "Third"})
+	if witness.FailoverMembers != 3 || !witness.Witness || witness.NodeID != "Third" || witness.AdapterFile != "" {
+		t.Errorf("a witness: %v", witness.Properties())
+	}
+}
+
+func TestProgramKeepsItsArguments(t *testing.T) {
+	t.Parallel()
+	program := []string{"/opt/my app/run", "-Dx=1", "", `it's "quoted"`, `C:\new\table`, "${HOME} $1", "größe", "#", " "}
+	if got := load(t, networks, scaffold.Options{Program: program}).Workload.Command; !slices.Equal(got, program) {
+		t.Errorf("got %q, want %q", got, program)
+	}
+}
+
+func TestIPv6(t *testing.T) {
+	t.Parallel()
+	only6 := []scaffold.Network{network("lo", "127.0.0.1/8"), network("eth0", "fe80::5/64"), network("eth0", "fd00:9::5/64")}
+	both := append(slices.Clone(only6), network("eth0", "10.0.0.5/24"))
+	routed4, routed6 := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	for _, c := range []struct {
+		networks []scaffold.Network
+		join     netip.Addr
+		want     string
+	}{
+		{only6, netip.Addr{}, "[fd00:9::5]:2710"},
+		{both, netip.Addr{}, "10.0.0.5:2710"},
+		{both, routed6, "[fd00:9::5]:2710;[2001:db8::1]:2710"},
+		{only6, scaffold.Reachable(only6, []netip.Addr{routed4, routed6}), "[fd00:9::5]:2710;[2001:db8::1]:2710"},
+		{both, scaffold.Reachable(both, []netip.Addr{routed6, routed4}), "10.0.0.5:2710;192.0.2.1:2710"},
+	} {
+		if got := load(t, c.networks, scaffold.Options{Join: c.join}).Properties()["failover.tcp.peers"]; got != c.want {
+			t.Errorf("the peers are %s, want %s", got, c.want)
+		}
+	}
+	_, err := scaffold.Write(scaffold.Machine{Networks: only6}, scaffold.Options{Dir: t.TempDir(), Join: routed4})
+	if err == nil || !strings.Contains(err.Error(), "cannot reach") {
+		t.Errorf("joining an IPv4 node from an IPv6 machine: %v", err)
+	}
+}
+
+func TestRefusedOptions(t *testing.T) {
+	t.Parallel()
+	for _, options := range []scaffold.Options{
+		{Members: 2}, {Members: -1}, {Members: 10}, {Witness: true}, {Members: 3, Witness: true, Program: []string{"x"}},
+		{Program: []string{""}}, {Program: []string{"sh", "a\nb"}}, {NodeID: "a\nb=c"},
+	} {
+		if options.Validate() == nil {
+			t.Errorf("accepted: %+v", options)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package scaffold_test
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
+)
+
+func network(name, address string) scaffold.Network {
+	prefix := netip.MustParsePrefix(address)
+	return scaffold.Network{Interface: name, Address: prefix.Addr(), Prefix: prefix.Masked()}
+}
+
+var networks = []scaffold.Network{
+	network("lo", "127.0.0.1/8"), network("docker0", "172.17.0.1/16"), network("eth0", "10.0.0.5/24"), network("eth1", "192.168.7.5/24"),
+}
+
+func TestTwoMachines(t *testing.T) {
+	t.Parallel()
+	first, second := t.TempDir(), t.TempDir()
+	one, err := scaffold.Write(scaffold.Machine{Hostname: "Orders 1", Networks: networks}, scaffold.Options{Dir: first})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if one.NodeID != "orders-1" || one.Network.Interface != "eth0" || len(one.Others) != 1 || !one.NewKey {
+		t.Errorf("the first machine: %+v", one)
+	}
+	join := scaffold.Options{Dir: second, Join: netip.MustParseAddr("192.168.7.9")}
+	machine := scaffold.Machine{Hostname: "orders2", Networks: networks}
+	if _, err := scaffold.Write(machine, join); !errors.Is(err, scaffold.ErrNoKey) {
+		t.Fatalf("joined without a key: %v", err)
+	}
+	key, err := os.ReadFile(filepath.Join(first, "cluster.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(second, "cluster.key"), key, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	two, err := scaffold.Write(machine, join)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if two.Cluster != one.Cluster || two.NewKey || two.Network.Interface != "eth1" {
+		t.Errorf("the second machine: %+v; the cluster is %s", two, one.Cluster)
+	}
+	third := scaffold.Options{Dir: t.TempDir(), Join: join.Join, Key: filepath.Join(first, "cluster.key")}
+	if three, err := scaffold.Write(machine, third); err != nil || three.Cluster != one.Cluster || three.NewKey {
+		t.Errorf("with a copy of the key elsewhere: %+v, %v", three, err)
+	}
+	if copied, err := os.ReadFile(filepath.Join(third.Dir, "cluster.key")); err != nil || len(copied) == 0 {
+		t.Errorf("the key was not copied: %v", err)
+	}
+	text, err := os.ReadFile(filepath.Join(second, "bootstrap.properties"))
+	if want := "failover.tcp.peers=192.168.7.5:2710;192.168.7.9:2710\n"; err != nil || !strings.Contains(string(text), want) {
+		t.Errorf("no %q in: %s%v", want, text, err)
+	}
+}
+
+func TestNothingIsOverwritten(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	machine := scaffold.Machine{Hostname: "a", Networks: networks}
+	if err := os.WriteFile(filepath.Join(dir, "adapter.yaml"), []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := scaffold.Write(machine, scaffold.Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "adapter.yaml is there already") {
+		t.Errorf("the error is %v", err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "cluster.key")); err == nil {
+		t.Error("a key was made all the same")
+	}
+}
+
+func TestNoNetwork(t *testing.T) {
+	t.Parallel()
+	_, err := scaffold.Write(scaffold.Machine{Hostname: "a", Networks: networks[:2]}, scaffold.Options{Dir: t.TempDir()})
+	if err == nil || !strings.Contains(err.Error(), "no network") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -1,0 +1,190 @@
+package versions
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/diff"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// A diff is made of the parsed files, not of their text. In the text a credential can be quoted, escaped, folded over lines, behind an
+// alias or in a comment; in the tree it is one value.
+
+// maxDiff limits the bytes of a diff.
+const maxDiff = 256 << 10
+
+var (
+	// changeMark follows a hidden text while the files are compared, so that a changed credential is a changed line.
+	changeMark = regexp.MustCompile(`_hidden_[0-9a-f]{64}_`)
+	// hunkHeader has line numbers, which are not those of the files.
+	hunkHeader = regexp.MustCompile(`(?m)^@@ .* @@$`)
+	// keyArgument matches the key in a call of a Bloblang method that signs or encrypts.
+	keyArgument = regexp.MustCompile(`(?:(?:hash|(?:en|de)crypt_aes)\([^,()]*,|jwt_\w+\()\s*(?:\w+:\s*)?"([^"]+)"`)
+	// onlyVariable matches a value that names a credential and does not contain it.
+	onlyVariable = regexp.MustCompile(`^(?:[A-Z][a-z]+ )?\$\{[\w.]+(?:\|\w+)?\}$`)
+)
+
+// Diff returns how the settings of two versions differ, in the unified format. It has no comments, variables are not replaced, and
+// credentials are hidden.
+func Diff(before, after []spec.Source) string {
+	hide := hider{values: map[string]bool{}}
+	for _, source := range slices.Concat(before, after) {
+		hide.learn(source)
+	}
+	var out strings.Builder
+	out.WriteString(hide.diff(after[0].Path, before[0], after[0]))
+	for _, source := range after[1:] {
+		out.WriteString(hide.diff(source.Path, included(before, source.Path), source))
+	}
+	for _, source := range before[1:] {
+		if included(after, source.Path).Text == nil {
+			out.WriteString(hide.diff(source.Path, source, spec.Source{}))
+		}
+	}
+	text := out.String()
+	if len(text) > maxDiff {
+		end := strings.LastIndexByte(text[:maxDiff], '\n') + 1
+		text = fmt.Sprintf("%s(%d more lines of the diff are not shown)\n", text[:end], strings.Count(text[end:], "\n"))
+	}
+	return text
+}
+
+// included returns an included file; the zero value if the version has none of that name.
+func included(sources []spec.Source, path string) spec.Source {
+	if i := slices.IndexFunc(sources[1:], func(s spec.Source) bool { return s.Path == path }); i >= 0 {
+		return sources[1+i]
+	}
+	return spec.Source{}
+}
+
+// hider has the credentials of all files of both versions.
+type hider struct {
+	secrets secrets.Secrets
+	// values are those of secret settings. Unlike secrets they include short ones, which an alias may repeat under another key.
+	values map[string]bool
+}
+
+func (h *hider) learn(source spec.Source) {
+	root := source.Tree()
+	visit(root, "", "", func(parent, key string, n *yaml.Node) {
+		if n.Kind == yaml.SequenceNode && strings.HasSuffix(key, "args") {
+			var arguments []string
+			for _, item := range n.Content {
+				arguments = append(arguments, item.Value)
+			}
+			h.add(redact.InCommand(arguments))
+		}
+		if n.Kind == yaml.ScalarNode {
+			found := secrets.InScalar(parent, key, n.Value)
+			if slices.Contains(found, n.Value) {
+				h.values[n.Value] = true
+			}
+			h.add(found)
+			h.add(redact.InPrivateText(n.Value))
+			h.add(redact.InYAML(n.Value)) // assignments in mappings and scripts
+			h.add(redact.InProperty(n.Value))
+			for _, call := range keyArgument.FindAllStringSubmatch(n.Value, -1) {
+				h.add(call[1:])
+			}
+			// Defaults of variables are in the file. Their values are hidden too, in case the file also has one as a literal.
+			h.add(spec.SecretVariables(key+": "+n.Value, func(string) (string, bool) { return "", false }))
+			h.add(spec.SecretVariables(key+": "+n.Value, os.LookupEnv))
+		}
+	})
+}
+
+func (h *hider) add(found []string) {
+	h.secrets.Add(slices.DeleteFunc(found, onlyVariable.MatchString)...)
+}
+
+func (h *hider) diff(path string, before, after spec.Source) string {
+	if bytes.Equal(before.Text, after.Text) {
+		return ""
+	}
+	old, oldParses := h.render(before)
+	now, nowParses := h.render(after)
+	header := fmt.Sprintf("--- %s (in use)\n+++ %s (after the reload)\n", path, path)
+	if !oldParses || !nowParses {
+		return header + "(the file differs, and is not shown because it is not YAML until its variables are replaced)\n"
+	}
+	text := string(diff.Diff("", old, "", now))
+	at := hunkHeader.FindStringIndex(text)
+	if at == nil {
+		return header + "(only comments or the layout differ)\n"
+	}
+	return header + changeMark.ReplaceAllString(hunkHeader.ReplaceAllString(text[at[0]:], "@@"), "")
+}
+
+// render returns a file in block style, with one setting on each line.
+func (h *hider) render(source spec.Source) (text []byte, ok bool) {
+	if source.Text == nil {
+		return nil, true
+	}
+	root := source.Tree()
+	if root == nil {
+		return nil, false
+	}
+	visit(root, "", "", func(_, _ string, n *yaml.Node) {
+		n.Style, n.HeadComment, n.LineComment, n.FootComment = 0, "", "", ""
+		if hidden := h.hide(n.Value); hidden != n.Value {
+			n.Value, n.Tag = hidden, "!!str"
+		}
+	})
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	ok = encoder.Encode(root) == nil && encoder.Close() == nil
+	return out.Bytes(), ok
+}
+
+// hide returns a value without its credentials. Each line that had one gets a changeMark.
+func (h *hider) hide(value string) string {
+	mark := func(text string) string { return fmt.Sprintf("_hidden_%x_", sha256.Sum256([]byte(text))) }
+	whole := h.values[value] || strings.Contains(value, "PRIVATE KEY-----")
+	if whole && value != "" && value != "true" && value != "false" && !onlyVariable.MatchString(value) {
+		return redact.Hidden + mark(value)
+	}
+	hidden := h.secrets.Hide(value)
+	if hidden == value {
+		return value
+	}
+	lines, originals := strings.Split(hidden, "\n"), strings.Split(value, "\n")
+	if len(lines) != len(originals) {
+		return hidden + mark(value)
+	}
+	for i := range lines {
+		if lines[i] != originals[i] {
+			lines[i] += mark(originals[i])
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// visit calls see for every node with its key, and with the key of the mapping that has it. The items of a list have the key of the list,
+// and keys have none.
+func visit(n *yaml.Node, parent, key string, see func(parent, key string, n *yaml.Node)) {
+	if n == nil {
+		return
+	}
+	see(parent, key, n)
+	for i, child := range n.Content {
+		switch {
+		case n.Kind != yaml.MappingNode:
+			visit(child, parent, key, see)
+		case i%2 == 0:
+			visit(child, "", "", see)
+		default:
+			visit(child, key, n.Content[i-1].Value, see)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+// Package monitor watches the health of a node's cluster. It is the shell around two pure packages: it measures its node, exchanges reports
+// with the other nodes, has package health judge them, and sends what package notify decides.
+//
+// Messages never wait for the monitor. Its disk, its peers and its channels each have a goroutine, so that none delays another.
+package monitor
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+const (
+	// interval is the time between two verdicts, and between two exchanges. It must be shorter than notify.Propagation.
+	interval = 2 * time.Second
+	// resample is the age from which a request for the verdict measures the workflows again.
+	resample = 100 * time.Millisecond
+)
+
+// Node is the node that a Monitor watches. Its methods are called from any goroutine.
+type Node interface {
+	// Status returns the node's status without its verdict.
+	Status(ctx context.Context) *controlv1.StatusResponse
+	// Workflows returns the counters and gauges of the workflows that the node is responsible for. It does not block.
+	Workflows() []health.Workflow
+	// Arrivals returns when each workflow last received a message on this node, also in a term that has just ended.
+	Arrivals() map[string]time.Time
+	// Limits returns the limits of each workflow of the adapter file.
+	Limits() map[string]health.Limits
+	CertificateFiles() []CertificateFile
+	// Exchange passes a request to Monitor.Serve of another node.
+	Exchange(ctx context.Context, node string, request []byte) ([]byte, error)
+	// Recall returns the text that a master has stored in the mirror with Remember. ok is false unless this node can write the mirror.
+	Recall() (text string, ok bool)
+	Remember(ctx context.Context, text string) error
+}
+
+// Channel is a destination of notifications.
+type Channel interface {
+	Name() string
+	Send(ctx context.Context, n notify.Notification) error
+}
+
+// Options configure a Monitor.
+type Options struct {
+	NodeID, Cluster, DataDir string
+	// MinFree is the free space below which the disk is a reason; 0 derives it from the size of the disk.
+	MinFree uint64
+	// CertificateWarning is how long before its expiry a certificate is a reason.
+	CertificateWarning time.Duration
+	Channels           []Channel
+	// Delay and Interval are those of notify.Config.
+	Delay, Interval time.Duration
+	// Problems has the reasons that other parts of the node report.
+	Problems *health.Board
+	Log      *slog.Logger
+}
+
+// Monitor watches one node. It is safe for concurrent use.
+type Monitor struct {
+	node    Node
+	options Options
+	// share and save wake the goroutines that exchange and store the state.
+	share, save chan struct{}
+
+	mu sync.Mutex // guards the remaining fields
+	// own is this node's latest report. meters turns the counters in it into rates and durations, and ran last at sampled.
+	own     health.Report
+	meters  meters
+	sampled time.Time
+	others  map[string]received
+	// arrivals and the notifier's ledger are the shared state.
+	arrivals map[string]health.Arrival
+	notifier *notify.Machine
+	// failures has the last error of each channel that is down.
+	failures map[string]error
+	// informed is when the verdict was last complete.
+	informed time.Time
+}
+
+// New returns a Monitor with the state that the node has stored.
+func New(node Node, options Options) *Monitor {
+	config := notify.Config{Node: options.NodeID, Cluster: options.Cluster, Delay: options.Delay, Interval: options.Interval}
+	for _, c := range options.Channels {
+		config.Channels = append(config.Channels, c.Name())
+	}
+	m := &Monitor{
+		node: node, options: options, share: make(chan struct{}, 1), save: make(chan struct{}, 1), notifier: notify.New(config),
+		meters: meters{}, others: map[string]received{}, arrivals: map[string]health.Arrival{}, failures: map[string]error{}, informed: time.Now(),
+	}
+	m.load()
+	return m
+}
+
+// Run watches the node until ctx ends. It then stores the shared state and passes it on, if there is any.
+func (m *Monitor) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	var file stateFile
+	work.Go(func() { repeat(ctx, resourceInterval, nil, m.checkResources) })
+	work.Go(func() { repeat(ctx, time.Hour, m.share, func() { m.exchange(ctx) }) })
+	work.Go(func() { repeat(ctx, time.Hour, m.save, func() { m.store(&file) }) })
+	work.Go(func() { repeat(ctx, interval, nil, func() { m.mirror(ctx) }) })
+	repeat(ctx, interval, nil, func() {
+		for _, n := range m.step(m.node.Status(ctx)) {
+			work.Go(func() { m.send(ctx, n) })
+		}
+		m.changed()
+	})
+	work.Wait()
+
+	m.mu.Lock()
+	m.recordArrivalsLocked(time.Now())
+	m.mu.Unlock()
+	if m.store(&file) {
+		m.exchange(context.WithoutCancel(ctx))
+	}
+}
+
+// repeat calls do at once, and then periodically and whenever wake is ready, until ctx ends.
+func repeat(ctx context.Context, period time.Duration, wake <-chan struct{}, do func()) {
+	ticker := time.NewTicker(period)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		do()
+		select {
+		case <-ticker.C:
+		case <-wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// changed has the shared state exchanged and stored.
+func (m *Monitor) changed() {
+	for _, wake := range []chan struct{}{m.share, m.save} {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Health returns the verdict for a fresh status of this node.
+func (m *Monitor) Health(status *controlv1.StatusResponse) *controlv1.Health {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	o := m.observeLocked(status, time.Now())
+	return healthProto(&o, health.Judge(o))
+}
+
+// observeLocked updates this node's report, and returns it together with those of the other nodes.
+func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time) health.Observations {
+	own := &m.own
+	own.Node, own.Time, own.Uptime = m.options.NodeID, now, time.Duration(status.GetUptimeNanos())
+	own.View, own.PluginsDown = viewOf(status), pluginsDown(status)
+	own.Problems = append(m.options.Problems.Reasons(), m.channelReasonsLocked()...)
+	if now.Sub(m.sampled) >= resample {
+		m.sampled, own.Workflows = now, m.meters.measure(m.node.Workflows(), now)
+		m.recordArrivalsLocked(now)
+	}
+	others := m.recentLocked(now, time.Duration(status.GetPatienceNanos()))
+	return health.Observations{Own: *own, Others: others, Limits: m.node.Limits(), Arrivals: m.arrivals}
+}

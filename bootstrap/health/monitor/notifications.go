@@ -1,0 +1,78 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+	"github.com/understudy-ha/understudy/internal/redact"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// step judges the cluster, and returns the notifications that are due.
+func (m *Monitor) step(status *controlv1.StatusResponse) []notify.Notification {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	o := m.observeLocked(status, now)
+	verdict := health.Judge(o)
+	if !verdict.Partial {
+		m.informed = now
+	} else if now.Sub(m.informed) > reportLifetime {
+		clear(m.arrivals) // they are outdated, and would be mistaken for silence after a takeover
+	}
+	if len(m.options.Channels) == 0 {
+		return nil
+	}
+	maps.DeleteFunc(m.failures, func(channel string, _ error) bool { return !m.notifier.Owes(channel) })
+	return m.notifier.Step(notify.Input{
+		Now: now, Duty: notify.DutyOf(&o.Own, &verdict), Verdict: verdict,
+		Cleared: func(former health.Reason) bool { return o.Cleared(verdict, former) },
+	})
+}
+
+// TookOver notifies that this node has become master in place of another.
+func (m *Monitor) TookOver(text, remedy string) {
+	if len(m.options.Channels) == 0 {
+		return
+	}
+	m.mu.Lock()
+	m.notifier.TookOver(time.Now(), text, remedy)
+	m.mu.Unlock()
+	m.changed()
+}
+
+func (m *Monitor) send(ctx context.Context, n notify.Notification) {
+	i := slices.IndexFunc(m.options.Channels, func(c Channel) bool { return c.Name() == n.Channel })
+	err := m.options.Channels[i].Send(ctx, n)
+	m.mu.Lock()
+	m.notifier.Done(n, err == nil, time.Now())
+	_, failedBefore := m.failures[n.Channel]
+	if delete(m.failures, n.Channel); err != nil {
+		m.failures[n.Channel] = err
+	}
+	m.mu.Unlock()
+	switch {
+	case err == nil:
+		m.changed()
+		m.options.Log.Info("a notification was sent", "channel", n.Channel, "title", n.Summarize().Title)
+	case !failedBefore && ctx.Err() == nil:
+		m.options.Log.Warn("a notification could not be sent, and is retried until it is accepted", "channel", n.Channel, "error", err)
+	}
+}
+
+// channelReasonsLocked returns a reason for each channel that is down.
+func (m *Monitor) channelReasonsLocked() (reasons []health.Reason) {
+	for channel, err := range m.failures {
+		reasons = append(reasons, health.Reason{
+			Code: notify.ChannelDown, Level: health.Degraded, Step: channel,
+			Text:   fmt.Sprintf("%s cannot send notifications by %s: %s", m.options.NodeID, channel, redact.ErrorText(err)),
+			Remedy: "Run `bootstrap notify test` on " + m.options.NodeID + ". The notifications are kept and retried.",
+		})
+	}
+	return reasons
+}

@@ -1,0 +1,147 @@
+package channel
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	netmail "net/mail"
+
+	"github.com/wneessen/go-mail"
+
+	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// Mail has the settings of the mail channel.
+type Mail struct {
+	// Server is host:port.
+	Server string
+	// Encryption is starttls, tls or none.
+	Encryption         string
+	User, PasswordFile string
+	// From is one address, and To is a list with commas.
+	From, To string
+}
+
+// The values of Mail.Encryption other than starttls.
+const (
+	implicitTLS  = "tls"
+	noEncryption = "none"
+)
+
+type mailer struct {
+	Mail
+	caFile string
+}
+
+func (m *mailer) Name() string { return "mail" }
+
+func (m *mailer) Check() error {
+	_, messageErr := m.message()
+	_, passwordErr := m.password()
+	_, tlsErr := tlsConfig(m.caFile)
+	return errors.Join(messageErr, passwordErr, tlsErr)
+}
+
+// message returns an empty message with its sender and recipients.
+func (m *mailer) message() (*mail.Msg, error) {
+	message := mail.NewMsg(mail.WithNoDefaultUserAgent())
+	var faults []error
+	if err := message.From(m.From); err != nil {
+		faults = append(faults, fmt.Errorf("notify.mail.from: %q is not a mail address; want one such as understudy@example.com", m.From))
+	}
+	recipients, err := netmail.ParseAddressList(m.To)
+	if err != nil || len(recipients) == 0 {
+		faults = append(faults, fmt.Errorf("notify.mail.to: %q is not a list of mail addresses; want one or more, separated by commas", m.To))
+	}
+	message.ToMailAddress(recipients...)
+	return message, errors.Join(faults...)
+}
+
+// password returns "" if the server needs no login.
+func (m *mailer) password() (string, error) {
+	switch {
+	case m.User == "" && m.PasswordFile == "":
+		return "", nil
+	case m.User == "" || m.PasswordFile == "":
+		return "", errors.New("notify.smtp.user and notify.smtp.password.file belong together; set both or neither")
+	case m.Encryption == noEncryption:
+		return "", errors.New("notify.smtp.tls: with none the password would be sent unencrypted; want starttls or tls")
+	}
+	password, err := readSecret(m.PasswordFile)
+	if err != nil {
+		return "", fmt.Errorf("notify.smtp.password.file: %w", err)
+	}
+	return password, nil
+}
+
+func (m *mailer) Send(ctx context.Context, n notify.Notification) error {
+	message, err := m.message()
+	if err != nil {
+		return err
+	}
+	summary := n.Summarize()
+	message.Subject(summary.Title)
+	message.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no out-of-office replies
+	message.SetBodyString(mail.TypeTextPlain, summary.Body())
+	password, err := m.password()
+	if err != nil {
+		return err
+	}
+	var secrets redact.Secrets
+	secrets.Add(password)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err = m.deliver(ctx, message, password); err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%s has not answered; check its port and notify.smtp.tls: %w", m.Server, ctx.Err())
+	}
+	return secrets.Error(err)
+}
+
+// deliver opens the connection itself, because the library neither closes it after a failed login nor when ctx ends. The caller cancels ctx.
+func (m *mailer) deliver(ctx context.Context, message *mail.Msg, password string) error {
+	host, _, err := net.SplitHostPort(m.Server)
+	if err != nil {
+		return fmt.Errorf("notify.smtp.server: %w", err)
+	}
+	trust, err := tlsConfig(m.caFile)
+	if err != nil {
+		return err
+	}
+	trust.ServerName = host
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", m.Server)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+
+	session, policy := conn, mail.TLSMandatory
+	switch m.Encryption {
+	case implicitTLS:
+		session, policy = tls.Client(conn, trust), mail.NoTLS
+	case noEncryption:
+		policy = mail.NoTLS
+	}
+	options := []mail.Option{
+		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return session, nil }),
+		mail.WithTLSPolicy(policy), mail.WithTLSConfig(trust), mail.WithTimeout(2 * timeout), mail.WithoutNoop(), mail.WithoutRset(),
+	}
+	if password != "" {
+		options = append(options, mail.WithUsername(m.User), mail.WithPassword(password), mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlain, mail.SMTPAuthLogin))
+	}
+	client, err := mail.NewClient(host, options...)
+	if err != nil {
+		return err
+	}
+	smtp, err := client.DialToSMTPClientWithContext(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", m.Server, err)
+	}
+	if err := client.SendWithSMTPClient(smtp, message); err != nil {
+		return fmt.Errorf("%s: %w", m.Server, err)
+	}
+	_ = client.CloseWithSMTPClient(smtp) // the server has accepted the mail
+	return nil
+}

@@ -1,0 +1,140 @@
+package control
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/plugins/contract"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// successorWait is how long a handover waits for the node that it names, which a script may have started just before.
+const successorWait = 8 * time.Second
+
+// Handover implements management.Source.
+func (s *Service) Handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
+	if !request.OfMaster && s.uplink == nil {
+		return s.handover(ctx, request)
+	}
+	return runOnMaster(ctx, s, strings.TrimSpace("handover "+request.To), request, s.handover)
+}
+
+// handover resigns the role of this node.
+func (s *Service) handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
+	if request.TimeoutNanos < 0 {
+		return nil, status.Error(codes.InvalidArgument, "the timeout is negative")
+	}
+	if master := s.otherMaster(); request.OfMaster && s.node.HasElection() && master != "" {
+		return nil, &notMasterError{master}
+	}
+	s.logCommand(request.Who, strings.TrimSpace("handover "+request.To))
+	done, err := s.node.Host().Handover(ctx, host.HandoverRequest{
+		To: request.To, Wait: successorWait, Timeout: time.Duration(request.TimeoutNanos), Reason: "asked for with bootstrap handover",
+	})
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	return &controlv1.HandoverResponse{
+		Term: done.Term.Proto(), To: done.To, NewTerm: done.NewTerm.Proto(), DrainNanos: int64(done.Drain),
+		TakeoverNanos: int64(done.Takeover), DeadlineMissed: done.Missed, Unfinished: done.Unfinished, Fate: done.Fate,
+	}, nil
+}
+
+// Pause implements management.Source. The election plugin broadcasts the pause; this node logs the operator's name.
+func (s *Service) Pause(ctx context.Context, request *controlv1.PauseRequest) (*controlv1.PauseResponse, error) {
+	command := "resume"
+	if request.On {
+		command = "pause"
+	}
+	if s.uplink != nil {
+		return fromWorker[*controlv1.PauseResponse](ctx, s, command, request)
+	}
+	failover, err := s.failover()
+	if err != nil {
+		return nil, err
+	}
+	if err := failover.Pause(ctx, request.On); err != nil {
+		return nil, grpcError(err)
+	}
+	s.logCommand(request.Who, command)
+	if request.On {
+		s.log.Warn("THE CLUSTER IS PAUSED: nobody is promoted, whatever happens, until bootstrap resume", "by", s.nodeID)
+	} else {
+		s.log.Warn("the pause of the cluster has ended: who can lead may be promoted", "by", s.nodeID)
+	}
+	election, err := waitUntilConfirmed(ctx, failover, s.cfg.FailoverDelay)
+	if err != nil {
+		return nil, status.Errorf(codes.Unknown, "the change was sent to the cluster, but it is not known which nodes received it: %v", err)
+	}
+	answer := &controlv1.PauseResponse{Paused: election.Paused, Unconfirmed: election.Proto().PauseUnconfirmed}
+	if election.Paused {
+		answer.PausedBy = election.PausedBy
+	}
+	return answer, nil
+}
+
+// waitUntilConfirmed waits until all nodes have confirmed a pause or its end, at most for two delays: a node that misses one datagram
+// receives the next one a delay later.
+func waitUntilConfirmed(ctx context.Context, failover contract.Failover, delay time.Duration) (contract.ElectionStatus, error) {
+	deadline := time.NewTimer(2 * delay)
+	defer deadline.Stop()
+	poll := time.NewTicker(max(delay/50, time.Millisecond))
+	defer poll.Stop()
+	for late := false; ; {
+		s, err := failover.Status(ctx)
+		if err != nil || len(s.Unconfirmed) == 0 || late {
+			return s, err
+		}
+		select {
+		case <-poll.C:
+		case <-deadline.C:
+			late = true
+		case <-ctx.Done():
+			return s, context.Cause(ctx)
+		}
+	}
+}
+
+// ChangeMembers implements management.Source.
+func (s *Service) ChangeMembers(ctx context.Context, request *controlv1.ChangeMembersRequest) (*controlv1.ChangeMembersResponse, error) {
+	if request.Add == "" && request.Remove == "" {
+		return nil, status.Error(codes.InvalidArgument, "name a node to add or to remove")
+	}
+	failover, err := s.failover()
+	if err != nil {
+		return nil, err
+	}
+	switch role := s.node.Host().Role(); {
+	case role.Role == contract.RoleMaster:
+	case role.MasterID == "":
+		return nil, status.Error(codes.FailedPrecondition, "only a master can change the voters, and no master is known")
+	default:
+		return nil, status.Errorf(codes.FailedPrecondition, "only the master can change the voters, and that is %s; ask there", role.MasterID)
+	}
+	voters, err := failover.ChangeMembers(ctx, contract.MembersChange{Remove: request.Remove, Add: request.Add})
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	s.log.Warn("the voters have been changed", "removed", request.Remove, "added", request.Add, "voters", strings.Join(voters, " "))
+	return &controlv1.ChangeMembersResponse{Voters: voters}, nil
+}
+
+// failover returns the election's plugin.
+func (s *Service) failover() (contract.Failover, error) {
+	if s.uplink != nil {
+		return nil, status.Error(codes.FailedPrecondition, "this node is a worker, and takes no part in the election; run this on the master")
+	}
+	if !s.node.HasElection() {
+		return nil, status.Error(codes.FailedPrecondition, "this node runs without failover")
+	}
+	failover, up := s.node.Host().Failover()
+	if !up {
+		return nil, status.Error(codes.FailedPrecondition, "the election plugin is down; try again when it has been restarted")
+	}
+	return failover, nil
+}

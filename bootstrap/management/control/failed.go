@@ -1,0 +1,238 @@
+package control
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/internal/redact"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// maxShownError bounds the errors that earlier versions have stored at any length.
+const maxShownError = 2 * redact.MaxError
+
+// maxShown is how many bytes of a failed message's content are sent over the control socket.
+const maxShown = 1 << 20
+
+// failedProto converts a message, without its folder.
+func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
+	return &controlv1.FailedMessage{
+		MessageId: Text(m.MessageID), Channel: m.Channel, Workflow: Text(m.Workflow), ErrorStep: Text(m.ErrorStep),
+		Error:    Text(redact.Shorten(m.Error, maxShownError)),
+		Attempts: uint32(m.Attempts), Term: m.Term, Step: Text(m.Step), PossibleDuplicate: m.PossibleDuplicate, Bytes: m.Bytes,
+		Held: m.Held, Mirrored: m.Mirrored, ReceivedUnixNano: unixNano(m.Received), FailedUnixNano: unixNano(m.Failed.Failed),
+		Source: Text(redact.Shorten(m.Source, redact.MaxName)),
+	}
+}
+
+// ShowFailed implements management.Source.
+func (s *Service) ShowFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
+	if s.uplink != nil {
+		return fromWorker[*controlv1.ShowFailedResponse](ctx, s, "failed show "+ShellWord(request.MessageId), request)
+	}
+	own, err := s.showFailed(ctx, request)
+	if request.OfMaster && status.Code(err) == codes.NotFound {
+		if theirs, ok := askMaster[*controlv1.ShowFailedResponse](ctx, s, request); ok {
+			return theirs, nil
+		}
+	}
+	return own, err
+}
+
+// showFailed returns a failed message from the store of this node.
+func (s *Service) showFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
+	store, err := s.engine.FailedStore()
+	if err != nil {
+		return nil, err
+	}
+	var m adapter.FailedMessage
+	if a := s.engine.Adapter(); a != nil {
+		m, err = a.FailedMessage(ctx, request.MessageId)
+	} else {
+		m.Failed = new(ports.Failed)
+		*m.Failed, err = store.Get(ctx, request.MessageId)
+	}
+	if err != nil {
+		return nil, failedError(err)
+	}
+	parts, err := failedstore.Parts(m.Payload)
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	out := &controlv1.ShowFailedResponse{Message: failedProto(m), NodeId: s.nodeID, Revision: revision(m.Payload)}
+	if folder, found := store.Folder(m.MessageID); found {
+		out.Message.Folder = folder
+	}
+	out.Parts, out.Truncated = shownParts(parts, maxShown)
+	return out, nil
+}
+
+// RetryFailed implements management.Source.
+func (s *Service) RetryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
+	return runOnMaster(ctx, s, "failed retry "+ShellWord(request.MessageId), request, s.retryFailed)
+}
+
+// retryFailed sends a failed message through its workflow again, if this node is the master.
+func (s *Service) retryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	s.logCommand(request.Who, "failed retry "+ShellWord(request.MessageId))
+	if request.TimeoutNanos > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(request.TimeoutNanos))
+		defer cancel()
+	}
+	began := time.Now()
+	outcome, err := a.RetryFailed(ctx, request.MessageId)
+	if err != nil {
+		return nil, failedError(err)
+	}
+	s.recordAction(began, request.Who, timeline.ActionRetry, request.MessageId)
+	return &controlv1.RetryFailedResponse{Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
+}
+
+// MaxRetryBatch is how many messages one call of RetryFailedBatch may name.
+const MaxRetryBatch = 1000
+
+// RetryFailedBatch implements management.Source.
+func (s *Service) RetryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+	if n := len(request.MessageIds); n == 0 || n > MaxRetryBatch {
+		return nil, status.Errorf(codes.InvalidArgument, "the request names %d messages; want 1 to %d", n, MaxRetryBatch)
+	}
+	response, err := runOnMaster(ctx, s, "failed retry --all", request, s.retryFailedBatch)
+	if errors.As(err, new(olderMasterError)) {
+		return s.retryFirst(ctx, request)
+	}
+	return response, err
+}
+
+// retryFirst serves a batch with a master that has no batches.
+func (s *Service) retryFirst(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+	id := request.MessageIds[0]
+	r, err := s.RetryFailed(ctx, &controlv1.RetryFailedRequest{MessageId: id, TimeoutNanos: request.TimeoutNanos, Who: request.Who})
+	result := &controlv1.RetryFailedResult{MessageId: id, Outcome: r.GetOutcome(), Error: r.GetError()}
+	switch status.Code(err) {
+	case codes.OK:
+	case codes.NotFound, codes.Unknown: // these are about the message
+		result.Error = status.Convert(err).Message()
+	default:
+		return nil, err
+	}
+	return &controlv1.RetryFailedBatchResponse{Results: []*controlv1.RetryFailedResult{result}}, nil
+}
+
+func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	store, err := s.engine.FailedStore()
+	if err != nil {
+		return nil, err
+	}
+	endGroup := store.GroupRemovals()
+	defer func() {
+		if err := endGroup(); err != nil {
+			s.log.Error("the removal of retried messages from the failed-message store could not be completed", "error", err)
+		}
+	}()
+	ids := request.MessageIds
+	s.logCommand(request.Who, fmt.Sprintf("failed retry %s (the first of up to %d)", ShellWord(ids[0]), len(ids)))
+	out, began := &controlv1.RetryFailedBatchResponse{}, time.Now()
+	for i, r := range a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos)) {
+		if errors.Is(r.Refused, adapter.ErrNotRunning) {
+			return nil, failedError(r.Refused)
+		}
+		result := &controlv1.RetryFailedResult{MessageId: ids[i], Outcome: string(r.State), Error: r.Error}
+		if r.Refused != nil {
+			result.Error = r.Refused.Error()
+		} else {
+			s.recordAction(began, request.Who, timeline.ActionRetry, ids[i])
+		}
+		result.Error = Text(redact.Shorten(result.Error, maxShownError))
+		out.Results = append(out.Results, result)
+	}
+	return out, nil
+}
+
+// EditFailed implements management.Source.
+func (s *Service) EditFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
+	if len(request.Content) > maxShown {
+		return nil, status.Errorf(codes.InvalidArgument, "the content has %d bytes, and the limit is %d; edit the file in the message's folder on the master",
+			len(request.Content), maxShown)
+	}
+	return runOnMaster(ctx, s, "failed show "+ShellWord(request.MessageId), request, s.editFailed)
+}
+
+func (s *Service) editFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	s.logCommand(request.Who, fmt.Sprintf("edit part %d of the failed message %s", request.Part+1, ShellWord(request.MessageId)))
+	payload, err := a.EditFailed(ctx, request.MessageId, int(request.Part), request.Content, func(payload []byte) error {
+		if request.Revision != "" && request.Revision != revision(payload) {
+			return errEditConflict
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, failedError(err)
+	}
+	s.recordAction(time.Now(), request.Who, timeline.ActionEdit, request.MessageId)
+	return &controlv1.EditFailedResponse{Revision: revision(payload)}, nil
+}
+
+var errEditConflict = errors.New("the message has changed since it was shown; open it again")
+
+// revision identifies the payload of a message.
+func revision(payload []byte) string {
+	sum := sha256.Sum256(payload)
+	return hex.EncodeToString(sum[:16])
+}
+
+// DropFailed implements management.Source.
+func (s *Service) DropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
+	return runOnMaster(ctx, s, "failed drop "+ShellWord(request.MessageId), request, s.dropFailed)
+}
+
+// dropFailed deletes a failed message, if this node is the master.
+func (s *Service) dropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	s.logCommand(request.Who, "failed drop "+ShellWord(request.MessageId))
+	began := time.Now()
+	if err := a.DropFailed(ctx, request.MessageId); err != nil {
+		return nil, failedError(err)
+	}
+	s.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
+	return &controlv1.DropFailedResponse{}, nil
+}
+
+// failedError converts an error of the engine to a gRPC status.
+func failedError(err error) error {
+	switch {
+	case errors.Is(err, ports.ErrNoSuchFailed):
+		return status.Error(codes.NotFound, err.Error()+"; bootstrap failed list shows those that there are")
+	case errors.Is(err, errEditConflict):
+		return status.Error(codes.Aborted, err.Error())
+	case errors.Is(err, adapter.ErrNotRunning):
+		return status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return grpcError(err)
+}

@@ -1,0 +1,168 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/redact"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+const (
+	// maxListedError limits the bytes of an error in a list. bootstrap failed show prints the whole error.
+	maxListedError = 1024
+	// maxWithKeys is how many messages are looked up in the history at once.
+	maxWithKeys = 1000
+	// failedListTimeout is how long a standby waits for the master's list before it answers with its own.
+	failedListTimeout = 8 * time.Second
+)
+
+// ListFailed implements management.Source.
+func (s *Service) ListFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
+	if _, err := s.engine.FailedStore(); err != nil {
+		return nil, err
+	}
+	if isForwarded(ctx) {
+		return s.listFailed(ctx, request)
+	}
+	var list *controlv1.ListFailedResponse
+	var unanswered error
+	if master := s.otherMaster(); request.OfMaster && master != "" {
+		list, unanswered = s.failedOfMaster(ctx, master, request)
+	}
+	if list == nil {
+		var err error
+		if list, err = s.listFailed(ctx, request); err != nil {
+			return nil, err
+		}
+	}
+	if request.WithKeys && len(list.Messages) <= maxWithKeys {
+		s.addKeys(ctx, list.Messages)
+	}
+	if unanswered != nil {
+		list.Faults = append(list.Faults, Text(unanswered.Error()))
+	}
+	if request.OfMaster {
+		list.Faults = append(list.Faults, s.strandedWarnings(ctx)...)
+	} else if warning := s.StrandedWarning(); warning != "" {
+		list.Faults = append(list.Faults, warning)
+	}
+	return list, CheckFiltered(request, list)
+}
+
+// failedOfMaster returns the master's list, or why there is none.
+func (s *Service) failedOfMaster(ctx context.Context, master string, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, failedListTimeout)
+	defer cancel()
+	list, err := askNode[*controlv1.ListFailedResponse](ctx, s, master, request)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the list of the master, %s, is missing: %s", master, status.Convert(err).Message())
+	case !list.GetMaster() && list.GetMasterId() != master: // with its own id it is starting or draining
+		return nil, fmt.Errorf("the list of %s is missing, because that node is no longer the master", master)
+	}
+	return list, nil
+}
+
+// CheckFiltered returns an error if the node that made a list has ignored the filters or the page of the request.
+func CheckFiltered(request *controlv1.ListFailedRequest, list *controlv1.ListFailedResponse) error {
+	selects := request.Page+request.Workflow+request.Cause+request.Match != "" || request.SinceUnixNano != 0 || request.UntilUnixNano != 0
+	if selects && list.Total == nil {
+		return status.Errorf(codes.FailedPrecondition, "node %s is older than 0.3.0, and has neither filters nor pages; upgrade it, or omit them", list.NodeId)
+	}
+	return nil
+}
+
+// listFailed returns the failed messages of this node.
+func (s *Service) listFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
+	store, err := s.engine.FailedStore()
+	if err != nil {
+		return nil, err
+	}
+	master := s.node.Host().Status().Phase == host.PhaseRunning
+	all, unreadable := s.failedMessages(ctx, store)
+	byKey, unsearched := s.failedWithKey(ctx, request.Match)
+	out, page, err := selectFailed(all, request, byKey)
+	if err != nil {
+		return nil, err
+	}
+	out.NodeId, out.Store, out.Master = s.nodeID, store.Dir(), master
+	if !master {
+		out.MasterId = s.masterID()
+	}
+	ids := make([]string, len(page))
+	for i, m := range page {
+		ids[i] = m.MessageID
+	}
+	for i, folder := range store.Folders(ids) {
+		p := failedProto(*page[i])
+		p.Error, p.Folder = redact.Shorten(p.Error, maxListedError), folder
+		out.Messages = append(out.Messages, p)
+	}
+	if unreadable != nil {
+		out.Faults = strings.Split(unreadable.Error(), "\n")
+	}
+	if unsearched != nil {
+		out.Faults = append(out.Faults, Text("business keys were not searched: "+unsearched.Error()))
+	}
+	if warning := s.adoptions.warning(all); warning != "" {
+		out.Faults = append(out.Faults, warning)
+	}
+	return out, nil
+}
+
+// addKeys adds the business keys of messages, and the file of those that are not in the store.
+func (s *Service) addKeys(ctx context.Context, messages []*controlv1.FailedMessage) {
+	ids := make([]string, len(messages))
+	for i, m := range messages {
+		ids[i] = m.MessageId
+	}
+	summaries := s.history.Summaries(ctx, ids)
+	for _, m := range messages {
+		m.Keys, m.Source = summaries[m.MessageId].GetKeys(), cmp.Or(m.Source, summaries[m.MessageId].GetFile())
+	}
+}
+
+// failedWithKey returns the ids of the waiting messages that have a business key with this value.
+func (s *Service) failedWithKey(ctx context.Context, value string) (map[string]bool, error) {
+	if value == "" || s.history == nil {
+		return nil, nil
+	}
+	ids := map[string]bool{}
+	for _, outcome := range []string{MessageFailed, MessageHeld} {
+		for cursor, more := "", true; more; more = cursor != "" {
+			found, err := s.history.Search(ctx, &historyv1.SearchHistoryRequest{Text: value, Outcome: outcome, Limit: maxWithKeys, Cursor: cursor})
+			if err != nil {
+				return ids, err
+			}
+			for _, m := range found.Messages {
+				ids[m.MessageId] = true
+			}
+			cursor = found.Cursor
+		}
+	}
+	return ids, nil
+}
+
+// failedMessages queries the adapter, or the store if no adapter has been built.
+func (s *Service) failedMessages(ctx context.Context, store *failedstore.Store) ([]adapter.FailedMessage, error) {
+	if a := s.engine.Adapter(); a != nil {
+		return a.FailedMessages(ctx)
+	}
+	index, err := store.Index(ctx)
+	out := make([]adapter.FailedMessage, len(index.Messages))
+	for i, f := range index.Messages {
+		out[i].Failed = f
+	}
+	return out, err
+}

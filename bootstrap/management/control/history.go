@@ -1,0 +1,192 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/history"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// Every node has the whole history, so only a resend needs the master.
+
+var errNoHistory = status.Error(codes.FailedPrecondition, "this node keeps no history: it has no workflows, or history.enabled is false")
+
+var _ history.Cluster = (*Service)(nil)
+
+// UseHistory sets the history of the node, which may be nil. It is called before any command.
+func (s *Service) UseHistory(h *history.History) { s.history = h }
+
+// SearchHistory implements management.Source.
+func (s *Service) SearchHistory(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	if s.history == nil {
+		return nil, errNoHistory
+	}
+	response, err := s.history.Search(ctx, request)
+	if err == nil && s.uplink != nil {
+		response.Warnings = append(response.Warnings, "a worker has only its own records; search on a node that is not a worker")
+	}
+	return response, historyError(err)
+}
+
+// ShowHistory implements management.Source.
+func (s *Service) ShowHistory(ctx context.Context, request *historyv1.ShowHistoryRequest) (*historyv1.ShowHistoryResponse, error) {
+	if s.history == nil {
+		return nil, errNoHistory
+	}
+	out, payload, err := s.history.Show(ctx, request.MessageId, request.Payload)
+	if err != nil || !request.Payload {
+		return out, historyError(err)
+	}
+	parts, missing, err := keptParts(payload)
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	if missing != "" {
+		out.Warnings = append(out.Warnings, missing)
+		return out, nil
+	}
+	shown, truncated := shownParts(parts, maxShown)
+	for _, part := range shown {
+		out.Parts = append(out.Parts, &historyv1.Part{Content: part.Content, Metadata: part.Metadata})
+	}
+	out.Truncated = truncated
+	return out, nil
+}
+
+// keptParts returns the parts of a payload from the history, or why the history lacks their content.
+func keptParts(payload []byte) (parts []failedstore.Part, missing string, err error) {
+	if payload == nil {
+		return nil, "the history has no payload of this message; a workflow keeps payloads only with the setting history: payloads", nil
+	}
+	parts, err = failedstore.Parts(payload)
+	if slices.ContainsFunc(parts, func(part failedstore.Part) bool { return part.ByReference }) {
+		return nil, "the history has no content of this message, because its file was streamed; to send it again, put the file into its source", nil
+	}
+	return parts, "", err
+}
+
+// ResendHistory implements management.Source.
+func (s *Service) ResendHistory(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
+	return runOnMaster(ctx, s, "history resend "+ShellWord(request.MessageId), request, s.resend)
+}
+
+// resend sends a copy of a message through its workflow, if this node is the master.
+func (s *Service) resend(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	if s.history == nil {
+		return nil, errNoHistory
+	}
+	original, payload, err := s.history.Show(ctx, request.MessageId, true)
+	if err != nil {
+		return nil, historyError(err)
+	}
+	if _, missing, err := keptParts(payload); err != nil {
+		return nil, grpcError(err)
+	} else if missing != "" {
+		return nil, status.Error(codes.FailedPrecondition, missing)
+	}
+	s.logCommand(request.Who, "history resend "+ShellWord(request.MessageId))
+	began := time.Now()
+	id, err := a.Resend(ctx, original.Message.Workflow, original.Message.MessageId, payload)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	s.recordRelatedAction(began, request.Who, timeline.ActionResend, request.MessageId, id)
+	s.recordRelatedAction(began, request.Who, timeline.ActionResend, id, "")
+	return &historyv1.ResendHistoryResponse{MessageId: id}, nil
+}
+
+// EraseHistory implements management.Source. The log does not repeat the key or the id.
+func (s *Service) EraseHistory(ctx context.Context, request *historyv1.EraseHistoryRequest) (*historyv1.EraseHistoryResponse, error) {
+	if s.history == nil {
+		return nil, errNoHistory
+	}
+	s.logCommand(request.Who, "history erase")
+	response, err := s.history.Erase(ctx, request)
+	return response, historyError(err)
+}
+
+func historyError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, history.ErrInvalid):
+		return status.Error(codes.InvalidArgument, Text(err.Error()))
+	case errors.Is(err, history.ErrNotFound):
+		return status.Error(codes.NotFound, Text(err.Error()))
+	}
+	return status.Error(codes.Unknown, Text(err.Error()))
+}
+
+// recordAction adds the action of an operator to the history of a message. at is when the command began.
+func (s *Service) recordAction(at time.Time, who, action, id string) {
+	s.recordRelatedAction(at, who, action, id, "")
+}
+
+func (s *Service) recordRelatedAction(at time.Time, who, action, id, related string) {
+	if s.history == nil {
+		return
+	}
+	var term string
+	if role := s.node.Host().Role(); !role.Term.IsZero() {
+		term = role.Term.String()
+	}
+	s.history.Action(at, term, cmp.Or(who, "unknown"), action, id, related)
+}
+
+// HistoryPeers implements history.Cluster.
+func (s *Service) HistoryPeers(ctx context.Context) (alive, down []string) {
+	if s.uplink != nil {
+		if master := s.uplink.Master(); master != "" {
+			alive = []string{master}
+		}
+		return alive, nil
+	}
+	election, up := s.node.Host().Failover()
+	if !up {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, othersTimeout)
+	defer cancel()
+	elected, err := election.Status(ctx)
+	if err != nil {
+		return nil, nil
+	}
+	for _, p := range elected.Proto().GetPeers() {
+		switch {
+		case p.Witness:
+		case Hears(p, int64(s.cfg.FailoverPatience())):
+			alive = append(alive, p.NodeId)
+		default:
+			down = append(down, p.NodeId)
+		}
+	}
+	return alive, down
+}
+
+// ExchangeHistory implements history.Cluster.
+func (s *Service) ExchangeHistory(ctx context.Context, node string, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
+	request.UploadOnly = s.uplink != nil
+	// A forwarded resend fetches the latest records too. An exchange causes no further request, so this cannot loop.
+	response, err := askNode[*historyv1.ExchangeResponse](context.WithValue(ctx, forwardedKey{}, nil), s, node, request)
+	if err != nil {
+		return nil, errors.New(Text(status.Convert(err).Message()))
+	}
+	return response, nil
+}
+
+func (s *Service) exchangeHistory(ctx context.Context, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
+	return s.history.Exchange(ctx, request)
+}
