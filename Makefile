@@ -26,7 +26,7 @@ KUBERNETES_VERSION         := 1.34.3
 # Binaries carry their version and nothing of the machine that built them. Tests are compiled in the same way: what one of them has compiled
 # serves all, and a fresh clone compiles everything once.
 export CGO_ENABLED ?= 0
-export GOFLAGS     := $(GOFLAGS) -trimpath -buildvcs=false
+export GOFLAGS     := $(GOFLAGS) -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 GO_BUILD  := CGO_ENABLED=0 go build -ldflags '-s -w -X main.version=$(VERSION)'
 EXE       := $(shell go env GOEXE)
 SHA256SUM := $(if $(shell command -v sha256sum),sha256sum,shasum -a 256)
