@@ -27,7 +27,7 @@ func (n *Node) AdoptFailed(ctx context.Context, failed ports.Failed) (adopted bo
 		return false, err
 	}
 	// From here on only the end of the term interrupts: the mirror must not keep an entry that is half written or that the workload lacks.
-	term := m.gate.Context()
+	term := m.pass.Context()
 	failed.PossibleDuplicate = true
 	entry := flow.RecordOf(&failed).Entry
 	if adopted, err = m.sealed.addHeld(term, entry); !adopted { //nolint:contextcheck // see above

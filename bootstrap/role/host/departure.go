@@ -84,7 +84,7 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	if err := n.mayHandOver(); err != nil {
 		return HandoverResult{}, err
 	}
-	to, err := n.awaitSuccessor(ctx, request.To, request.Wait)
+	to, err := successors{&n.opt, n.election, n.mirror}.await(ctx, request.To, request.Wait)
 	if err != nil {
 		return HandoverResult{}, err
 	}
@@ -158,11 +158,18 @@ func (e unreadyError) Unwrap() error { return e.error }
 // readyInterval is the time between two looks at a successor that is not ready.
 const readyInterval = 100 * time.Millisecond
 
-// awaitSuccessor returns the node that shall lead next, as soon as it can be elected. A named node may have been started just now, so it
+// successors chooses the node that a master hands its role to.
+type successors struct {
+	opt      *Options
+	election *election
+	mirror   *MirrorLink
+}
+
+// await returns the node that shall lead next, as soon as it can be elected. A named node may have been started just now, so it
 // gets up to wait to become ready. A voter grants nothing for the detection time after its restart. The work continues during both waits.
-func (n *Node) awaitSuccessor(ctx context.Context, asked string, wait time.Duration) (string, error) {
+func (s successors) await(ctx context.Context, asked string, wait time.Duration) (string, error) {
 	for until := time.Now().Add(wait); ; {
-		p, err := n.successor(ctx, asked)
+		p, err := s.pick(ctx, asked)
 		pause := p.ElectableIn
 		switch _, unready := errors.AsType[unreadyError](err); {
 		case unready && asked != "" && time.Now().Before(until):
@@ -170,7 +177,7 @@ func (n *Node) awaitSuccessor(ctx context.Context, asked string, wait time.Durat
 		case err != nil || pause <= 0:
 			return p.NodeID, err
 		default:
-			n.log.Info("the handover waits for a voter that was restarted; the work continues", "to", p.NodeID, "wait", pause.String())
+			s.opt.Log.Info("the handover waits for a voter that was restarted; the work continues", "to", p.NodeID, "wait", pause.String())
 		}
 		select {
 		case <-time.After(pause):
@@ -180,10 +187,10 @@ func (n *Node) awaitSuccessor(ctx context.Context, asked string, wait time.Durat
 	}
 }
 
-// successor picks the node that shall lead next: the node that was asked for, or the first in the election's order that can.
-func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPeer, error) {
+// pick returns the node that shall lead next: the node that was asked for, or the first in the election's order that can.
+func (s successors) pick(ctx context.Context, asked string) (contract.ElectionPeer, error) {
 	var none contract.ElectionPeer
-	plugin, up, _ := n.election.link.get()
+	plugin, up, _ := s.election.link.get()
 	if !up {
 		return none, refused("the election plugin is down")
 	}
@@ -196,7 +203,7 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 	if election.Paused {
 		return none, refused("the cluster is paused (by %s): no node would be promoted; bootstrap resume ends that", orUnknown(election.PausedBy))
 	}
-	if asked == n.opt.NodeID {
+	if asked == s.opt.NodeID {
 		return none, refused("%s leads already", asked)
 	}
 	peers := inOrder(election)
@@ -209,10 +216,10 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 	if len(peers) == 0 {
 		return none, refused("no other node is known, so none could take over")
 	}
-	mirrors := n.mirrorPeers(ctx)
+	mirrors := s.mirror.peers(ctx)
 	var reasons []string
 	for _, p := range peers {
-		why := n.whyNot(p, mirrors)
+		why := s.whyNot(p, mirrors)
 		if why == "" {
 			return p, nil
 		}
@@ -256,10 +263,10 @@ func names(peers []contract.ElectionPeer) string {
 	return strings.Join(ids, ", ")
 }
 
-// mirrorPeers returns the mirror's view of the other nodes by node id; nil if the mirror is absent or unavailable.
-func (n *Node) mirrorPeers(ctx context.Context) map[string]contract.MirrorPeer {
-	plugin, up, _ := n.mirror.get()
-	if !n.opt.Mirror || !up {
+// peers returns the mirror's view of the other nodes by node id; nil if the mirror is absent or unavailable.
+func (l *MirrorLink) peers(ctx context.Context) map[string]contract.MirrorPeer {
+	plugin, up, _ := l.get()
+	if !l.opt.Mirror || !up {
 		return nil
 	}
 	status, err := plugin.Status(ctx)
@@ -275,18 +282,18 @@ func (n *Node) mirrorPeers(ctx context.Context) map[string]contract.MirrorPeer {
 
 // whyNot returns why a node cannot be the successor, or "" if it can. It prefers the local mirror's view of the node, because the sync
 // state that the node reported to the election may be stale.
-func (n *Node) whyNot(p contract.ElectionPeer, mirrors map[string]contract.MirrorPeer) string {
+func (s successors) whyNot(p contract.ElectionPeer, mirrors map[string]contract.MirrorPeer) string {
 	mirror, known := mirrors[p.NodeID]
 	switch {
 	case p.Witness:
 		return "it is a witness: it votes, and never leads"
 	case p.Observer:
 		return "it only observes"
-	case p.Age > 2*cmp.Or(n.opt.Election.Beat, n.opt.Election.Delay):
+	case p.Age > 2*cmp.Or(s.opt.Election.Beat, s.opt.Election.Delay):
 		return fmt.Sprintf("it has been silent for %s", p.Age.Round(time.Millisecond))
 	case !p.CanLead:
 		return "it cannot lead: " + cmp.Or(p.Obstacle, "it reports no reason")
-	case !n.opt.Mirror || n.opt.Election.Unnamed:
+	case !s.opt.Mirror || s.opt.Election.Unnamed:
 		return ""
 	case known && !mirror.InSync:
 		return fmt.Sprintf("its mirror is not in sync, %d entries behind", mirror.LagEntries)
@@ -294,27 +301,4 @@ func (n *Node) whyNot(p contract.ElectionPeer, mirrors map[string]contract.Mirro
 		return "its mirror is not in sync"
 	}
 	return ""
-}
-
-// follow waits for the next master after a resignation, then completes the report and replies to the caller.
-func (n *Node) follow(ctx context.Context, term contract.Term, resigned time.Duration, d departure, c Change, result HandoverResult) {
-	patience := 2*n.opt.Election.Patience + n.opt.Election.Delay
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no node has taken over within %s", patience))
-	defer cancel()
-	role, heard, err := n.election.succession(ctx, term)
-	result.Takeover = max(0, heard-resigned)
-	switch {
-	case err != nil:
-		err = fmt.Errorf("the role was given up, but %w; this node stands for election again", err)
-	case role.Role == contract.RoleMaster:
-		err = errors.New("the role was given up, but no other node took it: this node leads again, in term " + role.Term.String())
-	default:
-		result.To, result.NewTerm = role.MasterID, role.MasterTerm
-		c.Ended.Successor, c.Ended.SuccessorTerm, c.Ended.Takeover = role.MasterID, role.MasterTerm.String(), Millis(result.Takeover)
-	}
-	if err != nil && d.what == HandedOver {
-		n.log.Warn("the handover did not come to its end", "to", d.to, "error", err)
-	}
-	n.report(c)
-	d.reply(result, err)
 }

@@ -558,3 +558,17 @@ func (e *election) succession(ctx context.Context, term contract.Term) (r contra
 		}
 	}
 }
+
+// doNotStand makes this node ineligible for promotion until awaitStart makes it a candidate again.
+func (e *election) doNotStand(reason string) {
+	e.set(func(h *health) { h.canLead, h.reason = false, reason })
+}
+
+// fenced records a newer term that a receiver has reported.
+func (e *election) fenced(by contract.Term) {
+	e.set(func(h *health) {
+		if h.fencedBy.Less(by) {
+			h.fencedBy = by
+		}
+	})
+}

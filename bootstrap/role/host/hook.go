@@ -236,74 +236,105 @@ func CommandHook(words []string, node, cluster string, log *slog.Logger) func(ct
 	}
 }
 
-// startHooks starts the hook runner. end queues the HookStopped event and waits for the runner.
-func (n *Node) startHooks(ctx context.Context) (end func()) {
-	if n.hooks == nil {
+// start starts the hook runner. end queues the HookStopped event and waits for the runner.
+func (h *hooks) start(ctx context.Context) (end func()) {
+	if h == nil {
 		return func() {}
 	}
-	n.hooks.become(HookEvent{Role: HookStandby, Reason: "this node has started"})
+	h.become(HookEvent{Role: HookStandby, Reason: "this node has started"})
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { n.hooks.run(ctx) })
+	running.Go(func() { h.run(ctx) })
 	return func() {
-		n.hooks.end("this node is stopping")
+		h.end("this node is stopping")
 		// The hook that is running may use its whole timeout, and so may the last hook.
-		patience := time.AfterFunc(2*n.opt.Hook.Timeout, cancel)
+		patience := time.AfterFunc(2*h.cfg.Timeout, cancel)
 		running.Wait()
 		patience.Stop()
 		cancel()
 	}
 }
 
-// showMaster queues the role hooks of one term: master while the gate is open, standby as soon as it closes. A lapsed lease may be renewed
+// showTo queues the role hooks of one term: master while the gate is open, standby as soon as it closes. A lapsed lease may be renewed
 // in the same term, but after the detection time another node may be master.
-func (n *Node) showMaster(m *masterState) {
-	if n.hooks == nil {
+func (m *masterTerm) showTo(h *hooks) {
+	if h == nil {
 		return
 	}
-	master := HookEvent{Role: HookMaster, Term: m.term, Master: n.opt.NodeID, Reason: n.Role().Reason}
-	n.hooks.become(master)
-	pass, ok := m.gate.(*gate.Pass)
+	role, _ := m.election.role()
+	master := HookEvent{Role: HookMaster, Term: m.term, Master: m.opt.NodeID, Reason: role.Reason}
+	h.become(master)
+	pass, ok := m.pass.(*gate.Pass)
 	if !ok {
 		return // nothing shuts the gate of a lone node
 	}
 	m.showing.Go(func() {
-		pass.Follow(func(cause error) { n.hookStandby(cause.Error()) }, func() {
+		pass.Follow(func(cause error) { h.standBy(m.election, cause.Error()) }, func() {
 			master.Reason = "the lease came back"
-			n.hooks.become(master)
+			h.become(master)
 		})
 	})
 }
 
-func (n *Node) hookStandby(reason string) {
+func (h *hooks) standBy(election *election, reason string) {
 	e := HookEvent{Role: HookStandby, Reason: reason}
-	if role := n.Role(); role.Role != contract.RoleMaster {
+	if role, _ := election.role(); role.Role != contract.RoleMaster {
 		e.Master = role.MasterID
 	}
-	n.hooks.become(e)
+	h.become(e)
 }
 
 // followMaster passes changes of the master to the hooks. While this node is master, it confirms the role whenever a second master has
 // stepped down.
-func (n *Node) followMaster(ctx context.Context) {
+func (h *hooks) followMaster(ctx context.Context, e *election) {
 	var term contract.Term
 	won := uint64(0)
 	for {
-		role, changed := n.election.role()
+		role, changed := e.role()
 		if role.Term != term {
 			term, won = role.Term, 0
 		}
 		if role.ConflictsWon > won {
 			won = role.ConflictsWon
-			n.hooks.confirm(term)
+			h.confirm(term)
 		}
 		if role.Role != contract.RoleMaster && role.MasterID != "" {
-			n.hooks.follow(role.MasterID, role.Reason)
+			h.follow(role.MasterID, role.Reason)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// errSuperseded cancels the run of a hook whose role is no longer the current one.
+var errSuperseded = errors.New("the role has changed")
+
+// reconcile runs the hook for the latest event: at once when there is a new one, and otherwise HookConfig.Reconcile after the last run began. It
+// returns after the run for the end of the node.
+func (h *hooks) reconcile(ctx context.Context) {
+	for {
+		running, cancel := context.WithCancelCause(ctx)
+		h.mu.Lock()
+		select {
+		case <-h.wakeUp: // The signal is for the event that is read below.
+		default:
+		}
+		event, ended := h.last, h.ended
+		h.queue, h.supersede = nil, cancel
+		h.mu.Unlock()
+
+		again := time.After(h.cfg.Reconcile)
+		h.exec(running, event)
+		cancel(nil)
+		if ended {
+			return
+		}
+		select {
+		case <-again:
+		case <-h.wakeUp:
 		}
 	}
 }

@@ -5,13 +5,10 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/cenkalti/backoff/v5"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -130,7 +127,7 @@ const survivalTimeout = 250 * time.Millisecond
 // mostSurvivals is how many cleanly ended terms are recorded. It equals the number of ended terms that the mirror keeps.
 const mostSurvivals = 256
 
-// Node is one running bootstrap.
+// Node is one running bootstrap. It owns the role loop (loop.go), which creates a masterTerm for each promotion.
 type Node struct {
 	opt      Options
 	log      *slog.Logger
@@ -138,16 +135,15 @@ type Node struct {
 	gateLog  *gate.EventLog
 	election *election
 	mirror   *MirrorLink
+	reports  *reporter
 	hooks    *hooks // nil if there are none
 	// orders carries the handovers that an operator has requested. unfit is signalled when the health check fails; capacity 1.
 	orders chan departure
 	unfit  chan struct{}
 	// reloaded is signalled when the adapter file has been reloaded; capacity 1.
 	reloaded chan struct{}
-	// changes are reports on their way to Options.Changed.
-	changes chan Change
 	// serving is the term whose workload is running; nil while none is, or while it drains.
-	serving atomic.Pointer[masterState]
+	serving atomic.Pointer[masterTerm]
 	// running tracks the node's goroutines, which exit when life is cancelled.
 	running sync.WaitGroup
 	life    context.Context
@@ -184,9 +180,6 @@ const (
 	minPingEvery = 250 * time.Millisecond
 )
 
-// maxWaitingReports bounds the takeover reports that wait for a slow disk.
-const maxWaitingReports = 32
-
 // New returns a node that is not running yet; see Run.
 func New(opt Options) *Node {
 	// A little early, so that a heartbeat or presence goes out with the report: one wake-up of the plugin instead of two.
@@ -195,10 +188,10 @@ func New(opt Options) *Node {
 		opt: opt, log: opt.Log, phase: PhaseStarting, moved: make(chan struct{}),
 		election: newElection(opt.Log, opt.Clock, every),
 		hooks:    newHooks(opt.Hook, opt.Log), orders: make(chan departure), unfit: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
-		changes: make(chan Change, maxWaitingReports), gateLog: gate.NewEventLog(opt.Log, opt.Clock, opt.Election.Patience),
+		gateLog: gate.NewEventLog(opt.Log, opt.Clock, opt.Election.Patience),
 	}
 	n.election.leased = opt.Election.Leased
-
+	n.reports = &reporter{opt: &n.opt, election: n.election, changes: make(chan Change, maxWaitingReports)}
 	n.gate = gate.New(gate.Config{
 		Clock: opt.Clock, MaxGap: max(opt.Election.Delay, minReportEvery), Grace: opt.Election.Patience, Ask: n.election.ask, OnEvent: n.gateLog.Add,
 	})
@@ -242,13 +235,13 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 	defer func() {
 		cancel(errors.New("this node has ended"))
 		n.running.Wait()
-		close(n.changes)
+		close(n.reports.changes)
 		reports.Wait()
 	}()
 	if n.opt.Changed != nil {
-		reports.Go(n.keepReports)
+		reports.Go(n.reports.run)
 	}
-	defer n.startHooks(background)()
+	defer n.hooks.start(background)()
 	if n.opt.Part != Alone {
 		watched, err := n.openLiveness(ctx)
 		if err != nil {
@@ -264,9 +257,9 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		n.running.Go(func() { n.gate.Watch(background) })
 		n.running.Go(func() { n.gateLog.Run(background) })
 		n.running.Go(func() { n.election.run(background) })
-		n.running.Go(func() { n.watchElection(background) })
-		n.running.Go(func() { n.followMaster(background) })
-		n.running.Go(func() { n.logLeader(background) })
+		n.running.Go(func() { n.election.watch(background, n.opt.Election) })
+		n.running.Go(func() { n.hooks.followMaster(background, n.election) })
+		n.running.Go(func() { n.election.logLeader(background, n.opt.Election) })
 	}
 	if n.opt.Part == Witness {
 		return n.witness(ctx)
@@ -287,7 +280,7 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 
 // witness takes part in the election until ctx ends.
 func (n *Node) witness(ctx context.Context) error {
-	n.doNotStand("it is a witness: it votes, and never leads")
+	n.election.doNotStand("it is a witness: it votes, and never leads")
 	n.setPhase(PhaseWitness, "")
 	<-ctx.Done()
 	return nil
@@ -300,217 +293,6 @@ func (n *Node) working() (bool, <-chan struct{}) {
 	return n.phase == PhaseRunning, n.moved
 }
 
-// live calls master once per term, with exponential backoff after failures.
-func (n *Node) live(ctx context.Context) error {
-	retry := backoff.NewExponentialBackOff()
-	retry.InitialInterval = max(n.opt.Election.Delay, 100*time.Millisecond)
-	retry.MaxInterval = time.Minute
-	for {
-		began := n.opt.Clock()
-		err := n.master(ctx, retry.Reset)
-		if ctx.Err() != nil || errors.Is(err, errNotStopped) {
-			return err
-		}
-		if err == nil {
-			continue
-		}
-		if n.opt.Part == Alone {
-			return err
-		}
-		if n.opt.Clock()-began >= retry.MaxInterval {
-			retry.Reset() // The last attempt lasted long, so the failures are not consecutive.
-		}
-		wait := retry.NextBackOff()
-		n.setPhase(PhaseUnable, err.Error())
-		if _, logged := errors.AsType[loggedError](err); logged {
-			n.log.Info("this node stands for election again", "in", wait.String())
-		} else {
-			n.log.Error("this node cannot run its workload and does not stand for election", "error", err, "again_in", wait.String())
-		}
-		select {
-		case <-time.After(wait):
-		case <-n.reloaded:
-			retry.Reset()
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// master builds the workload, waits for a promotion, works until the term ends, and cleans up. healthy is called once the workload has
-// started. The error is why the workload could not run; a demotion is not an error.
-func (n *Node) master(ctx context.Context, healthy func()) (err error) {
-	w, err := n.prepare(ctx)
-	if err != nil {
-		n.doNotStand(err.Error())
-		if ctx.Err() != nil {
-			n.log.Debug("stopped while the adapter was prepared", "error", err)
-			return nil
-		}
-		return err
-	}
-	defer func() {
-		n.election.set(func(h *health) {
-			if h.canLead {
-				h.canLead, h.reason = false, "the adapter is being rebuilt"
-			}
-		})
-		n.discard(ctx, w)
-	}()
-	n.election.set(func(h *health) { h.idle = true })
-	if err := n.awaitStart(ctx); err != nil {
-		if ctx.Err() != nil {
-			n.withdraw(ctx)
-			return nil
-		}
-		n.doNotStand(err.Error())
-		return fmt.Errorf("start of the adapter: %w", err)
-	}
-	gate, term, err := n.open(ctx)
-	if err != nil {
-		if ctx.Err() != nil {
-			n.withdraw(ctx)
-		}
-		n.afterStart(ctx, err, n.opt.Workload.Hook, n.opt.Election.Hook)
-		n.log.Debug("not promoted after all", "reason", err)
-		return nil
-	}
-	m := &masterState{workload: w, gate: gate, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{})}
-	n.showMaster(m) //nolint:contextcheck // the hooks follow the gate, which is closed before the term ends
-	leaving, failure := n.work(gate.Context(), ctx, m, healthy)
-	return errors.Join(failure, n.standDown(ctx, m, leaving))
-}
-
-// doNotStand makes this node ineligible for promotion until awaitStart makes it a candidate again.
-func (n *Node) doNotStand(reason string) {
-	n.election.set(func(h *health) { h.canLead, h.reason = false, reason })
-}
-
-// prepare builds and initialises the workload.
-func (n *Node) prepare(ctx context.Context) (Workload, error) {
-	w, err := n.opt.Workload.Build()
-	if err != nil {
-		return nil, err
-	}
-	n.mu.Lock()
-	n.workload = w
-	n.mu.Unlock()
-	if err := w.Init(ctx); err != nil {
-		n.discard(ctx, w)
-		return nil, err
-	}
-	return w, nil
-}
-
-// open opens the gate, and returns it as the adapter sees it.
-func (n *Node) open(ctx context.Context) (ports.Gate, contract.Term, error) {
-	if n.opt.Part == Alone {
-		if ctx.Err() != nil { // The node began to shut down during an agent's hook.
-			return nil, contract.Term{}, context.Cause(ctx)
-		}
-		// Without an election the gate outlives ctx, so that a clean stop can drain.
-		return gate.AlwaysOpen(context.WithoutCancel(ctx)), contract.Term{}, nil
-	}
-	pass, err := n.election.open(ctx)
-	if err != nil {
-		return nil, contract.Term{}, err
-	}
-	return pass, pass.TermHeld(), nil
-}
-
-// withdraw ends the candidacy of a node that is shutting down. If the node was just promoted it resigns, so that the others need not wait
-// for the detection time.
-func (n *Node) withdraw(ctx context.Context) {
-	n.setPhase(PhaseStopping, "")
-	n.doNotStand("stopping")
-	role, _ := n.election.role()
-	if role.Role != contract.RoleMaster {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-	defer cancel()
-	if err := n.election.resign(ctx, role.Term, ""); err != nil {
-		n.log.Warn("the resignation could not be sent; the other nodes take over after the detection time", "error", err)
-	}
-}
-
-// discard closes a stopped workload. An error is only logged: it must not keep the node from standing by or from exiting.
-func (n *Node) discard(ctx context.Context, w Workload) {
-	n.mu.Lock()
-	n.workload = nil
-	n.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-	defer cancel()
-	if err := w.Close(ctx); err != nil {
-		n.log.Warn("the adapter did not close properly", "error", err)
-	}
-}
-
-// joinpoint is the start of the adapter, the only change whose hooks the host calls. The workload calls those of the others.
-func (n *Node) joinpoint() profiler.Joinpoint {
-	return profiler.Joinpoint{
-		Kind: profiler.KindAdapter, ID: n.opt.Workload.ID, Path: n.opt.Workload.ID, Transition: profiler.TransitionStart,
-	}
-}
-
-// awaitStart returns when the adapter may start. It calls the agents' Before hooks, stands for election until this node is promoted, and
-// calls the hooks again, because much time may have passed. It fails on a veto or when ctx ends.
-func (n *Node) awaitStart(ctx context.Context) error {
-	if err := n.beforeStart(ctx, n.opt.Workload.Hook); err != nil {
-		return err
-	}
-	n.setPhase(PhaseStandby, "")
-	n.election.set(func(h *health) { h.canLead, h.reason = true, "" })
-	if n.opt.Part == Alone {
-		return nil
-	}
-	n.log.Debug("this node stands for election")
-	n.running.Go(contract.Warm)
-	term, err := n.election.awaitPromotion(ctx)
-	if err != nil {
-		n.doNotStand("stopping") // First, because the hooks may be slow.
-		n.afterStart(ctx, err, n.opt.Workload.Hook)
-		return err
-	}
-	if err := n.beforeStart(promoted(ctx), n.opt.Workload.Hook, n.opt.Election.Hook); err != nil {
-		d := departure{reason: "start of the adapter: " + err.Error(), setback: true}
-		report := n.promotionReport(term)
-		report.Promoted.Failed = d.reason
-		n.report(report)
-		n.noteEnd(0, d)
-		return loggedError{err}
-	}
-	return nil
-}
-
-// beforeStart calls Before on each non-nil hook in order. After a veto it calls After on the hooks that had already agreed.
-func (n *Node) beforeStart(ctx context.Context, hooks ...profiler.Hook) error {
-	for i, hook := range hooks {
-		if hook == nil {
-			continue
-		}
-		if err := hook.Before(ctx, n.joinpoint()); err != nil {
-			n.afterStart(ctx, err, hooks[:i]...)
-			return err
-		}
-	}
-	return nil
-}
-
-// afterStart passes the result of the start to each non-nil hook, even if ctx has ended.
-func (n *Node) afterStart(ctx context.Context, failure error, hooks ...profiler.Hook) {
-	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), endHookTimeout)
-		defer cancel()
-	}
-	for _, hook := range hooks {
-		if hook != nil {
-			hook.After(ctx, n.joinpoint(), failure)
-		}
-	}
-}
-
 func (n *Node) setPhase(p Phase, fault string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -519,4 +301,12 @@ func (n *Node) setPhase(p Phase, fault string) {
 		n.moved = make(chan struct{})
 	}
 	n.phase, n.fault = p, fault
+}
+
+// Guard returns a factory whose components obey the lease of this node, see gate.Gate.Guard.
+func (n *Node) Guard(factory ports.Factory) ports.Factory {
+	if n.opt.Part == Alone {
+		return factory
+	}
+	return n.gate.Guard(factory, n.election.fenced)
 }

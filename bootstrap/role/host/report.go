@@ -145,12 +145,22 @@ type EndReport struct {
 // maxUnfinishedNames bounds the names in a report.
 const maxUnfinishedNames = 100
 
-// promotionReport begins the report of a promotion from the election's data.
-func (n *Node) promotionReport(term contract.Term) Change {
-	c := n.change(Promotion, term, "")
+// maxWaitingReports bounds the takeover reports that wait for a slow disk.
+const maxWaitingReports = 32
+
+// reporter creates the reports of changes of role, and passes them to Options.Changed.
+type reporter struct {
+	opt      *Options
+	election *election
+	changes  chan Change
+}
+
+// promotion begins the report of a promotion from the election's data.
+func (r *reporter) promotion(term contract.Term) Change {
+	c := r.change(Promotion, term, "")
 	p := &PromotionReport{}
 	c.Promoted = p
-	role, since := n.election.roleSince()
+	role, since := r.election.roleSince()
 	c.Reason, p.Gate = role.Reason, Millis(since)
 	if t := role.Takeover; t != nil && role.Term == term {
 		c.Reason = t.Cause
@@ -165,14 +175,14 @@ func (n *Node) promotionReport(term contract.Term) Change {
 	return c
 }
 
-func (n *Node) change(what ChangeKind, term contract.Term, reason string) Change {
+func (r *reporter) change(what ChangeKind, term contract.Term, reason string) Change {
 	return Change{
-		What: what, Node: n.opt.NodeID, Cluster: n.opt.Cluster, Term: term.String(), Time: n.opt.Now(), Reason: reason,
+		What: what, Node: r.opt.NodeID, Cluster: r.opt.Cluster, Term: term.String(), Time: r.opt.Now(), Reason: reason,
 	}
 }
 
-// report logs a change and queues it for Options.Changed. It does not block on that callback.
-func (n *Node) report(c Change) {
+// add logs a change and queues it for Options.Changed. It does not block on that callback.
+func (r *reporter) add(c Change) {
 	attrs := []any{"what", string(c.What), "term", c.Term, "reason", c.Reason}
 	if p := c.Promoted; p != nil {
 		attrs = append(attrs, "after", p.After, "heard", p.Heard, "detection_ms", p.Detection, "wait_ms", p.Wait, "claim_ms", p.Claim, "gate_ms", p.Gate,
@@ -190,23 +200,23 @@ func (n *Node) report(c Change) {
 			attrs = append(attrs, "successor", e.Successor, "successor_term", e.SuccessorTerm, "takeover_ms", e.Takeover)
 		}
 	}
-	if r := c.Returned; r != nil {
-		attrs = append(attrs, "from", r.From, "dropped", r.DroppedCount, "possible_duplicates", r.TwiceCount, "unknown", r.Unknown)
+	if back := c.Returned; back != nil {
+		attrs = append(attrs, "from", back.From, "dropped", back.DroppedCount, "possible_duplicates", back.TwiceCount, "unknown", back.Unknown)
 	}
-	n.log.Info("takeover report", attrs...)
-	if n.opt.Changed == nil {
+	r.opt.Log.Info("takeover report", attrs...)
+	if r.opt.Changed == nil {
 		return
 	}
 	select {
-	case n.changes <- c:
+	case r.changes <- c:
 	default:
-		n.log.Warn("a takeover report was not kept: the ones before it are still being written", "term", c.Term, "what", string(c.What))
+		r.opt.Log.Warn("a takeover report was not kept: the ones before it are still being written", "term", c.Term, "what", string(c.What))
 	}
 }
 
-// keepReports passes the queued reports to Options.Changed until changes is closed.
-func (n *Node) keepReports() {
-	for c := range n.changes {
-		n.opt.Changed(c)
+// run passes the queued reports to Options.Changed until changes is closed.
+func (r *reporter) run() {
+	for c := range r.changes {
+		r.opt.Changed(c)
 	}
 }

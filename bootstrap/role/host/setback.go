@@ -32,14 +32,11 @@ type setbacks struct {
 
 // noteEnd records the end of a term in which the workload ran for the duration ran. After a failure it keeps this node from standing for
 // election for a while.
-func (n *Node) noteEnd(ran time.Duration, d departure) {
-	if n.opt.Part == Alone {
-		return
-	}
-	now := n.opt.Clock()
+func (e *election) noteEnd(ran time.Duration, d departure, preempt bool) {
+	now := e.clock()
 	var s setbacks
-	n.election.set(func(h *health) {
-		h.setbacks.note(now, ran, d, n.opt.Election.Preempt)
+	e.set(func(h *health) {
+		h.setbacks.note(now, ran, d, preempt)
 		s = h.setbacks
 	})
 	if !d.setback {
@@ -52,7 +49,7 @@ func (n *Node) noteEnd(ran time.Duration, d departure) {
 	if s.yields > now {
 		pauses = append(pauses, "while_another_leads", (max(s.until, s.yields) - now).String())
 	}
-	n.log.Error("this node gives the role up: "+d.reason, pauses...)
+	e.log.Error("this node gives the role up: "+d.reason, pauses...)
 }
 
 // note records the end of a term.
