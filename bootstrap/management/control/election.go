@@ -16,16 +16,22 @@ import (
 // successorWait is how long a handover waits for the node that it names, which a script may have started just before.
 const successorWait = 8 * time.Second
 
+// electionHandler serves handover, pause, resume and members.
+type electionHandler struct {
+	*router
+	delay time.Duration
+}
+
 // Handover implements management.Source.
-func (s *Service) Handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
+func (s *electionHandler) Handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
 	if !request.OfMaster && s.uplink == nil {
 		return s.handover(ctx, request)
 	}
-	return runOnMaster(ctx, s, strings.TrimSpace("handover "+request.To), request, s.handover)
+	return runOnMaster(ctx, s.router, strings.TrimSpace("handover "+request.To), request, s.handover)
 }
 
 // handover resigns the role of this node.
-func (s *Service) handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
+func (s *electionHandler) handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
 	if request.TimeoutNanos < 0 {
 		return nil, status.Error(codes.InvalidArgument, "the timeout is negative")
 	}
@@ -46,13 +52,13 @@ func (s *Service) handover(ctx context.Context, request *controlv1.HandoverReque
 }
 
 // Pause implements management.Source. The election plugin broadcasts the pause; this node logs the operator's name.
-func (s *Service) Pause(ctx context.Context, request *controlv1.PauseRequest) (*controlv1.PauseResponse, error) {
+func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseRequest) (*controlv1.PauseResponse, error) {
 	command := "resume"
 	if request.On {
 		command = "pause"
 	}
 	if s.uplink != nil {
-		return fromWorker[*controlv1.PauseResponse](ctx, s, command, request)
+		return fromWorker[*controlv1.PauseResponse](ctx, s.router, command, request)
 	}
 	failover, err := s.failover()
 	if err != nil {
@@ -67,7 +73,7 @@ func (s *Service) Pause(ctx context.Context, request *controlv1.PauseRequest) (*
 	} else {
 		s.log.Warn("the pause of the cluster has ended: who can lead may be promoted", "by", s.nodeID)
 	}
-	election, err := waitUntilConfirmed(ctx, failover, s.cfg.FailoverDelay)
+	election, err := waitUntilConfirmed(ctx, failover, s.delay)
 	if err != nil {
 		return nil, status.Errorf(codes.Unknown, "the change was sent to the cluster, but it is not known which nodes received it: %v", err)
 	}
@@ -101,7 +107,7 @@ func waitUntilConfirmed(ctx context.Context, failover contract.Failover, delay t
 }
 
 // ChangeMembers implements management.Source.
-func (s *Service) ChangeMembers(ctx context.Context, request *controlv1.ChangeMembersRequest) (*controlv1.ChangeMembersResponse, error) {
+func (s *electionHandler) ChangeMembers(ctx context.Context, request *controlv1.ChangeMembersRequest) (*controlv1.ChangeMembersResponse, error) {
 	if request.Add == "" && request.Remove == "" {
 		return nil, status.Error(codes.InvalidArgument, "name a node to add or to remove")
 	}
@@ -125,7 +131,7 @@ func (s *Service) ChangeMembers(ctx context.Context, request *controlv1.ChangeMe
 }
 
 // failover returns the election's plugin.
-func (s *Service) failover() (contract.Failover, error) {
+func (s *electionHandler) failover() (contract.Failover, error) {
 	if s.uplink != nil {
 		return nil, status.Error(codes.FailedPrecondition, "this node is a worker, and takes no part in the election; run this on the master")
 	}

@@ -25,6 +25,13 @@ const maxShownError = 2 * redact.MaxError
 // maxShown is how many bytes of a failed message's content are sent over the control socket.
 const maxShown = 1 << 20
 
+// failedHandler serves the commands for failed messages.
+type failedHandler struct {
+	*router
+	records  *historyHandler
+	stranded *strandedHandler
+}
+
 // failedProto converts a message, without its folder.
 func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
 	return &controlv1.FailedMessage{
@@ -37,13 +44,13 @@ func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
 }
 
 // ShowFailed implements management.Source.
-func (s *Service) ShowFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
+func (s *failedHandler) ShowFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
 	if s.uplink != nil {
-		return fromWorker[*controlv1.ShowFailedResponse](ctx, s, "failed show "+ShellWord(request.MessageId), request)
+		return fromWorker[*controlv1.ShowFailedResponse](ctx, s.router, "failed show "+ShellWord(request.MessageId), request)
 	}
 	own, err := s.showFailed(ctx, request)
 	if request.OfMaster && status.Code(err) == codes.NotFound {
-		if theirs, ok := askMaster[*controlv1.ShowFailedResponse](ctx, s, request); ok {
+		if theirs, ok := askMaster[*controlv1.ShowFailedResponse](ctx, s.router, request); ok {
 			return theirs, nil
 		}
 	}
@@ -51,7 +58,7 @@ func (s *Service) ShowFailed(ctx context.Context, request *controlv1.ShowFailedR
 }
 
 // showFailed returns a failed message from the store of this node.
-func (s *Service) showFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
+func (s *failedHandler) showFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
 	store, err := s.engine.FailedStore()
 	if err != nil {
 		return nil, err
@@ -79,12 +86,12 @@ func (s *Service) showFailed(ctx context.Context, request *controlv1.ShowFailedR
 }
 
 // RetryFailed implements management.Source.
-func (s *Service) RetryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
-	return runOnMaster(ctx, s, "failed retry "+ShellWord(request.MessageId), request, s.retryFailed)
+func (s *failedHandler) RetryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
+	return runOnMaster(ctx, s.router, "failed retry "+ShellWord(request.MessageId), request, s.retryFailed)
 }
 
 // retryFailed sends a failed message through its workflow again, if this node is the master.
-func (s *Service) retryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
+func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -100,7 +107,7 @@ func (s *Service) retryFailed(ctx context.Context, request *controlv1.RetryFaile
 	if err != nil {
 		return nil, failedError(err)
 	}
-	s.recordAction(began, request.Who, timeline.ActionRetry, request.MessageId)
+	s.records.recordAction(began, request.Who, timeline.ActionRetry, request.MessageId)
 	return &controlv1.RetryFailedResponse{Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
 }
 
@@ -108,11 +115,11 @@ func (s *Service) retryFailed(ctx context.Context, request *controlv1.RetryFaile
 const MaxRetryBatch = 1000
 
 // RetryFailedBatch implements management.Source.
-func (s *Service) RetryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+func (s *failedHandler) RetryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
 	if n := len(request.MessageIds); n == 0 || n > MaxRetryBatch {
 		return nil, status.Errorf(codes.InvalidArgument, "the request names %d messages; want 1 to %d", n, MaxRetryBatch)
 	}
-	response, err := runOnMaster(ctx, s, "failed retry --all", request, s.retryFailedBatch)
+	response, err := runOnMaster(ctx, s.router, "failed retry --all", request, s.retryFailedBatch)
 	if errors.As(err, new(olderMasterError)) {
 		return s.retryFirst(ctx, request)
 	}
@@ -120,7 +127,7 @@ func (s *Service) RetryFailedBatch(ctx context.Context, request *controlv1.Retry
 }
 
 // retryFirst serves a batch with a master that has no batches.
-func (s *Service) retryFirst(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+func (s *failedHandler) retryFirst(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
 	id := request.MessageIds[0]
 	r, err := s.RetryFailed(ctx, &controlv1.RetryFailedRequest{MessageId: id, TimeoutNanos: request.TimeoutNanos, Who: request.Who})
 	result := &controlv1.RetryFailedResult{MessageId: id, Outcome: r.GetOutcome(), Error: r.GetError()}
@@ -134,7 +141,7 @@ func (s *Service) retryFirst(ctx context.Context, request *controlv1.RetryFailed
 	return &controlv1.RetryFailedBatchResponse{Results: []*controlv1.RetryFailedResult{result}}, nil
 }
 
-func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -160,7 +167,7 @@ func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.Retry
 		if r.Refused != nil {
 			result.Error = r.Refused.Error()
 		} else {
-			s.recordAction(began, request.Who, timeline.ActionRetry, ids[i])
+			s.records.recordAction(began, request.Who, timeline.ActionRetry, ids[i])
 		}
 		result.Error = Text(redact.Shorten(result.Error, maxShownError))
 		out.Results = append(out.Results, result)
@@ -169,15 +176,15 @@ func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.Retry
 }
 
 // EditFailed implements management.Source.
-func (s *Service) EditFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
+func (s *failedHandler) EditFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
 	if len(request.Content) > maxShown {
 		return nil, status.Errorf(codes.InvalidArgument, "the content has %d bytes, and the limit is %d; edit the file in the message's folder on the master",
 			len(request.Content), maxShown)
 	}
-	return runOnMaster(ctx, s, "failed show "+ShellWord(request.MessageId), request, s.editFailed)
+	return runOnMaster(ctx, s.router, "failed show "+ShellWord(request.MessageId), request, s.editFailed)
 }
 
-func (s *Service) editFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
+func (s *failedHandler) editFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -192,7 +199,7 @@ func (s *Service) editFailed(ctx context.Context, request *controlv1.EditFailedR
 	if err != nil {
 		return nil, failedError(err)
 	}
-	s.recordAction(time.Now(), request.Who, timeline.ActionEdit, request.MessageId)
+	s.records.recordAction(time.Now(), request.Who, timeline.ActionEdit, request.MessageId)
 	return &controlv1.EditFailedResponse{Revision: revision(payload)}, nil
 }
 
@@ -205,12 +212,12 @@ func revision(payload []byte) string {
 }
 
 // DropFailed implements management.Source.
-func (s *Service) DropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
-	return runOnMaster(ctx, s, "failed drop "+ShellWord(request.MessageId), request, s.dropFailed)
+func (s *failedHandler) DropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
+	return runOnMaster(ctx, s.router, "failed drop "+ShellWord(request.MessageId), request, s.dropFailed)
 }
 
 // dropFailed deletes a failed message, if this node is the master.
-func (s *Service) dropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
+func (s *failedHandler) dropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -220,7 +227,7 @@ func (s *Service) dropFailed(ctx context.Context, request *controlv1.DropFailedR
 	if err := a.DropFailed(ctx, request.MessageId); err != nil {
 		return nil, failedError(err)
 	}
-	s.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
+	s.records.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
 	return &controlv1.DropFailedResponse{}, nil
 }
 

@@ -28,7 +28,7 @@ const (
 )
 
 // ListFailed implements management.Source.
-func (s *Service) ListFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
+func (s *failedHandler) ListFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
 	if _, err := s.engine.FailedStore(); err != nil {
 		return nil, err
 	}
@@ -53,18 +53,18 @@ func (s *Service) ListFailed(ctx context.Context, request *controlv1.ListFailedR
 		list.Faults = append(list.Faults, Text(unanswered.Error()))
 	}
 	if request.OfMaster {
-		list.Faults = append(list.Faults, s.strandedWarnings(ctx)...)
-	} else if warning := s.StrandedWarning(); warning != "" {
+		list.Faults = append(list.Faults, s.stranded.strandedWarnings(ctx)...)
+	} else if warning := s.stranded.StrandedWarning(); warning != "" {
 		list.Faults = append(list.Faults, warning)
 	}
 	return list, CheckFiltered(request, list)
 }
 
 // failedOfMaster returns the master's list, or why there is none.
-func (s *Service) failedOfMaster(ctx context.Context, master string, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
+func (s *failedHandler) failedOfMaster(ctx context.Context, master string, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, failedListTimeout)
 	defer cancel()
-	list, err := askNode[*controlv1.ListFailedResponse](ctx, s, master, request)
+	list, err := askNode[*controlv1.ListFailedResponse](ctx, s.router, master, request)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the list of the master, %s, is missing: %s", master, status.Convert(err).Message())
@@ -84,7 +84,7 @@ func CheckFiltered(request *controlv1.ListFailedRequest, list *controlv1.ListFai
 }
 
 // listFailed returns the failed messages of this node.
-func (s *Service) listFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
+func (s *failedHandler) listFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
 	store, err := s.engine.FailedStore()
 	if err != nil {
 		return nil, err
@@ -115,33 +115,33 @@ func (s *Service) listFailed(ctx context.Context, request *controlv1.ListFailedR
 	if unsearched != nil {
 		out.Faults = append(out.Faults, Text("business keys were not searched: "+unsearched.Error()))
 	}
-	if warning := s.adoptions.warning(all); warning != "" {
+	if warning := s.stranded.adoptions.warning(all); warning != "" {
 		out.Faults = append(out.Faults, warning)
 	}
 	return out, nil
 }
 
 // addKeys adds the business keys of messages, and the file of those that are not in the store.
-func (s *Service) addKeys(ctx context.Context, messages []*controlv1.FailedMessage) {
+func (s *failedHandler) addKeys(ctx context.Context, messages []*controlv1.FailedMessage) {
 	ids := make([]string, len(messages))
 	for i, m := range messages {
 		ids[i] = m.MessageId
 	}
-	summaries := s.history.Summaries(ctx, ids)
+	summaries := s.records.history.Summaries(ctx, ids)
 	for _, m := range messages {
 		m.Keys, m.Source = summaries[m.MessageId].GetKeys(), cmp.Or(m.Source, summaries[m.MessageId].GetFile())
 	}
 }
 
 // failedWithKey returns the ids of the waiting messages that have a business key with this value.
-func (s *Service) failedWithKey(ctx context.Context, value string) (map[string]bool, error) {
-	if value == "" || s.history == nil {
+func (s *failedHandler) failedWithKey(ctx context.Context, value string) (map[string]bool, error) {
+	if value == "" || s.records.history == nil {
 		return nil, nil
 	}
 	ids := map[string]bool{}
 	for _, outcome := range []string{MessageFailed, MessageHeld} {
 		for cursor, more := "", true; more; more = cursor != "" {
-			found, err := s.history.Search(ctx, &historyv1.SearchHistoryRequest{Text: value, Outcome: outcome, Limit: maxWithKeys, Cursor: cursor})
+			found, err := s.records.history.Search(ctx, &historyv1.SearchHistoryRequest{Text: value, Outcome: outcome, Limit: maxWithKeys, Cursor: cursor})
 			if err != nil {
 				return ids, err
 			}
@@ -155,7 +155,7 @@ func (s *Service) failedWithKey(ctx context.Context, value string) (map[string]b
 }
 
 // failedMessages queries the adapter, or the store if no adapter has been built.
-func (s *Service) failedMessages(ctx context.Context, store *failedstore.Store) ([]adapter.FailedMessage, error) {
+func (s *failedHandler) failedMessages(ctx context.Context, store *failedstore.Store) ([]adapter.FailedMessage, error) {
 	if a := s.engine.Adapter(); a != nil {
 		return a.FailedMessages(ctx)
 	}

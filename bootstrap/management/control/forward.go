@@ -1,8 +1,10 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -10,11 +12,24 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 // Only the master can run some commands. A standby forwards them over the connection between the mirrors, which is authenticated by the
 // cluster's keys. Without keys, the error tells the operator which command to run on which node.
+
+// router decides where a command runs, and connects the handlers with this node and with the others.
+type router struct {
+	nodeID string
+	node   Node
+	engine Engine
+	log    *slog.Logger
+	// uplink is nil unless the node is a worker.
+	uplink Uplink
+}
 
 // notMasterError reports that another node is the master.
 type notMasterError struct{ master string }
@@ -38,7 +53,7 @@ func (e olderMasterError) GRPCStatus() *status.Status { return e.status }
 
 // runOnMaster calls do, or forwards the request if another node is the master. command is what an operator would run on the master, for the
 // error message.
-func runOnMaster[Q, A proto.Message](ctx context.Context, s *Service, command string, request Q, do func(context.Context, Q) (A, error)) (A, error) {
+func runOnMaster[Q, A proto.Message](ctx context.Context, s *router, command string, request Q, do func(context.Context, Q) (A, error)) (A, error) {
 	if s.uplink != nil {
 		return fromWorker[A](ctx, s, command, request)
 	}
@@ -68,7 +83,7 @@ func runOnMaster[Q, A proto.Message](ctx context.Context, s *Service, command st
 }
 
 // askNode sends a request to another node. The answer is nil if its type is not the expected one.
-func askNode[A proto.Message](ctx context.Context, s *Service, node string, request proto.Message) (answer A, err error) {
+func askNode[A proto.Message](ctx context.Context, s *router, node string, request proto.Message) (answer A, err error) {
 	response, err := s.forward(ctx, node, request)
 	switch {
 	case err != nil:
@@ -81,7 +96,7 @@ func askNode[A proto.Message](ctx context.Context, s *Service, node string, requ
 }
 
 // askMaster sends a request to the master. ok is false if no other node is the master, or if the request fails.
-func askMaster[A proto.Message](ctx context.Context, s *Service, request proto.Message) (answer A, ok bool) {
+func askMaster[A proto.Message](ctx context.Context, s *router, request proto.Message) (answer A, ok bool) {
 	master := s.otherMaster()
 	if master == "" {
 		return answer, false
@@ -93,7 +108,7 @@ func askMaster[A proto.Message](ctx context.Context, s *Service, request proto.M
 }
 
 // forward sends a request to another node and returns its answer.
-func (s *Service) forward(ctx context.Context, node string, request proto.Message) (*controlv1.ForwardedResponse, error) {
+func (s *router) forward(ctx context.Context, node string, request proto.Message) (*controlv1.ForwardedResponse, error) {
 	if isForwarded(ctx) {
 		return nil, errors.New("a forwarded request is not forwarded again")
 	}
@@ -157,4 +172,85 @@ func listOfMaster[L list](ctx context.Context, id string, own L, ask func(ctx co
 		return own
 	}
 	return theirs
+}
+
+// logCommand logs a change that an operator has requested. command is the equivalent command line.
+func (s *router) logCommand(who, command string) {
+	s.log.Info("an operator asks for a change", "command", command, "by", cmp.Or(Text(who), "an unnamed operator"))
+}
+
+// otherMaster returns the id of the master if that is another node, and "" if it is this one or not known.
+func (s *router) otherMaster() string {
+	if s.uplink != nil {
+		return s.uplink.Master()
+	}
+	if role := s.node.Host().Role(); role.Role != contract.RoleMaster {
+		return role.MasterID
+	}
+	return ""
+}
+
+// masterID returns the id of the master, or "" if it is unknown. A master that is starting or draining returns its own id.
+func (s *router) masterID() string {
+	if s.node.Host().Role().Role == contract.RoleMaster {
+		return s.nodeID
+	}
+	return s.otherMaster()
+}
+
+// workingAdapter returns the adapter of the master. On another node the error is an *notMasterError with the id of the master, if that is known.
+func (s *router) workingAdapter() (*adapter.Adapter, error) {
+	if s.engine.Config() == nil {
+		return nil, ErrNoAdapter
+	}
+	a := s.engine.Adapter()
+	if a != nil && s.node.Host().Status().Phase == host.PhaseRunning {
+		return a, nil
+	}
+	if master := s.otherMaster(); master != "" {
+		return nil, &notMasterError{master}
+	}
+	return nil, status.Error(codes.FailedPrecondition, "only a master at work can do this, and this node is not one")
+}
+
+// Uplink is a worker's connection to the master.
+type Uplink interface {
+	// Master returns the id of the master, or "" if it is not known.
+	Master() string
+	Ask(ctx context.Context, request []byte) ([]byte, error)
+}
+
+// UseUplink makes the node a worker. It is called before any command.
+func (s *router) UseUplink(uplink Uplink) { s.uplink = uplink }
+
+// ask sends an encoded request to another node. A worker can only ask the master.
+func (s *router) ask(ctx context.Context, node string, request []byte) ([]byte, error) {
+	if s.uplink != nil {
+		return s.uplink.Ask(ctx, request)
+	}
+	return s.node.Host().Mirror().Ask(ctx, node, request)
+}
+
+// fromWorker sends an operator's command from a worker to the master. command is the equivalent command line.
+func fromWorker[A proto.Message](ctx context.Context, s *router, command string, request proto.Message) (answer A, err error) {
+	response, err := s.forward(ctx, "", request)
+	switch {
+	case ctx.Err() != nil:
+		return answer, status.FromContextError(ctx.Err()).Err()
+	case err != nil:
+		return answer, status.Errorf(codes.FailedPrecondition, "this node is a worker, and no master has answered it; run on a node that is not a "+
+			"worker: bootstrap %s (%s)", command, Text(err.Error()))
+	case response.Code != 0:
+		return answer, status.Error(codes.Code(response.Code), response.Error)
+	}
+	answer, _ = unwrap(response).(A)
+	return answer, nil
+}
+
+// toMaster calls do, or sends the request to the master if that is another node. It is runOnMaster for requests that no operator makes.
+func toMaster[Q, A proto.Message](ctx context.Context, s *router, request Q, do func(context.Context, Q) (A, error)) (A, error) {
+	if master := s.otherMaster(); master != "" || s.uplink != nil {
+		return askNode[A](ctx, s, master, request)
+	}
+	return do(ctx, request)
 }

@@ -82,14 +82,14 @@ func TestForwardedRequestsHaveHandlers(t *testing.T) {
 func TestForwardedRequestIsNotForwardedAgain(t *testing.T) {
 	ctx := context.WithValue(t.Context(), forwardedKey{}, true)
 	refusal := &notMasterError{"c"}
-	_, err := runOnMaster(ctx, new(Service), "failed drop m", &controlv1.DropFailedRequest{},
+	_, err := runOnMaster(ctx, new(router), "failed drop m", &controlv1.DropFailedRequest{},
 		func(context.Context, *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
 			return nil, refusal
 		})
 	if !errors.Is(err, refusal) {
 		t.Errorf("got %v, want the refusal", err)
 	}
-	if _, err := new(Service).forward(ctx, "c", &controlv1.StatusRequest{}); err == nil {
+	if _, err := new(router).forward(ctx, "c", &controlv1.StatusRequest{}); err == nil {
 		t.Error("the request was forwarded again")
 	}
 }

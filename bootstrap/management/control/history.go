@@ -16,17 +16,20 @@ import (
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
-// Every node has the whole history, so only a resend needs the master.
+// historyHandler serves the history. Every node has all of it, so only a resend needs the master.
+type historyHandler struct {
+	*router
+	patience time.Duration
+	history  *history.History // nil if the node keeps none
+}
 
 var errNoHistory = status.Error(codes.FailedPrecondition, "this node keeps no history: it has no workflows, or history.enabled is false")
 
-var _ history.Cluster = (*Service)(nil)
-
 // UseHistory sets the history of the node, which may be nil. It is called before any command.
-func (s *Service) UseHistory(h *history.History) { s.history = h }
+func (s *historyHandler) UseHistory(h *history.History) { s.history = h }
 
 // SearchHistory implements management.Source.
-func (s *Service) SearchHistory(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+func (s *historyHandler) SearchHistory(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
 	if s.history == nil {
 		return nil, errNoHistory
 	}
@@ -38,7 +41,7 @@ func (s *Service) SearchHistory(ctx context.Context, request *historyv1.SearchHi
 }
 
 // ShowHistory implements management.Source.
-func (s *Service) ShowHistory(ctx context.Context, request *historyv1.ShowHistoryRequest) (*historyv1.ShowHistoryResponse, error) {
+func (s *historyHandler) ShowHistory(ctx context.Context, request *historyv1.ShowHistoryRequest) (*historyv1.ShowHistoryResponse, error) {
 	if s.history == nil {
 		return nil, errNoHistory
 	}
@@ -75,12 +78,12 @@ func keptParts(payload []byte) (parts []failedstore.Part, missing string, err er
 }
 
 // ResendHistory implements management.Source.
-func (s *Service) ResendHistory(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
-	return runOnMaster(ctx, s, "history resend "+ShellWord(request.MessageId), request, s.resend)
+func (s *historyHandler) ResendHistory(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
+	return runOnMaster(ctx, s.router, "history resend "+ShellWord(request.MessageId), request, s.resend)
 }
 
 // resend sends a copy of a message through its workflow, if this node is the master.
-func (s *Service) resend(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
+func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -109,7 +112,7 @@ func (s *Service) resend(ctx context.Context, request *historyv1.ResendHistoryRe
 }
 
 // EraseHistory implements management.Source. The log does not repeat the key or the id.
-func (s *Service) EraseHistory(ctx context.Context, request *historyv1.EraseHistoryRequest) (*historyv1.EraseHistoryResponse, error) {
+func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.EraseHistoryRequest) (*historyv1.EraseHistoryResponse, error) {
 	if s.history == nil {
 		return nil, errNoHistory
 	}
@@ -131,11 +134,11 @@ func historyError(err error) error {
 }
 
 // recordAction adds the action of an operator to the history of a message. at is when the command began.
-func (s *Service) recordAction(at time.Time, who, action, id string) {
+func (s *historyHandler) recordAction(at time.Time, who, action, id string) {
 	s.recordRelatedAction(at, who, action, id, "")
 }
 
-func (s *Service) recordRelatedAction(at time.Time, who, action, id, related string) {
+func (s *historyHandler) recordRelatedAction(at time.Time, who, action, id, related string) {
 	if s.history == nil {
 		return
 	}
@@ -147,7 +150,7 @@ func (s *Service) recordRelatedAction(at time.Time, who, action, id, related str
 }
 
 // HistoryPeers implements history.Cluster.
-func (s *Service) HistoryPeers(ctx context.Context) (alive, down []string) {
+func (s *historyHandler) HistoryPeers(ctx context.Context) (alive, down []string) {
 	if s.uplink != nil {
 		if master := s.uplink.Master(); master != "" {
 			alive = []string{master}
@@ -167,7 +170,7 @@ func (s *Service) HistoryPeers(ctx context.Context) (alive, down []string) {
 	for _, p := range elected.Proto().GetPeers() {
 		switch {
 		case p.Witness:
-		case Hears(p, int64(s.cfg.FailoverPatience())):
+		case Hears(p, int64(s.patience)):
 			alive = append(alive, p.NodeId)
 		default:
 			down = append(down, p.NodeId)
@@ -177,16 +180,16 @@ func (s *Service) HistoryPeers(ctx context.Context) (alive, down []string) {
 }
 
 // ExchangeHistory implements history.Cluster.
-func (s *Service) ExchangeHistory(ctx context.Context, node string, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
+func (s *historyHandler) ExchangeHistory(ctx context.Context, node string, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
 	request.UploadOnly = s.uplink != nil
 	// A forwarded resend fetches the latest records too. An exchange causes no further request, so this cannot loop.
-	response, err := askNode[*historyv1.ExchangeResponse](context.WithValue(ctx, forwardedKey{}, nil), s, node, request)
+	response, err := askNode[*historyv1.ExchangeResponse](context.WithValue(ctx, forwardedKey{}, nil), s.router, node, request)
 	if err != nil {
 		return nil, errors.New(Text(status.Convert(err).Message()))
 	}
 	return response, nil
 }
 
-func (s *Service) exchangeHistory(ctx context.Context, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
+func (s *historyHandler) exchangeHistory(ctx context.Context, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
 	return s.history.Exchange(ctx, request)
 }

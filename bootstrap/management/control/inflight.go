@@ -49,6 +49,12 @@ const lookupTimeout = time.Second
 // ReleaseTimeout is how long a release may wait for a worker. The time for processing the message is added to it.
 const ReleaseTimeout = 20 * time.Second
 
+// inflightHandler serves the commands for messages in flight.
+type inflightHandler struct {
+	*router
+	records *historyHandler
+}
+
 // inflightView combines the messages in flight in this node's engine and in its mirror.
 type inflightView struct {
 	// master reports whether this node works. flights is what its engine does with each message, by id; it is empty on a standby.
@@ -63,7 +69,7 @@ type inflightView struct {
 }
 
 // inflight queries the mirror and the engine for one message, or for all if id is empty. It fails on a standby without a mirror.
-func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error) {
+func (s *inflightHandler) inflight(ctx context.Context, id string) (*inflightView, error) {
 	if s.engine.Config() == nil {
 		return nil, ErrNoAdapter
 	}
@@ -95,7 +101,7 @@ func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error
 }
 
 // messages returns the messages of the view, the oldest first.
-func (v *inflightView) messages(s *Service) []*controlv1.InflightMessage {
+func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage {
 	channels := s.channels()
 	var out []*controlv1.InflightMessage
 	seen := map[string]bool{}
@@ -129,7 +135,7 @@ func (v *inflightView) messages(s *Service) []*controlv1.InflightMessage {
 }
 
 // channels returns the channel of each workflow of the adapter file.
-func (s *Service) channels() map[string]string {
+func (s *inflightHandler) channels() map[string]string {
 	channels := map[string]string{}
 	for _, c := range s.engine.Config().Channels {
 		for i := range c.Workflows {
@@ -184,22 +190,22 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 }
 
 // ListInflight implements management.Source.
-func (s *Service) ListInflight(ctx context.Context, request *controlv1.ListInflightRequest) (*controlv1.ListInflightResponse, error) {
+func (s *inflightHandler) ListInflight(ctx context.Context, request *controlv1.ListInflightRequest) (*controlv1.ListInflightResponse, error) {
 	if s.uplink != nil {
-		return fromWorker[*controlv1.ListInflightResponse](ctx, s, "inflight list", request)
+		return fromWorker[*controlv1.ListInflightResponse](ctx, s.router, "inflight list", request)
 	}
 	own, err := s.listInflight(ctx, request.Most, request.Active)
 	if err != nil || !request.OfMaster {
 		return own, err
 	}
 	return listOfMaster(ctx, s.nodeID, own, func(ctx context.Context, master string) (*controlv1.ListInflightResponse, error) {
-		return askNode[*controlv1.ListInflightResponse](ctx, s, master, request)
+		return askNode[*controlv1.ListInflightResponse](ctx, s.router, master, request)
 	}), nil
 }
 
 // listInflight returns the messages in flight on this node: the oldest most, or all if most is 0. With active it leaves out
 // those that wait for an operator.
-func (s *Service) listInflight(ctx context.Context, most uint32, active bool) (*controlv1.ListInflightResponse, error) {
+func (s *inflightHandler) listInflight(ctx context.Context, most uint32, active bool) (*controlv1.ListInflightResponse, error) {
 	v, err := s.inflight(ctx, "")
 	if err != nil {
 		return nil, err
@@ -233,12 +239,12 @@ func (s *Service) listInflight(ctx context.Context, most uint32, active bool) (*
 }
 
 // ShowInflight implements management.Source.
-func (s *Service) ShowInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
+func (s *inflightHandler) ShowInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
 	if s.uplink != nil {
-		return fromWorker[*controlv1.ShowInflightResponse](ctx, s, "inflight show "+ShellWord(request.MessageId), request)
+		return fromWorker[*controlv1.ShowInflightResponse](ctx, s.router, "inflight show "+ShellWord(request.MessageId), request)
 	}
 	if request.OfMaster {
-		if theirs, ok := askMaster[*controlv1.ShowInflightResponse](ctx, s, request); ok {
+		if theirs, ok := askMaster[*controlv1.ShowInflightResponse](ctx, s.router, request); ok {
 			return theirs, nil
 		}
 	}
@@ -246,7 +252,7 @@ func (s *Service) ShowInflight(ctx context.Context, request *controlv1.ShowInfli
 }
 
 // showInflight returns this node's state of a message in flight.
-func (s *Service) showInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
+func (s *inflightHandler) showInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
 	if request.MessageId == "" {
 		return nil, status.Error(codes.InvalidArgument, "name a message")
 	}
@@ -296,7 +302,7 @@ func shownParts(parts []failedstore.Part, room int) (out []*controlv1.MessagePar
 }
 
 // steps adds the services of the workflow, and which of them are done with the message.
-func (s *Service) steps(out *controlv1.ShowInflightResponse) {
+func (s *inflightHandler) steps(out *controlv1.ShowInflightResponse) {
 	m := out.Message
 	for _, c := range s.engine.Config().Channels {
 		for i := range c.Workflows {
@@ -337,12 +343,12 @@ func serviceSteps(w *spec.WorkflowConfig, m *controlv1.InflightMessage) []*contr
 }
 
 // ReleaseInflight implements management.Source.
-func (s *Service) ReleaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
-	return runOnMaster(ctx, s, "inflight release "+ShellWord(request.MessageId), request, s.releaseInflight)
+func (s *inflightHandler) ReleaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
+	return runOnMaster(ctx, s.router, "inflight release "+ShellWord(request.MessageId), request, s.releaseInflight)
 }
 
 // releaseInflight has a held message processed, if this node is the master.
-func (s *Service) releaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
+func (s *inflightHandler) releaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
 	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
@@ -354,21 +360,21 @@ func (s *Service) releaseInflight(ctx context.Context, request *controlv1.Releas
 	if err != nil {
 		return nil, inflightError(err)
 	}
-	s.recordAction(began, request.Who, timeline.ActionRelease, request.MessageId)
+	s.records.recordAction(began, request.Who, timeline.ActionRelease, request.MessageId)
 	return &controlv1.ReleaseInflightResponse{MessageId: request.MessageId, Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
 }
 
 // DropInflight implements management.Source.
-func (s *Service) DropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
+func (s *inflightHandler) DropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
 	command := "inflight drop "
 	if request.Force {
 		command += "--force "
 	}
-	return runOnMaster(ctx, s, command+ShellWord(request.MessageId), request, s.dropInflight)
+	return runOnMaster(ctx, s.router, command+ShellWord(request.MessageId), request, s.dropInflight)
 }
 
 // dropInflight removes a message in flight, if this node is the master.
-func (s *Service) dropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
+func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
 	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
@@ -387,14 +393,14 @@ func (s *Service) dropInflight(ctx context.Context, request *controlv1.DropInfli
 	if err != nil {
 		return nil, inflightError(err)
 	}
-	s.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
+	s.records.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
 	return &controlv1.DropInflightResponse{
 		MessageId: request.MessageId, Dropped: !dropped.Pending, PossibleDuplicate: dropped.PossibleDuplicate, Workflow: Text(dropped.Workflow),
 	}, nil
 }
 
 // changeInflight checks a request to change a message, and returns the adapter that has it.
-func (s *Service) changeInflight(id string, waitNanos int64) (*adapter.Adapter, time.Duration, error) {
+func (s *inflightHandler) changeInflight(id string, waitNanos int64) (*adapter.Adapter, time.Duration, error) {
 	if id == "" || waitNanos < 0 {
 		return nil, 0, status.Error(codes.InvalidArgument, "name a message, and a time that is not negative")
 	}

@@ -35,18 +35,25 @@ func ReloadTimeout(workflows int, stop time.Duration) time.Duration {
 	return time.Duration(1+workflows) * stop
 }
 
+// reloadHandler serves reload.
+type reloadHandler struct {
+	*router
+	stopTimeout time.Duration
+	workflows   *workflowHandler
+}
+
 // Reload implements management.Source.
-func (s *Service) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
-	if waits := s.Starting(); waits != "" { // another node has forwarded the request
+func (s *reloadHandler) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+	if waits := s.node.Starting(); waits != "" { // another node has forwarded the request
 		return nil, status.Errorf(codes.FailedPrecondition, "this node is starting, and cannot do that yet: %s", waits)
 	}
 	return s.engine.Reload(ctx, request)
 }
 
 // ReloadCluster implements management.Source. Once the first node is reloaded, it continues when the caller disconnects.
-func (s *Service) ReloadCluster(ctx context.Context, request *controlv1.ReloadClusterRequest) (*controlv1.ReloadClusterResponse, error) {
+func (s *reloadHandler) ReloadCluster(ctx context.Context, request *controlv1.ReloadClusterRequest) (*controlv1.ReloadClusterResponse, error) {
 	if s.uplink != nil {
-		return fromWorker[*controlv1.ReloadClusterResponse](ctx, s, "reload --all", request)
+		return fromWorker[*controlv1.ReloadClusterResponse](ctx, s.router, "reload --all", request)
 	}
 	// A worker may have forwarded this request. The requests that follow from it are new ones, which no node passes on.
 	ctx = context.WithValue(ctx, forwardedKey{}, nil)
@@ -56,14 +63,14 @@ func (s *Service) ReloadCluster(ctx context.Context, request *controlv1.ReloadCl
 	}
 	r := clusterReload{
 		request: request, nodes: reloadOrder(own), send: s.reloadNode,
-		timeout: ReloadCheckTimeout + ReloadTimeout(len(own.Workflows), s.cfg.StopTimeout),
+		timeout: ReloadCheckTimeout + ReloadTimeout(len(own.Workflows), s.stopTimeout),
 	}
 	out := r.run(ctx)
 	if !request.DryRun && out.Fault != "" {
 		s.log.Error("the reload of the cluster did not complete", "by", Text(request.Who), "reason", out.Fault)
 	}
 	if cfg := s.engine.Config(); !request.DryRun && out.Fault == "" && cfg != nil && cfg.HasAllNodes() {
-		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.Digest, s.sharesOfMaster)...)
+		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.Digest, s.workflows.sharesOfMaster)...)
 	}
 	return out, nil
 }
@@ -93,7 +100,7 @@ func awaitWorkers(ctx context.Context, digest string, shares func(context.Contex
 }
 
 // reloadNode sends a request to this node or to another one. An error without a gRPC status means that there is no answer.
-func (s *Service) reloadNode(ctx context.Context, node string, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+func (s *reloadHandler) reloadNode(ctx context.Context, node string, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
 	if node == s.nodeID {
 		return s.Reload(ctx, request)
 	}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/understudy-ha/understudy/bootstrap/management"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -89,4 +91,19 @@ func (s *Service) serveForwarded(ctx context.Context, node string, request proto
 		m.Set(who, protoreflect.ValueOfString(strings.TrimSpace(m.Get(who).String()+" on node "+node)))
 	}
 	return serve(context.WithValue(ctx, forwardedKey{}, true), s, request)
+}
+
+var _ management.WorkerRelay = (*Service)(nil)
+
+// ServeWorker implements management.WorkerRelay.
+func (s *Service) ServeWorker(ctx context.Context, worker string, request []byte) ([]byte, error) {
+	switch master := s.otherMaster(); {
+	case s.uplink != nil:
+		return nil, errors.New(s.nodeID + " is a worker too; worker.join must name nodes that take part in the election")
+	case master != "":
+		return s.ask(ctx, master, request)
+	case s.node.HasElection() && s.masterID() == "":
+		return nil, errors.New(s.nodeID + " finds no master")
+	}
+	return s.ServeNode(ctx, Text(worker), request), nil
 }

@@ -33,6 +33,13 @@ const (
 	maxNamedMessages = 20
 )
 
+// strandedHandler transfers failed messages to the master.
+type strandedHandler struct {
+	*router
+	offers    offers
+	adoptions adoptions
+}
+
 // offers is the standby's side of the transfer.
 type offers struct {
 	// warning describes the messages that the master lacks; nil or empty if there are none.
@@ -56,7 +63,7 @@ type adoptions struct {
 }
 
 // StrandedWarning describes the failed messages on this node's disk that the master lacks. It is empty if there are none.
-func (s *Service) StrandedWarning() string {
+func (s *strandedHandler) StrandedWarning() string {
 	if warning := s.offers.warning.Load(); warning != nil {
 		return *warning
 	}
@@ -65,7 +72,7 @@ func (s *Service) StrandedWarning() string {
 
 // OfferFailed offers stranded messages to the master. compare removes the finished messages from this node's store, and returns those
 // that the mirror does not hold for an operator. OfferFailed is called periodically, and the calls must not overlap.
-func (s *Service) OfferFailed(ctx context.Context, compare func(context.Context) []string) {
+func (s *strandedHandler) OfferFailed(ctx context.Context, compare func(context.Context) []string) {
 	ids, master := compare(ctx), s.otherMaster()
 	var warning string
 	if len(ids) > 0 && master != "" {
@@ -79,7 +86,7 @@ func (s *Service) OfferFailed(ctx context.Context, compare func(context.Context)
 }
 
 // offer returns the messages that remain stranded, and why.
-func (s *Service) offer(ctx context.Context, master string, ids []string, compare func(context.Context) []string) (left []string, err error) {
+func (s *strandedHandler) offer(ctx context.Context, master string, ids []string, compare func(context.Context) []string) (left []string, err error) {
 	listing, cancel := context.WithTimeout(ctx, mirrorListTimeout)
 	defer cancel()
 	table, err := s.node.Host().Mirror().InFlight(listing, "")
@@ -121,7 +128,7 @@ func (s *Service) offer(ctx context.Context, master string, ids []string, compar
 }
 
 // offerOne sends one message to the master. An error that concerns only this message has the code Aborted.
-func (s *Service) offerOne(ctx context.Context, master, id string) error {
+func (s *strandedHandler) offerOne(ctx context.Context, master, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
 	store, err := s.engine.FailedStore()
@@ -137,13 +144,13 @@ func (s *Service) offerOne(ctx context.Context, master, id string) error {
 	case len(f.Payload) > contract.MaxPayload:
 		return status.Errorf(codes.Aborted, "a message has %d bytes, and the mirror takes at most %d", len(f.Payload), contract.MaxPayload)
 	}
-	_, err = askNode[*controlv1.AdoptFailedResponse](ctx, s, master, &controlv1.AdoptFailedRequest{
+	_, err = askNode[*controlv1.AdoptFailedResponse](ctx, s.router, master, &controlv1.AdoptFailedRequest{
 		Message: failedProto(adapter.FailedMessage{Failed: &f}), Payload: f.Payload, Receipt: []byte(f.Receipt),
 	})
 	return err
 }
 
-func (s *Service) describeStranded(ids []string, cause error) string {
+func (s *strandedHandler) describeStranded(ids []string, cause error) string {
 	slices.Sort(ids)
 	named := strings.Join(ids[:min(len(ids), maxNamedMessages)], ", ")
 	if len(ids) > maxNamedMessages {
@@ -154,7 +161,7 @@ func (s *Service) describeStranded(ids []string, cause error) string {
 }
 
 // adoptFailed serves the offer of a standby. It succeeds if this master has the message afterwards, or if the message is done.
-func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFailedRequest) (*controlv1.AdoptFailedResponse, error) {
+func (s *strandedHandler) adoptFailed(ctx context.Context, request *controlv1.AdoptFailedRequest) (*controlv1.AdoptFailedResponse, error) {
 	if request.FromAllNodes {
 		return s.adoptFromAllNodes(ctx, request)
 	}
@@ -216,11 +223,45 @@ func (a *adoptions) warning(list []adapter.FailedMessage) string {
 }
 
 // strandedWarnings returns the warnings of all nodes about stranded messages.
-func (s *Service) strandedWarnings(ctx context.Context) (warnings []string) {
+func (s *strandedHandler) strandedWarnings(ctx context.Context) (warnings []string) {
 	own := s.node.OwnStatus(ctx)
 	warnings = append(warnings, own.StrandedFailed)
 	for _, other := range s.othersStatus(ctx, own) {
 		warnings = append(warnings, other.GetStatus().GetStrandedFailed())
 	}
 	return slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" })
+}
+
+// HandOver gives the master a message that has failed in a workflow with nodes: all. It implements adapter.HandOver.
+func (s *strandedHandler) HandOver(ctx context.Context, f ports.Failed) error {
+	if len(f.Payload) > contract.MaxPayload {
+		return fmt.Errorf("it has %d bytes, and at most %d can be sent to the master", len(f.Payload), contract.MaxPayload)
+	}
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	_, err := toMaster(ctx, s.router, &controlv1.AdoptFailedRequest{
+		FromAllNodes: true, Payload: f.Payload, Receipt: []byte(f.Receipt),
+		Message: &controlv1.FailedMessage{
+			MessageId: f.MessageID, Channel: f.Channel, Workflow: f.Workflow, ErrorStep: f.ErrorStep, Error: Text(f.Error), Attempts: uint32(f.Attempts),
+			ReceivedUnixNano: unixNano(f.Received), FailedUnixNano: unixNano(f.Failed),
+		},
+	}, s.adoptFromAllNodes)
+	if err != nil {
+		return errors.New("hand it to the master: " + status.Convert(err).Message())
+	}
+	return nil
+}
+
+func (s *strandedHandler) adoptFromAllNodes(ctx context.Context, request *controlv1.AdoptFailedRequest) (*controlv1.AdoptFailedResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	if id := request.GetMessage().GetMessageId(); id == "" || ports.IsMark(id) {
+		return nil, status.Error(codes.Aborted, "the message has no valid id")
+	}
+	if err := a.Adopt(ctx, offered(request)); err != nil {
+		return nil, status.Error(codes.Aborted, Text(err.Error()))
+	}
+	return &controlv1.AdoptFailedResponse{}, nil
 }

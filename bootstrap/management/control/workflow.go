@@ -13,6 +13,13 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
+// workflowHandler stops and starts workflows, including those that run on all nodes.
+type workflowHandler struct {
+	*router
+	stopTimeout time.Duration
+	shares      shares
+}
+
 // WorkflowProto converts the status of a workflow to its protobuf message.
 func WorkflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
 	out := &controlv1.WorkflowStatus{
@@ -41,18 +48,18 @@ func WorkflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
 }
 
 // ControlWorkflows implements management.Source.
-func (s *Service) ControlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
-	return runOnMaster(ctx, s, workflowCommand(request), request, s.controlWorkflows)
+func (s *workflowHandler) ControlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
+	return runOnMaster(ctx, s.router, workflowCommand(request), request, s.controlWorkflows)
 }
 
 // controlWorkflows starts or stops workflows, if this node is the master.
-func (s *Service) controlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
+func (s *workflowHandler) controlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
 	}
 	s.logCommand(request.Who, workflowCommand(request))
-	timeout := s.cfg.StopTimeout
+	timeout := s.stopTimeout
 	if request.TimeoutNanos > 0 {
 		timeout = time.Duration(request.TimeoutNanos)
 	}
@@ -99,4 +106,47 @@ func workflowCommand(request *controlv1.ControlWorkflowsRequest) string {
 		return "workflow stop " + ShellWord(request.Id)
 	}
 	return "workflow start " + ShellWord(request.Id)
+}
+
+// The master does not assign the work of workflows with nodes: all; their broker does. Each node reports its share to the master, gets the
+// operator's orders in return, and hands over the messages that fail.
+
+// ShareInterval is the time between two reports of a node.
+const ShareInterval = time.Second
+
+// Shares returns the nodes that have lately reported to this one.
+func (s *workflowHandler) Shares() []*controlv1.Share { return s.shares.list() }
+
+// sharesOfMaster returns the nodes that have lately reported to the master, or nil if it does not answer.
+func (s *workflowHandler) sharesOfMaster(ctx context.Context) []*controlv1.Share {
+	if s.otherMaster() == "" {
+		return s.Shares()
+	}
+	master, _ := askMaster[*controlv1.StatusResponse](ctx, s.router, &controlv1.StatusRequest{})
+	return master.GetShares()
+}
+
+// ReportShare sends this node's share to the master, which may be this node.
+func (s *workflowHandler) ReportShare(ctx context.Context, request *controlv1.ReportShareRequest) (*controlv1.ReportShareResponse, error) {
+	return toMaster(ctx, s.router, request, s.recordShare)
+}
+
+func (s *workflowHandler) recordShare(_ context.Context, request *controlv1.ReportShareRequest) (*controlv1.ReportShareResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	if request.GetShare().GetNodeId() == "" {
+		return nil, status.Error(codes.InvalidArgument, "the report names no node")
+	}
+	s.shares.record(request)
+	cfg := s.engine.Config()
+	orders, shared := &controlv1.ReportShareResponse{MasterId: s.nodeID, AdapterDigest: cfg.Digest, Stopped: a.Stopped()}, cfg.OnAllNodes()
+	// A node with another file must not run a workflow that the master has removed, or runs alone.
+	for _, w := range request.GetShare().GetWorkflows() {
+		if !slices.Contains(shared, w.Id) && !slices.Contains(orders.Stopped, w.Id) {
+			orders.Stopped = append(orders.Stopped, w.Id)
+		}
+	}
+	return orders, nil
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -17,7 +19,8 @@ import (
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
-// Any node can show the whole cluster: it queries the other nodes.
+// statusHandler serves status, takeovers and health. Any node can show the whole cluster: it queries the other nodes.
+type statusHandler struct{ *router }
 
 const (
 	// KeptTakeovers is how many reports of changes of role a node keeps.
@@ -36,7 +39,7 @@ type nodeResponse[A any] struct {
 }
 
 // askOthers sends a request to several nodes.
-func askOthers[A proto.Message](ctx context.Context, s *Service, nodes []string, question proto.Message) []nodeResponse[A] {
+func askOthers[A proto.Message](ctx context.Context, s *router, nodes []string, question proto.Message) []nodeResponse[A] {
 	ctx, cancel := context.WithTimeout(ctx, othersTimeout)
 	defer cancel()
 	answers := make([]nodeResponse[A], len(nodes))
@@ -67,7 +70,7 @@ func liveNodes(own *controlv1.StatusResponse) (nodes []string) {
 }
 
 // Status implements management.Source.
-func (s *Service) Status(ctx context.Context, request *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
+func (s *statusHandler) Status(ctx context.Context, request *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
 	own := s.node.OwnStatus(ctx)
 	if request.OfCluster {
 		own.Others = s.othersStatus(ctx, own)
@@ -83,7 +86,7 @@ func (s *Service) Status(ctx context.Context, request *controlv1.StatusRequest) 
 }
 
 // othersStatus returns the status of the other nodes.
-func (s *Service) othersStatus(ctx context.Context, own *controlv1.StatusResponse) (others []*controlv1.NodeStatus) {
+func (s *router) othersStatus(ctx context.Context, own *controlv1.StatusResponse) (others []*controlv1.NodeStatus) {
 	for _, a := range askOthers[*controlv1.StatusResponse](ctx, s, liveNodes(own), &controlv1.StatusRequest{}) {
 		other := &controlv1.NodeStatus{NodeId: a.node, Status: a.answer}
 		if a.err != nil {
@@ -95,7 +98,7 @@ func (s *Service) othersStatus(ctx context.Context, own *controlv1.StatusRespons
 }
 
 // Takeovers implements management.Source. A report that cannot be read is left out; bootstrap takeovers on its node names it.
-func (s *Service) Takeovers(ctx context.Context, request *controlv1.TakeoversRequest) (*controlv1.TakeoversResponse, error) {
+func (s *statusHandler) Takeovers(ctx context.Context, request *controlv1.TakeoversRequest) (*controlv1.TakeoversResponse, error) {
 	most := cmp.Or(int(request.Most), KeptTakeovers)
 	changes, err := s.node.RoleChanges(most)
 	if err != nil {
@@ -103,7 +106,7 @@ func (s *Service) Takeovers(ctx context.Context, request *controlv1.TakeoversReq
 	}
 	if request.OfCluster {
 		question := &controlv1.TakeoversRequest{Most: request.Most}
-		for _, a := range askOthers[*controlv1.TakeoversResponse](ctx, s, liveNodes(s.node.OwnStatus(ctx)), question) {
+		for _, a := range askOthers[*controlv1.TakeoversResponse](ctx, s.router, liveNodes(s.node.OwnStatus(ctx)), question) {
 			for _, report := range a.answer.GetReports() {
 				var c host.Change
 				if err := json.Unmarshal(report, &c); err == nil {
@@ -135,3 +138,18 @@ func Hears(p *failoverv1.PeerStatus, patience int64) bool {
 
 // StrandedFiles begins a standby's warning about files in its input folder. The status of the cluster repeats it on every node.
 const StrandedFiles = "files wait on the standby "
+
+// AskHealth passes this node's health report to another node, and returns that node's.
+func (s *statusHandler) AskHealth(ctx context.Context, node string, report []byte) ([]byte, error) {
+	response, err := askNode[*controlv1.ExchangeHealthResponse](ctx, s.router, node, &controlv1.ExchangeHealthRequest{Exchange: report})
+	return response.GetExchange(), err
+}
+
+// exchangeHealth serves AskHealth of another node.
+func (s *statusHandler) exchangeHealth(_ context.Context, request *controlv1.ExchangeHealthRequest) (*controlv1.ExchangeHealthResponse, error) {
+	own, err := s.node.ExchangeHealth(request.GetExchange())
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	return &controlv1.ExchangeHealthResponse{Exchange: own}, nil
+}
