@@ -10,11 +10,9 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/node/loader"
 	"github.com/understudy-ha/understudy/internal/componentrpc"
 	"github.com/understudy-ha/understudy/plugins/component"
-	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // componentRest is how long a plugin with components stays down after it has used up its restarts. It is short because workflows wait.
@@ -42,10 +40,8 @@ func (plugins componentPlugins) registry() (*component.Registry, error) {
 // WithComponents starts the plugins of plugin.components, calls use with their components, and stops them. It works beside a running node.
 // Without a configuration the registry is empty.
 func WithComponents(ctx context.Context, options Options, use func(*component.Registry) error) error {
-	s := &setup{options: options}
-	s.cfg, _, _ = config.Load(options.Config) // errors in other properties do not matter here
-	reattach, _ := options.Env(contract.EnvReattach)
-	s.reattach, _ = contract.ParseReattach(reattach)
+	loaded, _ := load(options) // errors in other properties do not matter here
+	s := &assembly{setup: loaded}
 	return s.withComponents(ctx, func() error { //nolint:contextcheck // a check in a plugin has a timeout of its own
 		registry, err := s.components.registry()
 		if err != nil {
@@ -56,7 +52,7 @@ func WithComponents(ctx context.Context, options Options, use func(*component.Re
 }
 
 // withComponents sets s.components, and runs their processes while it calls use. A node starts them again later, under supervision.
-func (s *setup) withComponents(ctx context.Context, use func() error) error {
+func (s *assembly) withComponents(ctx context.Context, use func() error) error {
 	if len(s.cfg.ComponentPlugins) == 0 {
 		return use()
 	}
@@ -95,7 +91,7 @@ func (s *setup) withComponents(ctx context.Context, use func() error) error {
 }
 
 // componentProcesses returns the plugins with components that a node has to run.
-func (s *setup) componentProcesses() []*pluginProcess {
+func (s *assembly) componentProcesses() []*pluginProcess {
 	var list []*pluginProcess
 	for _, name := range slices.Sorted(maps.Keys(s.components)) {
 		list = append(list, &pluginProcess{name: name, cfg: s.cfg, components: s.components[name]})

@@ -2,8 +2,10 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -11,16 +13,25 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/bootstrap/node/loader"
 	"github.com/understudy-ha/understudy/cachesync/peer"
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/failover/tcp"
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
 
-// The checks in this file run for -configcheck only. A node that starts meets the same faults when it uses these things.
+// preflight has the checks that run for -configcheck only. A node that starts meets the same faults when it uses these things.
+type preflight struct{ *assembly }
+
+// run returns all errors. sound reports whether the other checks have found none.
+func (s *preflight) run(ctx context.Context, sound bool) error {
+	err := errors.Join(s.checkInterface(), s.checkCertificates(), s.checkManagement())
+	err = errors.Join(err, s.checkElection(sound && err == nil)) //nolint:contextcheck // name lookups have their own timeout
+	return errors.Join(err, s.checkDataDir(), s.checkListeners(), s.checkPlugins(ctx, s.logger(s.options.Stderr, func() []slog.Attr { return nil })))
+}
 
 // checkInterface names a network that this machine does not have: the node would not start.
-func (s *setup) checkInterface() error {
+func (s *preflight) checkInterface() error {
 	if len(s.cfg.Factories) == 0 && !s.hasElection() {
 		return nil
 	}
@@ -43,7 +54,7 @@ func (s *setup) checkInterface() error {
 
 // checkElection validates the cluster's key and the election's properties with the code that reads them at startup. If there are other
 // errors already (sound is false), it reports only errors that cannot result from those.
-func (s *setup) checkElection(sound bool) error {
+func (s *preflight) checkElection(sound bool) error {
 	if len(s.cfg.Factories) == 0 && !s.hasElection() {
 		return nil
 	}
@@ -77,7 +88,7 @@ func (s *setup) checkElection(sound bool) error {
 }
 
 // checkOwnPlace finds the address at which the other nodes reach this one, as the start does.
-func (s *setup) checkOwnPlace(election failover.Config, properties map[string]string) error {
+func (s *preflight) checkOwnPlace(election failover.Config, properties map[string]string) error {
 	if election.SocketMode == failover.TCP {
 		return s.checkTCPPlace(election)
 	}
@@ -96,7 +107,7 @@ func (s *setup) checkOwnPlace(election failover.Config, properties map[string]st
 }
 
 // checkTCPPlace does that for an election over TCP, without looking up the names of the peers.
-func (s *setup) checkTCPPlace(election failover.Config) error {
+func (s *preflight) checkTCPPlace(election failover.Config) error {
 	options := tcp.OptionsFrom(election)
 	options.Peers = slices.DeleteFunc(options.Peers, func(peer string) bool {
 		_, err := netip.ParseAddrPort(peer)
@@ -118,7 +129,7 @@ func (s *setup) checkTCPPlace(election failover.Config) error {
 }
 
 // checkCertificates reads those of the mirror as it will do at the start: they may have expired, or fit together no more.
-func (s *setup) checkCertificates() error {
+func (s *preflight) checkCertificates() error {
 	if s.cfg.CacheSyncEnabled == config.ToggleOff || s.cfg.Witness || len(s.cfg.Factories) == 0 {
 		return nil
 	}
@@ -134,12 +145,12 @@ func (s *setup) checkCertificates() error {
 }
 
 // checkManagement reads the files of the HTTP endpoint as it will do.
-func (s *setup) checkManagement() error {
+func (s *preflight) checkManagement() error {
 	return s.placedAll(management.HTTPOptions(s.cfg.Management).Check())
 }
 
 // checkDataDir looks at the node's own folder.
-func (s *setup) checkDataDir() error {
+func (s *preflight) checkDataDir() error {
 	if err := fs.Usable(s.cfg.DataDir, true); err != nil {
 		return s.placed("data.dir: " + err.Error())
 	}
@@ -151,4 +162,29 @@ func (s *setup) checkDataDir() error {
 	}
 	_, err := readNodeID(filepath.Join(s.cfg.DataDir, config.NodeIDFile))
 	return err
+}
+
+// checkPlugins looks at what launch would start.
+func (s *preflight) checkPlugins(ctx context.Context, log *slog.Logger) error {
+	if !s.hasPlugins() {
+		return nil
+	}
+	folder, err := loader.Look(s.library(log))
+	if err != nil {
+		return err
+	}
+	plan := s.plan(hasMirror(folder))
+	faults := []error{s.checkEhcache(plan)}
+	for _, p := range s.componentProcesses() {
+		faults = append(faults, folder.Check(p.name))
+	}
+	var asked []*pluginProcess
+	for _, p := range plan {
+		err := folder.Check(p.name)
+		faults = append(faults, err)
+		if _, attached := s.reattach[p.name]; err == nil && !attached && hasToBeAsked(p.name) {
+			asked = append(asked, p)
+		}
+	}
+	return errors.Join(append(faults, s.askPlugins(ctx, asked, log))...)
 }

@@ -14,9 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/plugins/component"
-	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // ConnectionTestTimeout is how long one connection test may take by default.
@@ -46,9 +44,8 @@ func (c *Connection) Failed() bool {
 // TestConnections tests the components of the adapter file, or those that one workflow uses. It needs no running node, and works beside
 // one.
 func TestConnections(ctx context.Context, options Options, workflow string, timeout time.Duration) (results []Connection, err error) {
-	s := &setup{options: options}
-	s.cfg, _, err = config.Load(options.Config)
-	s.learnSecrets()
+	loaded, err := load(options)
+	s := &assembly{setup: loaded}
 	if err == nil && s.cfg.AdapterFile == "" {
 		err = errors.New("this node has no adapter file, so it has no connections to test")
 	}
@@ -59,8 +56,6 @@ func TestConnections(ctx context.Context, options Options, workflow string, time
 		err = checkWorkflowID(s.adapter, workflow)
 	}
 	if err == nil {
-		reattach, _ := options.Env(contract.EnvReattach)
-		s.reattach, _ = contract.ParseReattach(reattach)
 		err = s.withComponents(ctx, func() error {
 			factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 			if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {

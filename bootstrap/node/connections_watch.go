@@ -82,7 +82,7 @@ func (r *runner) watchVersion(ctx context.Context, w *connectionWatch, cfg *spec
 		}
 	}
 	// One factory serves all tests, so that a refused login is not repeated by each component that uses it.
-	factory, err := r.setup.factory(cfg, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	factory, err := r.assembly.factory(cfg, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err != nil {
 		r.log.Warn("the connection tests may be incomplete", "error", err)
 	}

@@ -26,9 +26,10 @@ const failedFolder = "failed"
 
 // engine holds the adapter of the current term, and the state that is kept from one term to the next.
 type engine struct {
-	setup  *setup
-	nodeID string
-	log    *slog.Logger
+	setup    *setup
+	assembly *assembly
+	nodeID   string
+	log      *slog.Logger
 	// host returns the host, which exists before the first adapter is built.
 	host func() *host.Node
 	// jobs starts the programs of workflows. It is set together with the host.
@@ -106,7 +107,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 
 // build makes an adapter and its factory. It adds the options that all adapters of the node share.
 func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profiler.Weaver, options adapter.Options) (*workload, error) {
-	factory, err := e.setup.factory(cfg, e.log, jobs, nil)
+	factory, err := e.assembly.factory(cfg, e.log, jobs, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +115,7 @@ func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profi
 	if !options.AllNodes {
 		guarded = e.host().Guard(factory)
 	}
-	options.Memory, options.MaxMirrored, options.Recorder = e.setup.budget, e.setup.maxMirrored(), e.recorder()
+	options.Memory, options.MaxMirrored, options.Recorder = e.assembly.budget, e.setup.maxMirrored(), e.recorder()
 	a, err := adapter.New(cfg, guarded, weaver, e.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))

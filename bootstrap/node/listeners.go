@@ -19,7 +19,7 @@ import (
 type listener struct{ key, address string }
 
 // listeners returns those that the node opens at its start.
-func (s *setup) listeners() (list []listener) {
+func (s *preflight) listeners() (list []listener) {
 	properties := s.cfg.Properties()
 	add := func(key, address string, used bool) {
 		if used && address != "" {
@@ -46,7 +46,7 @@ func (s *setup) listeners() (list []listener) {
 }
 
 // checkListeners tries the node's addresses. A taken port is a warning only: this node may be running.
-func (s *setup) checkListeners() error {
+func (s *preflight) checkListeners() error {
 	var faults []error
 	list := s.listeners()
 	for i, l := range list {

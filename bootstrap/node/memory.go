@@ -58,7 +58,7 @@ func planMemory(cfg config.Memory, system memoryLimit) (plan memoryPlan, warning
 }
 
 // limitMemory applies the plan to this process, and makes the budget.
-func (s *setup) limitMemory(log *slog.Logger) {
+func (s *assembly) limitMemory(log *slog.Logger) {
 	_, setByUser := s.options.Env("GOMEMLIMIT")
 	switch {
 	case s.options.MemoryLimit > 0:
@@ -99,7 +99,7 @@ func (s *setup) failedBytes(cfg spec.FailedConfig) int64 {
 }
 
 // warnOfFailedBytes warns of a failed-message store that the mirror has no memory for.
-func (s *setup) warnOfFailedBytes() {
+func (s *checker) warnOfFailedBytes() {
 	if size := s.failedBytes(s.adapter.Failed); s.maxMirrored() > 0 && size > s.mirroredFailedBytes() {
 		s.warnings = append(s.warnings, fmt.Sprintf("%s: failed.max-size is %d bytes, more than a quarter of the node's memory of %d bytes: "+
 			"the mirror keeps failed messages in memory, so a full store can crash the node; lower it, or give the node more memory",

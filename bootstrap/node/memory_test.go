@@ -36,7 +36,7 @@ func TestPlanMemory(t *testing.T) {
 }
 
 func TestFailedMessagesFitIntoTheMirror(t *testing.T) {
-	s := &setup{cfg: &config.Config{}, adapter: &spec.Config{Failed: spec.FailedConfig{MaxBytes: 1 << 30, DefaultBytes: true}}}
+	s := &checker{assembly: &assembly{setup: &setup{cfg: &config.Config{}, adapter: &spec.Config{Failed: spec.FailedConfig{MaxBytes: 1 << 30, DefaultBytes: true}}}}}
 	s.memory.bytes = 1 << 30
 	check := func(what string, want int64, warnings int) {
 		t.Helper()

@@ -26,7 +26,7 @@ func channels(cfg *config.Config) []channel.Channel {
 }
 
 // checkChannels finds the errors in their settings and files. An error in a file that they share is reported once.
-func (s *setup) checkChannels() error {
+func (s *checker) checkChannels() error {
 	var faults []error
 	for _, c := range channels(s.cfg) {
 		if err := c.Check(); err != nil && !slices.ContainsFunc(faults, func(known error) bool { return known.Error() == err.Error() }) {

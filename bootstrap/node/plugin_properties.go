@@ -43,7 +43,7 @@ func hasToBeAsked(plugin string) bool {
 }
 
 // askPlugins starts plugins to query their properties, and to check the servers that they need.
-func (s *setup) askPlugins(ctx context.Context, asked []*pluginProcess, log *slog.Logger) error {
+func (s *preflight) askPlugins(ctx context.Context, asked []*pluginProcess, log *slog.Logger) error {
 	if len(asked) == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (s *setup) askPlugins(ctx context.Context, asked []*pluginProcess, log *slo
 	return errors.Join(append(faults, library.Close())...)
 }
 
-func (s *setup) askAgent(ctx context.Context, p *pluginProcess, agent contract.Agent) error {
+func (s *preflight) askAgent(ctx context.Context, p *pluginProcess, agent contract.Agent) error {
 	own, err := p.ownProperties(ctx, agent)
 	checker, ok := agent.(contract.Checker)
 	if err != nil || !ok {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"sync"
@@ -93,77 +92,6 @@ func (s *setup) plan(hasMirror bool) []*pluginProcess {
 		p.mirrors = p.name == mirrorPlugin || s.cfg.NATSMirror && p.name == property.NATS
 	}
 	return list
-}
-
-// hasPlugins reports whether there is anything to launch.
-func (s *setup) hasPlugins() bool {
-	return len(s.cfg.Factories)+len(s.options.Agents)+len(s.components) > 0
-}
-
-func (s *setup) library(log *slog.Logger) loader.Options {
-	return loader.Options{
-		Dir: s.cfg.LibDir, BuiltIn: s.options.BuiltIn, Checksums: loader.Policy(s.cfg.PluginChecksums), StartTimeout: s.cfg.PluginStartTimeout,
-		SocketDir: filepath.Join(s.cfg.DataDir, "sockets"), Logger: log, Reattach: s.reattach,
-	}
-}
-
-// checkPlugins looks at what launch would start.
-func (s *setup) checkPlugins(ctx context.Context, log *slog.Logger) error {
-	if !s.hasPlugins() {
-		return nil
-	}
-	folder, err := loader.Look(s.library(log))
-	if err != nil {
-		return err
-	}
-	plan := s.plan(hasMirror(folder))
-	faults := []error{s.checkEhcache(plan)}
-	for _, p := range s.componentProcesses() {
-		faults = append(faults, folder.Check(p.name))
-	}
-	var asked []*pluginProcess
-	for _, p := range plan {
-		err := folder.Check(p.name)
-		faults = append(faults, err)
-		if _, attached := s.reattach[p.name]; err == nil && !attached && hasToBeAsked(p.name) {
-			asked = append(asked, p)
-		}
-	}
-	return errors.Join(append(faults, s.askPlugins(ctx, asked, log))...)
-}
-
-// launch starts all plugins in parallel. After an error none is left.
-func (s *setup) launch(ctx context.Context, log *slog.Logger, startup *startup) (*plugins, error) {
-	if !s.hasPlugins() {
-		return &plugins{}, nil
-	}
-	options := s.library(log)
-	options.Linger = s.linger(ctx, log)
-	library, err := loader.Open(options)
-	if err != nil {
-		return nil, err
-	}
-	set := &plugins{library: library, list: append(s.plan(hasMirror(library.Folder)), s.componentProcesses()...)}
-	if err := s.checkEhcache(set.list); err != nil {
-		return nil, errors.Join(ConfigurationError{err}, library.Close())
-	}
-	startup.begin("start", set.names())
-	faults := make([]error, len(set.list))
-	var wg sync.WaitGroup
-	for i, p := range set.list {
-		p.patience, p.log = s.cfg.PluginStartTimeout, log
-		wg.Go(func() {
-			if p.first, faults[i] = library.Launch(ctx, p.name); faults[i] == nil && p.components != nil {
-				faults[i] = p.componentsUp(ctx, p.first)
-			}
-			startup.done(p.name)
-		})
-	}
-	wg.Wait()
-	if err := errors.Join(faults...); err != nil {
-		return nil, errors.Join(err, library.Close())
-	}
-	return set, nil
 }
 
 // introduce makes the first call to each plugin, which describes to it this node and returns its interests: to the agents one after the

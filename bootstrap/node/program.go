@@ -1,13 +1,19 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
@@ -37,7 +43,7 @@ func (s *setup) programConfig() (supervisor.Config, bool) {
 }
 
 // checkProgram checks the properties of workload.command.
-func (s *setup) checkProgram() error {
+func (s *checker) checkProgram() error {
 	cfg, ok := s.programConfig()
 	if !ok {
 		return nil
@@ -64,7 +70,7 @@ func (s *setup) checkProgram() error {
 }
 
 // fit checks that a program can be stopped before the lease of its master has ended, so that it never runs beside that of the next master.
-func (s *setup) fit(stop time.Duration) error {
+func (s *checker) fit(stop time.Duration) error {
 	if i := s.cfg.Interlok; i != nil {
 		return supervisor.FitPings(stop, i.Interval, s.cfg.FailoverLease())
 	}
@@ -119,4 +125,54 @@ func (s *setup) describeWorkload() string {
 		parts = append(parts, "floating address "+address.String())
 	}
 	return cmp.Or(strings.Join(parts, ", "), "a witness without an adapter")
+}
+
+// checkScript reports why the system could not start a script that is there and may be run: it takes the first line literally, with the
+// line end and the byte order mark that Windows editors leave. A shell is more tolerant, so that such a script works when it is tried by
+// hand.
+func checkScript(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil // A program need not be readable.
+	}
+	defer file.Close()
+	head, err := io.ReadAll(io.LimitReader(file, 512))
+	if err != nil || len(head) == 0 {
+		return err
+	}
+	if bytes.HasPrefix(head, []byte("\uFEFF")) || bytes.HasPrefix(head, []byte("\xff\xfe")) {
+		return fmt.Errorf("%s begins with a byte order mark, so that the system does not see its #! line; save it as UTF-8 without BOM", path)
+	}
+	line, _, _ := bytes.Cut(head, []byte("\n"))
+	interpreter, isScript := strings.CutPrefix(string(line), "#!")
+	switch {
+	case !isScript && !bytes.ContainsFunc(head, notText):
+		return fmt.Errorf("%s is a text without a #! line, which the system cannot start; begin it with #!/bin/sh", path)
+	case !isScript:
+		return nil
+	case strings.HasSuffix(interpreter, "\r"):
+		return fmt.Errorf("%s has the line ends of Windows (CRLF), so that its interpreter is not found; save it with LF, or run dos2unix %s", path, path)
+	}
+	return checkInterpreter(path, strings.Fields(interpreter))
+}
+
+func notText(r rune) bool {
+	return r == utf8.RuneError || r < ' ' && !strings.ContainsRune("\t\r\n\f", r)
+}
+
+func checkInterpreter(path string, words []string) error {
+	if len(words) == 0 {
+		return fmt.Errorf("%s has a #! line without an interpreter", path)
+	}
+	program := words[0]
+	if strings.HasSuffix(program, "/env") && len(words) > 1 && !strings.HasPrefix(words[1], "-") {
+		program = words[1]
+	}
+	if _, err := exec.LookPath(program); err != nil && !errors.Is(err, exec.ErrDot) {
+		return fmt.Errorf("the interpreter of %s cannot be run: %w", path, err)
+	}
+	return nil
 }

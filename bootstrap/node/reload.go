@@ -129,7 +129,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *compone
 
 // useConfig makes another adapter file the current one, and announces it to the other nodes.
 func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
-	e.setup.surveySources(cfg, factory)
+	e.assembly.surveySources(cfg, factory)
 	e.config.Store(cfg)
 	e.host().Reloaded(e.setup.workloadDigest(cfg))
 }
@@ -137,7 +137,7 @@ func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
 // checkAdapter checks the components of an adapter file, and makes a factory for it. invalid is the error that came with cfg. before is the
 // factory in use, nil if there is none.
 func (e *engine) checkAdapter(ctx context.Context, cfg *spec.Config, invalid error, before *components.Factory) (*components.Factory, error) {
-	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	factory, broken := e.assembly.factory(cfg, e.log, e.jobs, before) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err := errors.Join(invalid, broken, spec.Check(cfg, factory), e.setup.checkAllNodes(cfg)); err != nil {
 		return nil, errors.Join(err, factory.Close(ctx))
 	}

@@ -1,8 +1,8 @@
 // Package node puts one node together from its configuration, and runs it: plugins, the host with its gate, the workload behind that, the log,
 // and the control socket, on which package control serves the subcommands of package cli.
 //
-// configure.go reads and checks all that users have written, run.go starts and ends the parts in their order, engine.go builds and reloads
-// the adapter, and status.go collects the status.
+// setup.go loads what users have written, check.go checks it, and assembly.go makes the parts. run.go starts and ends them in their order,
+// engine.go builds the adapter, and status.go collects the status.
 package node
 
 import (
@@ -65,13 +65,13 @@ func Run(ctx context.Context, options Options) (err error) {
 	if err != nil {
 		return err
 	}
-	r := &runner{setup: s, nodeID: nodeID, started: time.Now()}
+	r := &runner{setup: s.setup, assembly: s.assembly, nodeID: nodeID, started: time.Now()}
 	r.log = s.logger(options.Stderr, r.attrs)
 	for _, warning := range slices.Concat(s.warnings, s.missing, s.sourceWarnings()) {
 		r.log.Warn(warning)
 	}
 	s.limitMemory(r.log)
-	r.engine = &engine{setup: s, nodeID: nodeID, log: r.log, host: r.Host}
+	r.engine = &engine{setup: s.setup, assembly: s.assembly, nodeID: nodeID, log: r.log, host: r.Host}
 	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
 	if err := r.connectWorker(); err != nil {
 		return err
@@ -86,10 +86,11 @@ func Run(ctx context.Context, options Options) (err error) {
 
 // runner runs a node: it has its parts, and starts and ends them in their order.
 type runner struct {
-	setup   *setup
-	nodeID  string
-	started time.Time
-	log     *slog.Logger
+	setup    *setup
+	assembly *assembly
+	nodeID   string
+	started  time.Time
+	log      *slog.Logger
 	// startup describes what a starting node is waiting for. The fields below it are set when the startup has finished.
 	startup startup
 	plugins *plugins
@@ -159,7 +160,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 		growing.Go(host.GrowDescriptors)
 	}
 	defer growing.Wait()
-	if r.plugins, err = r.setup.launch(ctx, r.log, &r.startup); err != nil {
+	if r.plugins, err = r.assembly.launch(ctx, r.log, &r.startup); err != nil {
 		return ignoreIfStopped(ctx, err)
 	}
 	defer func() {

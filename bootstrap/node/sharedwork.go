@@ -192,7 +192,7 @@ func (s *sharedWork) reload(ctx context.Context, w *workload, cfg *spec.Config) 
 		return nil
 	}
 	r := s.runner
-	fresh, err := r.setup.factory(cfg, r.log, s.jobs, w.current()) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	fresh, err := r.assembly.factory(cfg, r.log, s.jobs, w.current()) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err != nil {
 		return errors.Join(err, fresh.Close(ctx))
 	}

@@ -24,12 +24,12 @@ type sources struct {
 }
 
 // surveySources replaces the sources by those of an adapter file.
-func (s *setup) surveySources(cfg *spec.Config, factory *components.Factory) {
+func (s *assembly) surveySources(cfg *spec.Config, factory *components.Factory) {
 	s.sources.Store(&sources{volatile: s.volatileWarning(cfg, factory), inboxes: factory.Inboxes(s.ownPart(cfg).Specs)})
 }
 
 // sourceWarnings returns the current warnings about the sources.
-func (s *setup) sourceWarnings() (warnings []string) {
+func (s *assembly) sourceWarnings() (warnings []string) {
 	current := s.sources.Load()
 	if current == nil {
 		return nil
@@ -43,7 +43,7 @@ func (s *setup) sourceWarnings() (warnings []string) {
 	return warnings
 }
 
-func (s *setup) volatileWarning(cfg *spec.Config, factory *components.Factory) string {
+func (s *assembly) volatileWarning(cfg *spec.Config, factory *components.Factory) string {
 	onServers := s.cfg.NATSMirror && s.loads("nats")
 	mirrored := s.mayMirror()
 	if onServers || mirrored && s.cfg.Properties()["cachesync.store"] == "disk" {
@@ -93,7 +93,7 @@ func (r *runner) watchInboxes(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		current := r.setup.sources.Load()
+		current := r.assembly.sources.Load()
 		if current == nil {
 			return
 		}

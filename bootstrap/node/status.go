@@ -44,7 +44,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 		DelayNanos:    int64(r.setup.cfg.FailoverDelay),
 		PatienceNanos: int64(r.setup.cfg.FailoverPatience()),
 		Alone:         !r.gated, StopTimeoutNanos: int64(r.setup.cfg.StopTimeout),
-		AdapterId: s.AdapterID, AdapterState: "Closed", Warnings: slices.Concat(r.setup.warnings, r.setup.sourceWarnings()),
+		AdapterId: s.AdapterID, AdapterState: "Closed", Warnings: slices.Concat(r.setup.warnings, r.assembly.sourceWarnings()),
 	}
 	if missing := r.engine.missing.Load(); missing != nil && s.Phase != host.PhaseRunning { // where it runs, all was there
 		for _, what := range *missing {
@@ -80,7 +80,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 	}
 	r.shared.addToStatus(out)
 	out.Steps = stepTotals(r.weaver.Totals())
-	out.Figures = memoryFigures(r.setup.budget)
+	out.Figures = memoryFigures(r.assembly.budget)
 	var figures []benthos.Figure
 	if factory := r.engine.first.Load(); factory != nil {
 		figures = factory.Figures()

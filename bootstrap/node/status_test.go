@@ -55,6 +55,7 @@ func TestStatusWhileOnePluginHangs(t *testing.T) {
 func TestStatusOfWhatWasMissing(t *testing.T) {
 	r := &runner{setup: &setup{cfg: &config.Config{}}, plugins: &plugins{}, weaver: &profiler.Weaver{}, log: slog.New(slog.DiscardHandler)}
 	r.node.Store(host.New(host.Options{Log: r.log, Clock: func() time.Duration { return 0 }}))
+	r.assembly = &assembly{setup: r.setup}
 	r.engine = &engine{setup: r.setup}
 	r.commands, r.shared = &control.Service{}, newSharedWork(r)
 	r.startup.end()

@@ -33,7 +33,7 @@ func (s *setup) readAdapter(file string) (*spec.Config, error) {
 
 // loadAdapter reads the adapter file at a start. If that is still the file that a rollback has rejected, the kept version is used, or a
 // crash would undo the rollback.
-func (s *setup) loadAdapter() (*spec.Config, error) {
+func (s *checker) loadAdapter() (*spec.Config, error) {
 	cfg, err := s.readAdapter(s.cfg.AdapterFile)
 	kept, unreadable := s.versions().Current()
 	if unreadable != nil || kept == nil || kept.InsteadOf != identify(cfg) {

@@ -21,7 +21,7 @@ func (s *setup) ownPart(cfg *spec.Config) *spec.Config {
 }
 
 // checkWorker refuses the settings of a worker that only a master would use.
-func (s *setup) checkWorker() error {
+func (s *checker) checkWorker() error {
 	if !s.isWorker() {
 		return nil
 	}

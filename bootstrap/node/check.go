@@ -5,69 +5,32 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
-	"sync/atomic"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
-	"github.com/understudy-ha/understudy/bootstrap/config/versions"
 	"github.com/understudy-ha/understudy/bootstrap/role/floating"
-	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/internal/property"
-	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// setup is the complete configuration from the files and the command line. Building it starts nothing.
-type setup struct {
-	// floating are the addresses of failover.floating.address.
-	floating []floating.Address
-	options  Options
+// checker finds the errors in a setup before anything is started.
+type checker struct {
+	*assembly
 	// checkOnly: the configuration is checked, and nothing will be started. More is looked at then.
 	checkOnly bool
-	cfg       *config.Config
-	adapter   *spec.Config
-	weave     profiler.Weave
-	warnings  []string
 	// missing is what the components would not have found on this machine when the adapter file was read.
 	missing []string
-	// sources are those of the adapter file as it was read last; nil without one.
-	sources atomic.Pointer[sources]
-	// rolledBack is the kept version that is in use in place of the adapter file; nil if the file is in use.
-	rolledBack atomic.Pointer[versions.Version]
-	// reattach are plugins that run already, under a debugger.
-	reattach map[string]contract.Reattachment
-	memory   memoryPlan
-	// components are the plugins with components; nil on a node without an adapter.
-	components componentPlugins
-	// budget is nil until the node runs, and on a node without an adapter.
-	budget *budget.Budget
-	// secrets are the credentials in the properties and on the command line.
-	secrets redact.Secrets
 }
 
 // configure reads and checks it all. The error has every fault that was found.
-func configure(ctx context.Context, options Options, checkOnly bool) (*setup, error) {
-	s := &setup{options: options, checkOnly: checkOnly, warnings: options.Warnings}
-	cfg, warnings, err := config.Load(options.Config)
-	s.cfg = cfg
-	s.learnSecrets()
-	s.warnings = append(s.warnings, warnings...)
-	faults := []error{err}
-	s.memory, warnings = planMemory(cfg.Memory, systemMemory())
-	s.warnings = append(s.warnings, warnings...)
-
-	reattach, _ := options.Env(contract.EnvReattach)
-	s.reattach, err = contract.ParseReattach(reattach)
-	faults = append(faults, err)
-	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkFloating(), s.checkAgents(), s.readWeaves())
+func configure(ctx context.Context, options Options, checkOnly bool) (*checker, error) {
+	loaded, err := load(options)
+	s, cfg := &checker{assembly: &assembly{setup: loaded}, checkOnly: checkOnly}, loaded.cfg
+	faults := []error{err, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkFloating(), s.checkAgents(), s.readWeaves()}
 	faults = append(faults, s.checkAspects(s.hasElection()), s.checkOneElection())
 	faults = append(faults, s.checkLeased(), s.checkChannels(), s.checkWorker())
 	s.warnOfClusterWithoutElection()
@@ -86,10 +49,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 			"name one in profiler.plugin.factory, such as failover", cfg.Origin("cachesync.enabled")))
 	}
 	if checkOnly { // else they are looked at while they are used
-		faults = append(faults, s.checkInterface(), s.checkCertificates(), s.checkManagement())
-		faults = append(faults, s.checkElection(errors.Join(faults...) == nil)) //nolint:contextcheck // name lookups have their own timeout
-		faults = append(faults, s.checkDataDir(), s.checkListeners())
-		faults = append(faults, s.checkPlugins(ctx, s.logger(options.Stderr, func() []slog.Attr { return nil })))
+		faults = append(faults, (&preflight{s.assembly}).run(ctx, errors.Join(faults...) == nil))
 	}
 	s.warnings = s.hideAll(s.warnings)
 	if err := s.secrets.Error(errors.Join(faults...)); err != nil {
@@ -103,7 +63,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 }
 
 // checkPrograms sees that the programs of hooks and checks are there, while nothing has been started.
-func (s *setup) checkPrograms() error {
+func (s *checker) checkPrograms() error {
 	var faults []error
 	for key, words := range map[string][]string{"hooks.on.role": s.cfg.RoleHook, "failover.check": s.cfg.Check.Command} {
 		if len(words) == 0 {
@@ -127,7 +87,7 @@ func (s *setup) checkPrograms() error {
 }
 
 // checkAgents checks the options of the agents that come with this version. Others have rules of their own.
-func (s *setup) checkAgents() error {
+func (s *checker) checkAgents() error {
 	var faults []error
 	for _, agent := range s.options.Agents {
 		if agent.Name != property.Metrics && agent.Name != property.Trace {
@@ -142,7 +102,7 @@ func (s *setup) checkAgents() error {
 
 // warnOfClusterWithoutElection warns of a node that has the properties of a cluster member, but no plugin that could hold an election. That
 // happens when profiler.properties was not copied, or when the properties are those of a Java member and failover.wire was not added.
-func (s *setup) warnOfClusterWithoutElection() {
+func (s *checker) warnOfClusterWithoutElection() {
 	plugins := slices.Clone(s.cfg.Factories)
 	for _, agent := range s.options.Agents {
 		plugins = append(plugins, agent.Name)
@@ -163,24 +123,7 @@ func (s *setup) warnOfClusterWithoutElection() {
 	}
 }
 
-// loads reports whether the configuration or the command line names a plugin.
-func (s *setup) loads(plugin string) bool {
-	return slices.ContainsFunc(s.plan(false), func(p *pluginProcess) bool { return p.name == plugin })
-}
-
-// elections are those of the node's plugins that are known to hold an election.
-func (s *setup) elections() []string {
-	return slices.DeleteFunc(append([]string{electionPlugin}, property.LeasedElections...), func(name string) bool { return !s.loads(name) })
-}
-
-func (s *setup) hasElection() bool { return len(s.elections()) > 0 }
-
-// mayMirror reports whether the node runs the cachesync plugin, if its library has one.
-func (s *setup) mayMirror() bool {
-	return slices.ContainsFunc(s.plan(true), func(p *pluginProcess) bool { return p.name == mirrorPlugin })
-}
-
-func (s *setup) checkOneElection() error {
+func (s *checker) checkOneElection() error {
 	if all := s.elections(); len(all) > 1 {
 		return s.placed(fmt.Sprintf("profiler.plugin.factory: %s and %s both hold an election; name one", all[0], all[1]))
 	}
@@ -188,7 +131,7 @@ func (s *setup) checkOneElection() error {
 }
 
 // checkLeased names the properties that an election on servers of others cannot keep.
-func (s *setup) checkLeased() error {
+func (s *checker) checkLeased() error {
 	var faults []error
 	for _, plugin := range leased(s.cfg) {
 		faults = append(faults, s.placedAll(property.CheckLeased(plugin, s.cfg.Properties())))
@@ -196,34 +139,8 @@ func (s *setup) checkLeased() error {
 	return errors.Join(faults...)
 }
 
-// leased are those of the node's plugins that are such elections.
-func leased(cfg *config.Config) []string {
-	return slices.DeleteFunc(slices.Clone(cfg.Factories), func(name string) bool { return !slices.Contains(property.LeasedElections, name) })
-}
-
-// placedAll is placed for each line of an error.
-func (s *setup) placedAll(err error) error {
-	if err == nil {
-		return nil
-	}
-	var faults []error
-	for fault := range strings.SplitSeq(err.Error(), "\n") {
-		faults = append(faults, s.placed(fault))
-	}
-	return errors.Join(faults...)
-}
-
-// placed puts the place of a property before a fault that begins with its key.
-func (s *setup) placed(fault string) error {
-	key, _, _ := strings.Cut(fault, ": ")
-	if at := s.cfg.Origin(key); at != "" && at != "default" {
-		fault = at + ": " + fault
-	}
-	return errors.New(fault)
-}
-
 // checkWitness is about a node that only votes.
-func (s *setup) checkWitness() error {
+func (s *checker) checkWitness() error {
 	if !s.cfg.Witness {
 		return nil
 	}
@@ -254,7 +171,7 @@ func (s *setup) checkAspects(gated bool) error {
 }
 
 // checkPatterns warns of what narrows the aspects to, or by, nothing that there is.
-func (s *setup) checkPatterns() {
+func (s *checker) checkPatterns() {
 	included, excluded := s.weave.Narrowed()
 	for _, pattern := range slices.Concat(included, excluded) {
 		if !slices.ContainsFunc(s.adapter.Components(), func(c spec.Component) bool { return profiler.Within(pattern, c.Path, c.Type) }) {
@@ -264,60 +181,7 @@ func (s *setup) checkPatterns() {
 	}
 }
 
-// weaveFile names the weave files for people.
-func (s *setup) weaveFile() string {
-	var names []string
-	for _, file := range s.cfg.WeaveFiles {
-		if _, builtIn := profiler.BuiltInWeave(file); builtIn {
-			file += " (built in)"
-		}
-		names = append(names, file)
-	}
-	return strings.Join(names, ", ")
-}
-
-// readWeaves reads the weave files. Without one everything is woven, and with a fault nothing else is to follow from it.
-func (s *setup) readWeaves() error {
-	s.weave = profiler.DefaultWeave()
-	var all profiler.Weave
-	var faults []error
-	for _, file := range s.cfg.WeaveFiles {
-		weave, warnings, err := readWeave(file)
-		all = all.With(weave)
-		s.warnings = append(s.warnings, warnings...)
-		faults = append(faults, err)
-	}
-	err := errors.Join(faults...)
-	if err == nil && len(s.cfg.WeaveFiles) > 0 {
-		s.weave = all
-	}
-	return err
-}
-
-func readWeave(file string) (profiler.Weave, []string, error) {
-	if weave, builtIn := profiler.BuiltInWeave(file); builtIn {
-		return weave, nil, nil
-	}
-	f, err := os.Open(file)
-	if err != nil {
-		return profiler.Weave{}, nil, fmt.Errorf("weave file: %w", err)
-	}
-	defer f.Close()
-	return profiler.ParseWeave(file, f)
-}
-
-// factory makes the components of an adapter file, which comes after that of another factory in a reload.
-func (s *setup) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.Launcher, after *components.Factory) (*components.Factory, error) {
-	registry, conflicts := s.components.registry()
-	factory, err := components.New(components.Options{
-		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv, Registry: registry,
-		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), TokenDir: filepath.Join(s.cfg.DataDir, "oauth2"), After: after,
-		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs,
-	})
-	return factory, errors.Join(conflicts, err)
-}
-
-func (s *setup) checkComponents(ctx context.Context) error {
+func (s *checker) checkComponents(ctx context.Context) error {
 	// A factory with broken resources can still check the other components.
 	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
@@ -332,7 +196,7 @@ func (s *setup) checkComponents(ctx context.Context) error {
 
 // survey looks at what the components will find on this machine. At a start it only warns: a standby may get its folders later, and
 // the ports may be those of a node that still works.
-func (s *setup) survey(factory *components.Factory) error {
+func (s *checker) survey(factory *components.Factory) error {
 	s.warnings = append(s.warnings, texts(s.adapter.Warnings)...)
 	faults, warnings := factory.Survey(s.ownPart(s.adapter).Specs)
 	if !s.checkOnly {
@@ -355,11 +219,20 @@ func texts(faults []error) []string {
 	return texts
 }
 
-// cluster is the name under which this node's datagrams go out: by default the adapter's id, so that two installations on one network stay
-// separate.
-func (s *setup) cluster() string {
-	if s.cfg.ClusterName != "" || s.adapter == nil {
-		return s.cfg.ClusterName
+// checkFloating reads failover.floating.address. A node that starts does not fail for what its machine lacks, because an interface may
+// come up later: it does not stand for election until then.
+func (s *checker) checkFloating() (err error) {
+	if s.cfg.Witness {
+		return nil
 	}
-	return s.adapter.ID
+	if s.floating, err = floating.Parse(s.cfg.FloatingAddress); err == nil && s.checkOnly {
+		_, err = floating.Resolve(s.floating)
+	}
+	if err != nil {
+		return s.placed("failover.floating.address: " + err.Error())
+	}
+	if len(s.floating) > 0 && s.cfg.WithoutAdapter && !s.cfg.Workload.Enabled() && s.cfg.ClusterName == "" {
+		return errors.New("cluster.name: without an adapter the cluster has no default name; set it")
+	}
+	return nil
 }
