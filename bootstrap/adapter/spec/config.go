@@ -70,6 +70,8 @@ type Config struct {
 	// File is the name that Load was given, Digest the SHA-256 of the file's bytes in hex.
 	File, Digest string
 	ID           string
+	// Compatibility is the level whose defaults the settings and the components have.
+	Compatibility Compatibility
 	// Sources are the adapter file and the files that it includes, as they were read.
 	Sources []Source
 	// Resources is for the Factory, as it stands in the file; nil if there is none.

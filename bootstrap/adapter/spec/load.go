@@ -16,6 +16,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/internal/textfile"
 )
@@ -47,7 +48,7 @@ func parse(file string, text []byte) (*Config, error) { return LoadGenerated(fil
 
 // LoadGenerated is Load for a text that was generated from file. lines maps its lines to those of the file, which errors then name.
 func LoadGenerated(file string, text []byte, lines map[int]int) (*Config, error) {
-	return parseWith(file, text, lines, func(_, path string) ([]byte, error) { return os.ReadFile(path) })
+	return parseWith(file, text, lines, compatibility.Base, func(_, path string) ([]byte, error) { return os.ReadFile(path) })
 }
 
 func renumber(n *yaml.Node, lines map[int]int) {
@@ -59,8 +60,8 @@ func renumber(n *yaml.Node, lines map[int]int) {
 	}
 }
 
-// parseWith is LoadGenerated with a function that reads included files.
-func parseWith(file string, text []byte, lines map[int]int, readFile func(name, path string) ([]byte, error)) (*Config, error) {
+// parseWith is LoadGenerated with the level for a file that sets none, and a function that reads included files.
+func parseWith(file string, text []byte, lines map[int]int, level compatibility.Level, readFile func(name, path string) ([]byte, error)) (*Config, error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("%s:1: the file has more than %d bytes", file, maxFileSize)
 	}
@@ -76,6 +77,7 @@ func parseWith(file string, text []byte, lines map[int]int, readFile func(name, 
 		return nil, withoutSecrets(err, string(decoded))
 	}
 	r := &reader{file: file, texts: []string{string(decoded)}, readFile: readFile, sources: []Source{{Path: file, Text: text}}}
+	r.compatibility = Compatibility{Level: level, added: map[string][]string{}}
 	renumber(root, lines)
 	root = r.expand(root)
 	r.applyVariableFiles(root)
@@ -86,7 +88,8 @@ func parseWith(file string, text []byte, lines map[int]int, readFile func(name, 
 	}
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
 	r.addResources(cfg)
-	cfg.Secrets, cfg.Sources = r.secrets, r.sources
+	r.compatibility.apply(cfg.ID, compatibility.Resources, cfg.Resources)
+	cfg.Secrets, cfg.Sources, cfg.Compatibility = r.secrets, r.sources, r.compatibility
 	var secrets redact.Secrets
 	secrets.Add(r.secrets...)
 	return cfg, secrets.Error(withoutSecrets(r.err(), r.texts...))
@@ -209,6 +212,8 @@ type reader struct {
 	// readFile reads an included file, and sources has each file once.
 	readFile func(name, path string) ([]byte, error)
 	sources  []Source
+
+	compatibility Compatibility
 }
 
 func (r *reader) fault(at *yaml.Node, key, format string, args ...any) {

@@ -11,6 +11,7 @@ import (
 	"github.com/agnivade/levenshtein"
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -27,7 +28,7 @@ const wholeFile = "the file"
 
 // adapterKeys are the settings of the adapter itself.
 func adapterKeys() []string {
-	return []string{"id", "resources", "http", "on-error", "failed", "channels", "variables"}
+	return []string{"id", "resources", "http", "on-error", "failed", "channels", "variables", "compatibility"}
 }
 
 // values are the settings of one mapping.
@@ -49,6 +50,7 @@ func (r *reader) config(root *yaml.Node) *Config {
 	if cfg.ID == "" && v != nil && v["id"] == nil {
 		r.fault(node, "adapter.id", "missing; want a name, which is also the name of the cluster")
 	}
+	r.readLevel(v)
 	cfg.Resources, cfg.HTTP = v["resources"], v["http"]
 	cfg.OnError = r.onError(v, path, cfg.ID)
 	cfg.Failed = r.failed(v, path+".failed")
@@ -79,6 +81,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 }
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
+	r.compatibility.Level.Apply(compatibility.Workflow, n)
 	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error")
 	ids.count++
 	restoreFile := r.pipeline(v, n, path)
@@ -193,6 +196,7 @@ func (r *reader) component(n *yaml.Node, path string, kind profiler.Kind, place,
 		}
 		types = append(types, key)
 	}
+	r.compatibility.apply(place, levelKinds[kind], &part)
 	spec := ports.Spec{Kind: kind, ID: r.id(v, path, id), File: r.file, Node: &part}
 	spec.Path = place + "/" + spec.ID
 	switch len(types) {
@@ -323,7 +327,7 @@ func (r *reader) number(v values, path, key string, standard, low, high int) int
 		return standard
 	}
 	i, err := strconv.Atoi(n.Value)
-	if n.Kind != yaml.ScalarNode || n.Tag != "!!int" || err != nil || i < low || i > high {
+	if n.Kind != yaml.ScalarNode || err != nil || i < low || i > high {
 		r.fault(n, path+"."+key, "%s is not allowed; want a whole number from %d to %d", show(n), low, high)
 		return standard
 	}

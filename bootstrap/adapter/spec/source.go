@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/internal/textfile"
 	"github.com/understudy-ha/understudy/internal/yamltree"
 )
@@ -22,10 +23,14 @@ type Source struct {
 
 // LoadSources is Load for the Sources of an earlier Config. file is where the adapter file is now, for relative paths and for errors.
 func LoadSources(file string, sources []Source) (*Config, error) {
+	return loadSources(file, sources, compatibility.Base)
+}
+
+func loadSources(file string, sources []Source, level compatibility.Level) (*Config, error) {
 	if len(sources) == 0 {
 		return nil, errors.New("the adapter file is missing")
 	}
-	return parseWith(file, sources[0].Text, nil, func(name, _ string) ([]byte, error) {
+	return parseWith(file, sources[0].Text, nil, level, func(name, _ string) ([]byte, error) {
 		for _, s := range sources[1:] {
 			if s.Path == name {
 				return s.Text, nil

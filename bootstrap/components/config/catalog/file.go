@@ -3,6 +3,7 @@ package catalog
 import (
 	"maps"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -24,9 +25,10 @@ func fileDefinitions(server []component.Option) object {
 			"What happens to a message that has failed. The nearest setting counts."),
 		"adapter": mapping(object{
 			"id": ref("id"), "on-error": ref("on-error"), "channels": listOf(ref("channel")),
-			"resources": object{"description": "Caches, rate limits, inputs, outputs and processors that several components use, as in Benthos."},
-			"variables": described(orVariable(listOf(scalar), scalar), "Properties files that define variables, relative to this file."),
-			"http":      described(optionsSchema(server, true), "The server that HTTP consumers without an address share."),
+			"compatibility": described(orVariable(object{"enum": compatibility.Levels()}), "The release whose defaults apply."),
+			"resources":     object{"description": "Caches, rate limits, inputs, outputs and processors that several components use, as in Benthos."},
+			"variables":     described(orVariable(listOf(scalar), scalar), "Properties files that define variables, relative to this file."),
+			"http":          described(optionsSchema(server, true), "The server that HTTP consumers without an address share."),
 			"failed": described(optionsSchema([]component.Option{
 				{Name: "max-messages", Type: component.TypeInt, Min: "1"}, {Name: "max-size", Type: component.TypeSize},
 			}, true), "The limits of the store of failed messages."),

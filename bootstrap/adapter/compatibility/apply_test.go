@@ -1,0 +1,55 @@
+package compatibility
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"gopkg.in/yaml.v3"
+)
+
+func TestApply(t *testing.T) {
+	defaults := []Default{
+		{V04, Service, "csv", "a", "1", is("mode", "", "on")},
+		{V04, Producer, "fs sftp", "a", "1", nil},
+		{V04, Consumer, "fs", "records.a", "1", nil},
+		{V04, Workflow, "", "a", "1", nil},
+	}
+	// A + marks the places that get the default.
+	for text, kind := range map[string]Kind{
+		"{try: [{csv: {+}}, {csv: {a: 2}}, {csv: {mode: other}}]}":         Service,
+		"{switch: [{processors: [{branch: {processors: [{csv: {+}}]}}]}]}": Service,
+		"{produce: {sftp: {+}}}": Service,
+		"{all: [{fs: {+}}, {broker: {outputs: [{fs: {+}, processors: [{csv: {+}}]}]}}]}":     Producer,
+		"{dynamic: {outputs: {first: {fs: {+}}}}}":                                           Producer,
+		"{broker: {inputs: [{fs: {}}, {fs: {records: {+}}}, {file: {scanner: {csv: {}}}}]}}": Consumer,
+		"{processor_resources: [{label: x, csv: {+}}], cache_resources: [{fs: {}}]}":         Resources,
+		"{producer: {fs: {}}, +}": Workflow,
+	} {
+		var document yaml.Node
+		if err := yaml.Unmarshal([]byte(strings.ReplaceAll(text, "+", "")), &document); err != nil {
+			t.Fatal(err)
+		}
+		added := apply(defaults, kind, document.Content[0])
+		got, err := yaml.Marshal(&document)
+		if want := strings.ReplaceAll(text, "+", "a: 1") + "\n"; err != nil || string(got) != want || len(added) != strings.Count(text, "+") {
+			t.Errorf("got %s with %q, %v; want %s", got, added, err, want)
+		}
+	}
+}
+
+func TestEachDefaultIsValidAndDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range table {
+		setting := d.Option + ": " + d.Value
+		if err := yaml.Unmarshal([]byte(setting), new(yaml.Node)); err != nil || Base.has(d) || V02.has(d) == V04.has(d) {
+			t.Errorf("%s %s: it is not YAML (%v), or applies at the wrong levels", d.Types, setting, err)
+		}
+		if !strings.Contains(string(page), "`"+setting+"`") {
+			t.Errorf("docs/compatibility.md lacks `%s` of %s", setting, d.Types)
+		}
+	}
+}

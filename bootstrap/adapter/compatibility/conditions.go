@@ -1,0 +1,19 @@
+package compatibility
+
+import (
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// is accepts options in which one has any of these values, or a variable that may have one. "" stands for an option that is not set.
+func is(option string, values ...string) func(*yaml.Node) bool {
+	return func(options *yaml.Node) bool {
+		value := valueOf(options, option)
+		if value == nil {
+			return slices.Contains(values, "")
+		}
+		return value.Value != "" && slices.Contains(values, value.Value) || strings.HasPrefix(value.Value, "${")
+	}
+}

@@ -1,0 +1,32 @@
+// Package compatibility gives an adapter file the defaults of the release that it was written for. table.go lists every default that
+// depends on the level. They are written into the parsed file as if the user had set them, so components see options, never the level.
+package compatibility
+
+import "slices"
+
+// Level is a value of adapter.compatibility.
+type Level string
+
+// The levels.
+const (
+	V02 Level = "0.2"
+	V03 Level = "0.3"
+	V04 Level = "0.4"
+
+	// Base is the level of a file that sets none, and the one whose defaults the components declare.
+	Base = V03
+	// Newest is the level of new files.
+	Newest = V04
+)
+
+// Levels returns all levels, the oldest first.
+func Levels() []string { return []string{string(V02), string(V03), string(V04)} }
+
+// has reports whether a row of the table applies at this level, which it does from its own level on, away from Base.
+func (l Level) has(d Default) bool {
+	distance := func(l Level) int { return slices.Index(Levels(), string(l)) - slices.Index(Levels(), string(Base)) }
+	if distance(d.Level) < 0 {
+		return distance(l) <= distance(d.Level)
+	}
+	return distance(l) >= distance(d.Level)
+}

@@ -1,0 +1,66 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// Compatibility is the level at which a file was read.
+type Compatibility struct {
+	Level compatibility.Level
+	// Declared is set if the file sets the level.
+	Declared bool
+	// added lists the defaults of the level by their place: the path of a workflow, a channel or the adapter.
+	added map[string][]string
+}
+
+var levelKinds = map[profiler.Kind]compatibility.Kind{
+	profiler.KindConsumer: compatibility.Consumer, profiler.KindService: compatibility.Service, profiler.KindProducer: compatibility.Producer,
+}
+
+func (r *reader) readLevel(adapter values) {
+	declared := compatibility.Level(r.word(adapter, "adapter", "compatibility", append([]string{""}, compatibility.Levels()...)...))
+	r.compatibility.Level, r.compatibility.Declared = cmp.Or(declared, r.compatibility.Level), declared != ""
+}
+
+func (c *Compatibility) apply(place string, kind compatibility.Kind, node *yaml.Node) {
+	c.added[place] = append(c.added[place], c.Level.Apply(kind, node)...)
+}
+
+// Assuming returns the file as it reads at a level, unless it sets its own. The results are those of Load.
+func (c *Config) Assuming(level compatibility.Level) (*Config, error) {
+	if c.Compatibility.Declared || c.Compatibility.Level == level {
+		return c, nil
+	}
+	return loadSources(c.File, c.Sources, level)
+}
+
+// LevelNotes returns, for a file that sets no level, a line for each workflow whose results may differ between 0.2.0 and 0.3.0.
+func (c *Config) LevelNotes() (notes []string) {
+	old, err := c.Assuming(compatibility.V02)
+	if err != nil || c.Compatibility.Declared {
+		return nil
+	}
+	format := `workflow %s: results may differ from 0.2.0, which worked as with %s; set adapter.compatibility to "0.2" for those results, or to "0.3"`
+	if old == c {
+		format = `workflow %s keeps the results of 0.2.0 with %s, because its cluster was upgraded; set adapter.compatibility to "0.2" to confirm that`
+	}
+	added := old.Compatibility.added
+	for _, channel := range c.Channels {
+		place := c.ID + "/" + channel.ID
+		for _, w := range channel.Workflows {
+			settings := slices.Concat(added[place+"/"+w.ID], added[place], added[c.ID])
+			if slices.Sort(settings); len(settings) > 0 {
+				notes = append(notes, fmt.Sprintf(format, w.ID, strings.Join(slices.Compact(settings), ", ")))
+			}
+		}
+	}
+	return notes
+}
