@@ -40,7 +40,7 @@ const usualPercent = 100
 // The work per byte collected then stays what it is by default.
 func garbagePercent(live, scanned uint64) int {
 	percent, enough := usualPercent, max(scanned, someGarbage)
-	for percent > 5 && live/100*uint64(percent) > enough { //nolint:gosec // it is not negative
+	for percent > 5 && live/100*uint64(percent) > enough {
 		percent /= 2
 	}
 	return percent

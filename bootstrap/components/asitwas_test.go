@@ -52,7 +52,7 @@ func TestEachAttemptGetsTheMessageAsItWas(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "adapter.yaml")
 	for seed := range uint64(150) {
 		synctest.Test(t, func(t *testing.T) {
-			p := newPassage(t, rand.New(rand.NewPCG(seed, 0)), services) //nolint:gosec // a test that repeats itself
+			p := newPassage(t, rand.New(rand.NewPCG(seed, 0)), services)
 			p.run(t, file)
 			if t.Failed() {
 				t.Errorf("seed %d, unmirrored %t, transient %t%s", seed, p.unmirrored, p.transient, p.settings)
@@ -75,7 +75,7 @@ func TestServicesLeaveTheOriginalAsItWas(t *testing.T) {
 	flat := service.NewMessage([]byte(`{"v":10.10,"i":1}`))
 	flat.MetaSetMut("k", "v")
 	nested := service.NewMessage([]byte(`{"a":{"n":[5,4,3],"v":10.10},"v":[1],"i":{"v":2}}`)) // and no metadata for which all is copied
-	random := rand.New(rand.NewPCG(1, 0))                                                     //nolint:gosec // a test that repeats itself
+	random := rand.New(rand.NewPCG(1, 0))
 	for i, first := range services {
 		for k, second := range services {
 			for n, m := range []*service.Message{flat.DeepCopy(), nested.DeepCopy(), flat.DeepCopy(), anyMessage(t, random)} {

@@ -2,7 +2,7 @@ package components_test
 
 import (
 	"bufio"
-	"crypto/sha1" //nolint:gosec // the handshake of a websocket wants it
+	"crypto/sha1"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -158,7 +158,7 @@ func TestFailedMessageOutlivesItsInput(t *testing.T) {
 				if err != nil {
 					return
 				}
-				sum := sha1.Sum([]byte(request.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) //nolint:gosec // see above
+				sum := sha1.Sum([]byte(request.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 				fmt.Fprintf(c, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n\r\n\x81\x04line",
 					base64.StdEncoding.EncodeToString(sum[:]))
 			})) + "'}"

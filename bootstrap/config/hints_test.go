@@ -102,7 +102,7 @@ func TestWritableConfiguration(t *testing.T) {
 	}
 	dir := props().write(t)
 	for path, mode := range map[string]os.FileMode{"bootstrap.properties": 0o666, "config": 0o777} {
-		if err := os.Chmod(filepath.Join(dir, path), mode); err != nil { //nolint:gosec // that is what is tested
+		if err := os.Chmod(filepath.Join(dir, path), mode); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -25,7 +25,7 @@ func TestScriptsThatDoNotStart(t *testing.T) {
 		"#!/opt/none/python\n":             "interpreter",
 		"#!/usr/bin/env understudy-none\n": "interpreter",
 	} {
-		if err := os.WriteFile(path, []byte(content), 0o700); err != nil { //nolint:gosec // a script
+		if err := os.WriteFile(path, []byte(content), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if err := checkScript(path); (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path)) {

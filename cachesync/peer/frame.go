@@ -72,7 +72,7 @@ func (f *frames) write(before string, m message) error {
 	if size > maxMessage {
 		return fmt.Errorf("a message of %d bytes, %d are allowed", size, maxMessage)
 	}
-	head := binary.BigEndian.AppendUint32(append(f.out[:0], before...), uint32(size)) //nolint:gosec // it is not negative
+	head := binary.BigEndian.AppendUint32(append(f.out[:0], before...), uint32(size))
 	out := slices.Grow(head, size)[:len(head)+size]
 	if _, err := m.MarshalToSizedBufferVT(out[len(head):]); err != nil {
 		return err

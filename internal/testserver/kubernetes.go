@@ -81,7 +81,7 @@ func selfSigned(key *rsa.PrivateKey, addresses []string) ([]byte, error) {
 // Ready returns when the server answers, and has the namespace default, which it makes some time after it is ready.
 func (k *Kubernetes) Ready() {
 	k.t.Helper()
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}} //nolint:gosec // a test's own server
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 	ready := func(ctx context.Context) bool {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, k.URL+"/api/v1/namespaces/default", http.NoBody)
 		if err != nil {

@@ -77,7 +77,7 @@ func keepOutput(identity *tls.Config) {
 	restore := sync.OnceFunc(func() { os.Stdout, os.Stderr = stdout, stderr })
 	identity.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		restore()
-		return nil, nil //nolint:nilnil // the configuration as it is
+		return nil, nil // the configuration as it is
 	}
 }
 

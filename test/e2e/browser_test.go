@@ -15,7 +15,7 @@ import (
 // browser is a Chromium with one tab.
 type browser struct {
 	t   *testing.T
-	ctx context.Context //nolint:containedctx // it is the tab
+	ctx context.Context // it is the tab
 }
 
 // newBrowser starts the Chromium that is on PATH, or skips the test.

@@ -164,7 +164,7 @@ func TestStreamReceiver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, different := int(out.CachedInfo().NumPending), map[string]bool{} //nolint:gosec // some thousands
+	stored, different := int(out.CachedInfo().NumPending), map[string]bool{}
 	for range stored {
 		msg, err := out.Next()
 		if err != nil {

@@ -50,7 +50,7 @@ func TestReplyAndOriginalSurviveATakeover(t *testing.T) {
 
 	var number []byte
 	eventually(t, "the request is answered", func() error {
-		response, err := http.Post(fmt.Sprintf("http://127.0.0.1:%d/orders", port), "text/plain", strings.NewReader("two lamps")) //nolint:noctx // the consumer has a timeout
+		response, err := http.Post(fmt.Sprintf("http://127.0.0.1:%d/orders", port), "text/plain", strings.NewReader("two lamps"))
 		if err != nil {
 			return err
 		}

@@ -87,7 +87,7 @@ func liveHeap(collect bool) int64 {
 	}
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)
-	return int64(sample[0].Value.Uint64()) //nolint:gosec // no heap has 2^63 bytes
+	return int64(sample[0].Value.Uint64())
 }
 
 // Usage is the state of a Budget.

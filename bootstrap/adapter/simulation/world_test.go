@@ -60,7 +60,7 @@ type master struct {
 	world   *world
 	term    cluster.Term
 	adapter *adapter.Adapter
-	ctx     context.Context //nolint:containedctx // the lifetime of the gate
+	ctx     context.Context // the lifetime of the gate
 	cancel  context.CancelFunc
 	// dead says that the node has crashed: nothing that it does has an effect.
 	dead bool

@@ -22,7 +22,7 @@ type Loop struct {
 	writer Writer
 	// ctx and receiving derive from those of the term. They end earlier if only this workflow is stopped. waiting is the context of messages
 	// that only wait, for a retry or a connection. It ends with receiving if such messages are continued elsewhere, and else with ctx.
-	ctx, receiving, waiting context.Context //nolint:containedctx // they are the lifetime of the loop
+	ctx, receiving, waiting context.Context // they are the lifetime of the loop
 	cancel                  context.CancelCauseFunc
 	stopReceiving           context.CancelFunc
 	// rewinds is Workflow.mayRewind.

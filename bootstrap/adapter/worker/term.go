@@ -37,7 +37,7 @@ type Term struct {
 	ports.Run
 	Options
 	// Work ends when the gate shuts or the time for a stop is over. Receiving ends earlier, when the stop begins.
-	Work, Receiving context.Context //nolint:containedctx // they are the lifetime of the term
+	Work, Receiving context.Context // they are the lifetime of the term
 	Cancel          context.CancelCauseFunc
 	StopReceiving   context.CancelFunc
 	// Background counts the goroutines of the term. It only grows while Receiving has not ended, or from one of them.

@@ -17,7 +17,7 @@ type worker struct {
 	loop *Loop
 	// ctx is what steps run under. It ends with the loop's, or when an operator drops the message; only then is a new one made, which saves
 	// a context for each message. leaveCtx is ctx for a produce that may stop waiting for a connection, see ports.Stopping.
-	ctx, leaveCtx context.Context //nolint:containedctx // see above
+	ctx, leaveCtx context.Context
 	cancel        context.CancelFunc
 	// scope gives log lines the id of the message; nil if no agent has asked for that.
 	scope *profiler.LogScope

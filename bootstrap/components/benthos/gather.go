@@ -42,7 +42,7 @@ type Gatherer struct {
 
 // gathered is a message that waits for its batch.
 type gathered struct {
-	ctx    context.Context //nolint:containedctx // that of its Produce, which waits for result
+	ctx    context.Context // that of its Produce, which waits for result
 	parts  service.MessageBatch
 	result chan error
 }

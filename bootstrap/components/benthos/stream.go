@@ -29,7 +29,7 @@ type stream struct {
 	// in takes the batches for the user's output.
 	in chan job
 	// abandoned ends when the stream has to end at once.
-	abandoned context.Context //nolint:containedctx // it is the stream's life
+	abandoned context.Context // it is the stream's life
 	abandon   context.CancelFunc
 	// leave ends the wait for a component that does not stop.
 	leave context.CancelFunc

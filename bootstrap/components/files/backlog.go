@@ -16,7 +16,7 @@ type Gauge struct {
 	// every is the least time between two listings.
 	every time.Duration
 
-	ctx       context.Context //nolint:containedctx // it ends with Close
+	ctx       context.Context // it ends with Close
 	stop      context.CancelFunc
 	measuring sync.WaitGroup
 

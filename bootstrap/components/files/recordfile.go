@@ -149,7 +149,7 @@ func (f *recordFile) cut(batch int) (*recordMessage, error) {
 		}
 	}
 	if len(m.records) == 0 {
-		return nil, nil //nolint:nilnil // the end of the file
+		return nil, nil // the end of the file
 	}
 	return m, nil
 }

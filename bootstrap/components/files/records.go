@@ -33,7 +33,7 @@ type Records struct {
 	nextFile func(context.Context) (*component.Delivery, error)
 
 	// life ends with Close.
-	life context.Context //nolint:containedctx // readers outlast a Receive
+	life context.Context // readers outlast a Receive
 	stop context.CancelFunc
 	// idle is signalled when no file is being read.
 	idle      chan struct{}

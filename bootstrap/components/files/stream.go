@@ -74,7 +74,7 @@ func isGone(err error) bool {
 }
 
 type fileReader struct {
-	ctx    context.Context //nolint:containedctx // it bounds the life of the reader
+	ctx    context.Context // it bounds the life of the reader
 	name   string
 	size   int64
 	open   func(context.Context, int64) (io.ReadCloser, error)

@@ -78,7 +78,7 @@ func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (deliver
 	taken := Finished{Entry: file, Original: in.path(original), Relative: original, ID: in.idOf(c.name, file)}
 	if in.config.Keep && in.memory.isKept(taken.ID) {
 		in.update(func() { c.keptAs, c.checked = taken.ID, time.Now() })
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil
 	}
 	part := &component.Message{
 		Stream: streamOfFile(in.storage, file), Metadata: Metadata(taken.Original, parent(taken.Original), original, file.Size, file.ModTime),

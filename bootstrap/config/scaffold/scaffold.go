@@ -104,7 +104,7 @@ func Write(machine Machine, options Options) (Written, error) {
 	if err != nil {
 		return Written{}, err
 	}
-	if err := os.MkdirAll(options.Dir, 0o755); err != nil { //nolint:gosec // like /etc: the key has its own mode
+	if err := os.MkdirAll(options.Dir, 0o755); err != nil {
 		return Written{}, err
 	}
 	written := Written{NodeID: cmp.Or(options.NodeID, nodeID(machine.Hostname)), Key: at(keyFile), Network: network, Others: others}
@@ -122,7 +122,7 @@ func Write(machine Machine, options Options) (Written, error) {
 		files[adapterFile] = adapter(options.State)
 	}
 	for name, text := range files {
-		if err := os.WriteFile(at(name), []byte(text), 0o644); err != nil { //nolint:gosec // no secret is in them
+		if err := os.WriteFile(at(name), []byte(text), 0o644); err != nil {
 			return Written{}, err
 		}
 	}

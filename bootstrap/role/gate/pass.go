@@ -129,7 +129,7 @@ func (p *Pass) Follow(closed func(cause error), reopened func()) {
 // lease is the period from an opening or reopening of the gate to the next lapse.
 type lease struct {
 	// ctx ends when the lease lapses; lapse ends it.
-	ctx   context.Context //nolint:containedctx // a lease is a context
+	ctx   context.Context
 	lapse context.CancelCauseFunc
 	// bounded caches the contexts that during has returned, by their parent.
 	bounded sync.Map

@@ -367,5 +367,5 @@ func (m *masterTerm) standsStill() bool {
 	for _, w := range m.workload.Status().Workflows {
 		carried += w.InFlight
 	}
-	return carried > 0 && m.sealed.waiting.Load() >= int64(carried) //nolint:gosec // it is a number of goroutines
+	return carried > 0 && m.sealed.waiting.Load() >= int64(carried)
 }

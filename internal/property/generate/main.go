@@ -16,7 +16,7 @@ func main() {
 		if err == nil {
 			var text string
 			if text, err = file.Text(string(old)); err == nil {
-				err = os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // documentation is for everybody
+				err = os.WriteFile(path, []byte(text), 0o644)
 			}
 		}
 		if err != nil {

@@ -77,7 +77,7 @@ func write(version string, made time.Time, output string, folders []string) erro
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(output, archive, 0o644) //nolint:gosec // to be read by all
+	return os.WriteFile(output, archive, 0o644)
 }
 
 // image is the one for one processor: a single layer, and how it is started.

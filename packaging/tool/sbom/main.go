@@ -73,7 +73,7 @@ func write(version string, made time.Time, output, licenses string, binaries []s
 	if err := cdx.NewBOMEncoder(&list, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_6); err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(output, list.Bytes(), 0o644), os.WriteFile(licenses, inFull(texts), 0o644)) //nolint:gosec // to be read by all
+	return errors.Join(os.WriteFile(output, list.Bytes(), 0o644), os.WriteFile(licenses, inFull(texts), 0o644))
 }
 
 // module is what is linked into a binary; the standard library is stdlib.

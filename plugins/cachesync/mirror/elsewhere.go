@@ -20,7 +20,7 @@ func (m *mirror) FinishedElsewhere(ctx context.Context, report func(contract.Fin
 	return r.replicator.FinishedElsewhere(ctx, func(found cachesync.Elsewhere) {
 		report(contract.FinishedElsewhere{
 			NodeID: found.Peer, InFlight: finishedTo(found.InFlight), Twice: finishedTo(found.Twice),
-			TwiceCount: uint64(found.TwiceCount), Unknown: uint64(found.Unknown), //nolint:gosec // counts are not negative
+			TwiceCount: uint64(found.TwiceCount), Unknown: uint64(found.Unknown),
 		})
 	})
 }

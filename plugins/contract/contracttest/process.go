@@ -86,7 +86,6 @@ func refusesStrangers(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	//nolint:gosec // whom we talk to does not matter here
 	conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 	if err := conn.HandshakeContext(within(t)); err != nil {
 		return

@@ -42,6 +42,6 @@ func accountRoom(account *jetstream.AccountInfo, stream *jetstream.StreamInfo) i
 	if !tiered {
 		limit /= replicas
 	}
-	others := max(0, int64(used)/replicas-int64(stream.State.Bytes)) //nolint:gosec // no account is that large
+	others := max(0, int64(used)/replicas-int64(stream.State.Bytes))
 	return max(leastQuota, limit-others)
 }

@@ -144,7 +144,7 @@ func (s *server) end(ctx context.Context) (place end, err error) {
 		info := found.CachedInfo()
 		place = end{
 			Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}, created: info.Created,
-			bytes: int64(info.State.Bytes), //nolint:gosec // no stream is that large
+			bytes: int64(info.State.Bytes),
 		}
 		last, err := found.GetLastMsgForSubject(ctx, s.config.subject)
 		if errors.Is(err, jetstream.ErrMsgNotFound) {

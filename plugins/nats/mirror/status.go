@@ -35,7 +35,7 @@ func (r *replica) status() contract.MirrorStatus {
 	table := r.tableLocked()
 	s := contract.MirrorStatus{
 		NodeID: r.config.node, Address: about.address, State: r.stateLocked(), MasterID: r.masterLocked(),
-		Entries: uint64(table.Len() - table.Notes()), Bytes: uint64(table.Bytes()), DedupeIDs: uint64(table.FinishedLen()), //nolint:gosec // counts are not negative
+		Entries: uint64(table.Len() - table.Notes()), Bytes: uint64(table.Bytes()), DedupeIDs: uint64(table.FinishedLen()),
 		Store: "the NATS stream " + r.config.stream, Fault: r.fault,
 	}
 	switch {

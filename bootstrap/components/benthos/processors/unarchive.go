@@ -163,7 +163,7 @@ func unzip(ctx context.Context, m *service.Message, content []byte, into *expans
 		if err != nil {
 			return fmt.Errorf("%.200q: %w", file.Name, err)
 		}
-		err = addFile(ctx, m, file.Name, int64(file.UncompressedSize64), reader, into) //nolint:gosec // it is within the limit
+		err = addFile(ctx, m, file.Name, int64(file.UncompressedSize64), reader, into)
 		if err = errors.Join(err, reader.Close()); err != nil {
 			return err
 		}

@@ -78,7 +78,7 @@ type connection struct {
 	conn    *amqp.Conn
 	session *amqp.Session
 	// alive ends when the connection must no longer be used. Its cause is the first failure.
-	alive context.Context //nolint:containedctx // the lifetime of the connection
+	alive context.Context // the lifetime of the connection
 	end   context.CancelCauseFunc
 
 	// The consumer sets receiver, and the producer sender and removesDuplicates, before the keeper publishes the connection.

@@ -30,8 +30,8 @@ func TestCancelledTransferReturns(t *testing.T) {
 
 // cancelledAtWrite is cancelled by the first call of Err, which the library makes just before it writes a frame.
 type cancelledAtWrite struct {
-	context.Context //nolint:containedctx // it is a context
-	cancel          context.CancelFunc
+	context.Context
+	cancel context.CancelFunc
 }
 
 func (c cancelledAtWrite) Err() error {

@@ -140,7 +140,7 @@ func (t types) fromJSON(value any, path *string) (_ any, err error) {
 	var text, implied string
 	switch v := value.(type) {
 	case nil:
-		return nil, nil //nolint:nilnil // null is a value
+		return nil, nil // null is a value
 	case []any, map[string]any:
 		if name != "" {
 			return nil, atPath(path, fmt.Errorf("a list or an object is not a value of type %s", name))

@@ -67,7 +67,7 @@ func evicts(found *jetstream.StreamConfig) string {
 func (f *fence) ages(found *jetstream.StreamConfig) bool {
 	old := found.Discard == jetstream.DiscardOld
 	return found.MaxAge > 0 && time.Since(f.put) >= found.MaxAge/2 ||
-		old && found.MaxMsgs > 0 && f.newest-f.sequence >= uint64(max(found.MaxMsgs/2, 1)) || //nolint:gosec // above 0
+		old && found.MaxMsgs > 0 && f.newest-f.sequence >= uint64(max(found.MaxMsgs/2, 1)) ||
 		old && found.MaxBytes > 0 && f.written >= found.MaxBytes/4
 }
 

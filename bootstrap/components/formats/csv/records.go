@@ -159,7 +159,7 @@ func Unarchiver(format string) (func(context.Context, *service.Message) (service
 	delimiter, custom := strings.CutPrefix(format, "csv:")
 	if !custom {
 		if delimiter = ","; format != "csv" {
-			return nil, nil //nolint:nilnil // not a CSV format
+			return nil, nil // not a CSV format
 		}
 	}
 	if err := checkSeparator("the delimiter of format", delimiter); err != nil {

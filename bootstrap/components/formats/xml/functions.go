@@ -123,7 +123,7 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 			case all:
 				return values, nil
 			case len(values) == 0:
-				return nil, nil //nolint:nilnil // null is a value here
+				return nil, nil // null is a value here
 			}
 			return values[0], nil
 		}, nil

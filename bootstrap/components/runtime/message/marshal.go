@@ -106,5 +106,5 @@ func (b *Batch) leastPayloadSize() (size int64) {
 
 // appendLength begins a length-delimited field.
 func appendLength(payload []byte, field protowire.Number, length int) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(payload, field, protowire.BytesType), uint64(length)) //nolint:gosec // it is not negative
+	return protowire.AppendVarint(protowire.AppendTag(payload, field, protowire.BytesType), uint64(length))
 }

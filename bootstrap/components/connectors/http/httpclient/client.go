@@ -86,7 +86,7 @@ type delivery struct {
 	key      string
 	repeated bool
 	// leave ends when the next master may send the message as well, so that it need not wait here for its next attempt.
-	leave context.Context //nolint:containedctx // it lives as long as one call
+	leave context.Context // it lives as long as one call
 }
 
 // send sends a message until the receiver has it, or repeating is over.

@@ -23,7 +23,7 @@ type Endpoint struct {
 	host  component.Host
 	queue chan *exchange
 	// closing is cancelled when the endpoint closes. Requests that no worker has taken are then refused.
-	closing context.Context //nolint:containedctx // it is the life of the endpoint
+	closing context.Context // it is the life of the endpoint
 	close   context.CancelFunc
 
 	// entering is locked while a request is added to serving, and while the endpoint begins to close: none is added afterwards.
