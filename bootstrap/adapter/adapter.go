@@ -22,7 +22,7 @@ import (
 type Options struct {
 	// AllNodes makes the adapter that each node runs regardless of its role; see allnodes.go.
 	AllNodes bool
-	// RedeliveryWait is how long messages in flight wait for a source that cannot report when it has delivered its backlog (Rescanner); 0
+	// RedeliveryWait is how long messages in flight wait for a source that cannot report when it has delivered its backlog; 0
 	// means 30 s.
 	RedeliveryWait time.Duration
 	// RestartDrain is how long a workflow that is restarted may take to finish what is under way; 0 means 30 s.
@@ -161,9 +161,7 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	defer context.AfterFunc(r.Work, func() { cancel(ports.ErrGateShut) })()
 
 	inherited := newTakeover(r, with.InFlight)
-	if user, is := a.builder.factory.(ports.MemoryUser); is {
-		user.UseMemory(r.memory)
-	}
+	a.builder.factory.UseMemory(r.memory)
 	units := a.units()
 	for _, u := range units {
 		if r.stopMarks.stopped[u.cfg.ID] || slices.Contains(with.Stopped, u.cfg.ID) {

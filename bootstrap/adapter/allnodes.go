@@ -3,11 +3,13 @@ package adapter
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A workflow with nodes: all is in two adapters.
@@ -29,12 +31,15 @@ func (o Options) view(cfg *spec.Config) *spec.Config {
 // noConsumer takes the place of the consumer in the master's copy of a workflow with nodes: all.
 type noConsumer struct{}
 
-func (noConsumer) Open(context.Context) error  { return nil }
-func (noConsumer) Close(context.Context) error { return nil }
-func (noConsumer) Redelivers() bool            { return false }
+func (noConsumer) Open(context.Context) error         { return nil }
+func (noConsumer) Close(context.Context) error        { return nil }
+func (noConsumer) Rescanned() <-chan struct{}         { return nil }
+func (noConsumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (noConsumer) Unconnected() error                 { return nil }
+func (noConsumer) Redelivers() bool                   { return false }
 
 func (noConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
-	if ports.IsLast(ctx) {
+	if ports.CallOf(ctx).Draining {
 		return nil, ports.ErrStopping
 	}
 	<-ctx.Done()
@@ -68,6 +73,15 @@ func (HandOver) Get(context.Context, string) (ports.Failed, error) {
 // List is empty.
 func (HandOver) List(context.Context) ([]ports.Failed, error) { return nil, nil }
 
+// Index is empty.
+func (HandOver) Index(context.Context) (ports.FailedIndex, error) { return ports.FailedIndex{}, nil }
+
+// Edits finds none.
+func (HandOver) Edits(context.Context) map[string]time.Time { return nil }
+
+// Edit finds nothing.
+func (HandOver) Edit(context.Context, string, int, []byte) error { return ports.ErrNoSuchFailed }
+
 // Remove does nothing.
 func (HandOver) Remove(context.Context, string) error { return nil }
 
@@ -98,7 +112,7 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 		}
 	}
 	if flow.Differ(flow.Receipt(known.Receipt).Digest(), flow.Receipt(failed.Receipt).Digest()) {
-		return ports.ErrIDReused
+		return component.ErrIDReused
 	}
 	if known.Status == flow.NotWaiting {
 		failed.PossibleDuplicate, failed.Replace = true, false

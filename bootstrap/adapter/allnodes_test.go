@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The sender of the second request must not be acknowledged, because the store keeps the first.
@@ -24,7 +25,7 @@ func TestAdoptRefusesOtherContent(t *testing.T) {
 		for i, c := range []struct {
 			digest string
 			want   error
-		}{{"one", nil}, {"one", nil}, {"two", ports.ErrIDReused}} {
+		}{{"one", nil}, {"one", nil}, {"two", component.ErrIDReused}} {
 			failed.Receipt = c.digest
 			if err := a.Adopt(t.Context(), failed); !errors.Is(err, c.want) {
 				t.Errorf("hand-over %d: %v, want %v", i+1, err, c.want)

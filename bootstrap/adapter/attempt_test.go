@@ -14,7 +14,7 @@ import (
 
 // attempts notes what a service is told of each part: its number in the message, and + if that may be a repeat.
 func attempts(ctx context.Context, b *batch, noted *[]string) {
-	attempt := ports.AttemptOf(ctx)
+	attempt := ports.CallOf(ctx).Attempt
 	for i, text := range b.texts() {
 		line := fmt.Sprint(text, attempt.Before+i)
 		if attempt.Repeated {

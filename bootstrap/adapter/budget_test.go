@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Size lets two messages fit into the budget of startLimited.
@@ -79,7 +80,7 @@ func TestBudgetIsReleasedOnEveryPath(t *testing.T) {
 				w.factory.services = map[string]serviceFunc{"up": upper, "bad": mark}
 				w.failed, w.shutAt, w.quiet = newFailedStore(w), at, true
 				w.source().put("a", "b", "a", "c")
-				payload, _ := codec{}.Marshal([]ports.Batch{newBatch("r")}, ports.NewestForms)
+				payload, _ := codec{}.Marshal([]ports.Batch{newBatch("r")}, component.FormatNewest)
 				replay := ports.Entry{Entry: cluster.Entry{MessageID: "r", WorkflowID: "w", State: cluster.EntryReceived, Payload: payload}}
 				a, memory := w.startLimited(t, workflowText(settings...), replay)
 				time.Sleep(5 * time.Second)
@@ -93,20 +94,10 @@ func TestBudgetIsReleasedOnEveryPath(t *testing.T) {
 	}
 }
 
-type boundedCodec struct{ codec }
-
-func (c boundedCodec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) ([]byte, error) {
-	payload, err := c.Marshal(batches, forms)
-	if int64(len(payload)) > limit {
-		return nil, ports.ErrPayloadTooLarge
-	}
-	return payload, err
-}
-
 func TestResultTooLargeForTheMirror(t *testing.T) {
 	for checkpoint, delivered := range map[string]bool{"false": true, "true": false} {
 		scenario(t, func(t *testing.T, w *world) {
-			w.factory.codec, w.failed = boundedCodec{}, newFailedStore(w)
+			w.factory.codec, w.failed = codec{}, newFailedStore(w)
 			w.factory.services = map[string]serviceFunc{"grow": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 				b.Text = strings.Repeat(b.Text, 200)
 				return []ports.Batch{b}, nil

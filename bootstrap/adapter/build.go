@@ -123,9 +123,7 @@ func (b *builder) step(n *node, typ string) worker.Step {
 	s.Probe.Event = profiler.StepEvent{StepName: typ, StepInstanceID: n.at.ID, StepType: n.at.Kind}
 	if b.weaver != nil {
 		s.Probe.Sink = b.weaver.Steps(n.at.Kind, n.at.Path, typ)
-	}
-	if weaver, is := b.weaver.(ports.MessageWeaver); is {
-		s.Hook = weaver.Messages(n.at.Kind, n.at.Path, typ)
+		s.Hook = b.weaver.Messages(n.at.Kind, n.at.Path, typ)
 	}
 	return s
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // batch is text with metadata. Each | begins another part.
@@ -21,6 +22,11 @@ type batch struct {
 	// bad are the failures of single parts.
 	bad map[int]error
 }
+
+func (*batch) DropCredentials(map[string]bool) bool { return false }
+func (*batch) Responder() func(component.Response)  { return nil }
+func (*batch) Unreadable() error                    { return nil }
+func (*batch) ByReference() bool                    { return false }
 
 func newBatch(text string) *batch { return &batch{Text: text, M: map[string]string{}} }
 
@@ -75,20 +81,24 @@ func (b *batch) Copy() ports.Batch {
 
 type codec struct{}
 
-// A payload with the forms of the released version ends with a line feed.
-func (codec) Marshal(batches []ports.Batch, forms ports.Forms) ([]byte, error) {
+func (codec) WithOriginal(payload, _ []byte) []byte             { return payload }
+func (codec) Original([]byte) []byte                            { return nil }
+func (codec) WithoutCredentials(payload []byte) ([]byte, error) { return payload, nil }
+
+// A payload with the format of the released version ends with a line feed.
+func (codec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
 	data, err := json.Marshal(batches)
-	if forms < ports.NewestForms {
+	if format < component.FormatNewest {
 		data = append(data, '\n')
 	}
 	return data, err
 }
 
-func (codec) Forms(payload []byte) ports.Forms {
+func (codec) Format(payload []byte) ports.FormatVersion {
 	if bytes.HasSuffix(payload, []byte("\n")) {
-		return ports.ReleasedForms
+		return component.FormatInitial
 	}
-	return ports.NewestForms
+	return component.FormatNewest
 }
 
 func (codec) Unmarshal(payload []byte) ([]ports.Batch, error) {
@@ -117,7 +127,7 @@ func encode(texts ...string) []byte {
 	for _, t := range texts {
 		bs = append(bs, newBatch(t))
 	}
-	payload, err := codec{}.Marshal(bs, ports.NewestForms)
+	payload, err := codec{}.Marshal(bs, component.FormatNewest)
 	if err != nil {
 		panic(err)
 	}
@@ -143,6 +153,10 @@ type factory struct {
 	away       func() error  // why producers have no connection; nil: they have one
 }
 
+func (*factory) Inspect(ports.Spec) ports.Inspection       { return ports.Inspection{} }
+func (*factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }
+func (*factory) UseMemory(*ports.Memory)                   {}
+
 func (f *factory) Traits(spec ports.Spec) ports.Traits { return f.traits[spec.Path] }
 
 func (f *factory) Check(spec ports.Spec) []error {
@@ -165,9 +179,6 @@ func (f *factory) Consumer(spec ports.Spec) (ports.Consumer, error) {
 		c = newConsumer(f.world)
 	}
 	c.id = spec.ID
-	if c.rescanned != nil {
-		return rescanner{c}, f.err(spec)
-	}
 	return c, f.err(spec)
 }
 
@@ -212,6 +223,9 @@ type consumer struct {
 	opening func(ctx context.Context)
 }
 
+func (*consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (*consumer) Unconnected() error                 { return nil }
+
 func newConsumer(w *world) *consumer {
 	return &consumer{world: w, input: make(chan *ports.Delivery, 100)}
 }
@@ -245,7 +259,7 @@ func outcome(failure error) string {
 }
 
 func (c *consumer) Open(ctx context.Context) error {
-	c.history = ports.HistoryIn(ctx)
+	c.history = ports.CallOf(ctx).History
 	if c.opening != nil {
 		c.opening(ctx)
 	}
@@ -253,7 +267,7 @@ func (c *consumer) Open(ctx context.Context) error {
 }
 
 func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
-	if ports.IsLast(ctx) {
+	if ports.CallOf(ctx).Draining {
 		if len(c.ahead) == 0 {
 			return nil, context.Canceled
 		}
@@ -269,7 +283,7 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	select {
 	case d, ok := <-c.input:
 		if !ok {
-			return nil, ports.ErrEndOfInput
+			return nil, component.ErrEndOfInput
 		}
 		return d, nil
 	case <-ctx.Done():
@@ -279,9 +293,7 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 func (c *consumer) Close(context.Context) error { return c.world.call("close %s", c.id) }
 func (c *consumer) Redelivers() bool            { return c.redelivers }
 
-type rescanner struct{ *consumer }
-
-func (r rescanner) Rescanned() <-chan struct{} { return r.rescanned }
+func (c *consumer) Rescanned() <-chan struct{} { return c.rescanned }
 
 type service struct {
 	world *world
@@ -289,6 +301,8 @@ type service struct {
 	do    serviceFunc
 	pure  bool
 }
+
+func (*service) Merges() bool { return false }
 
 func (s *service) Pure() bool { return s.pure }
 func (s *service) Process(ctx context.Context, b ports.Batch) ([]ports.Batch, error) {
@@ -325,8 +339,8 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-ports.Stopping(ctx).Done():
-			return ports.ErrNotSent
+		case <-ports.CallOf(ctx).Stopping.Done():
+			return component.ErrNotSent
 		}
 	}
 	if errors.Is(err, errAnsweredLate) {
@@ -368,4 +382,12 @@ func slowly(ctx context.Context, b *batch) ([]ports.Batch, error) {
 		return mark(ctx, b)
 	}
 	return []ports.Batch{b}, nil
+}
+
+func (c codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64) ([]byte, error) {
+	payload, err := c.Marshal(batches, format)
+	if int64(len(payload)) > limit {
+		return nil, ports.ErrPayloadTooLarge
+	}
+	return payload, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // An operator corrects a failed message by editing its files in the master's store. The next master has a store of its own, so the master
@@ -112,7 +113,7 @@ func (c *corrections) sync(ctx context.Context, w *inflight.Waiting) (ports.Fail
 		c.reportEdit(&f)
 	}
 	c.set(id, edit)
-	if edit.Edited == w.Correction || w.StoreOnly || c.Unmirrored || c.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
+	if edit.Edited == w.Correction || w.StoreOnly || c.Unmirrored || c.Understood() < component.FormatParts { // 0.1.0 takes a mark for a message
 		return f, nil
 	}
 	header, err := json.Marshal(edit)
@@ -152,22 +153,21 @@ func unixNano(t time.Time) int64 {
 
 // watch mirrors the edits in the store until receiving ends, and once more then.
 func (c *corrections) watch() {
-	store, editable := c.Store.(ports.EditableStore)
-	if !editable || c.Unmirrored {
+	if c.Store == nil || c.Unmirrored {
 		return
 	}
 	for pause := time.Duration(0); wait.Sleep(c.Receiving, pause); {
 		began := time.Now()
-		c.syncAll(c.Receiving, store)
+		c.syncAll(c.Receiving)
 		pause = max(correctionPoll, 50*time.Since(began))
 	}
 	ctx, cancel := context.WithTimeout(c.Work, correctionAtStop)
 	defer cancel()
-	c.syncAll(ctx, store)
+	c.syncAll(ctx)
 }
 
-func (c *corrections) syncAll(ctx context.Context, store ports.EditableStore) {
-	edits := store.Edits(ctx)
+func (c *corrections) syncAll(ctx context.Context) {
+	edits := c.Store.Edits(ctx)
 	for _, id := range slices.AppendSeq(c.ids(), maps.Keys(edits)) {
 		if w, edit := c.Table.Get(id), c.get(id); w.Status == flow.InStore && w.Correction != 0 && w.Correction == edit.Edited &&
 			edit.payload == nil && edit.inStore == unixNano(edits[id]) {

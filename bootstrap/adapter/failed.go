@@ -59,18 +59,10 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 
 // indexOf lists a store, which may be nil.
 func indexOf(ctx context.Context, store ports.FailedStore) (ports.FailedIndex, error) {
-	switch store := store.(type) {
-	case nil:
+	if store == nil {
 		return ports.FailedIndex{}, nil
-	case ports.IndexedStore:
-		return store.Index(ctx)
 	}
-	list, err := store.List(ctx)
-	messages := make([]*ports.Failed, len(list))
-	for i := range list {
-		messages[i] = &list[i]
-	}
-	return ports.NewFailedIndex(messages), err
+	return store.Index(ctx)
 }
 
 // failedMessage returns the message as an operator sees it.
@@ -120,8 +112,7 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 		return nil, a.notFailed(id, err)
 	}
 	defer func() { r.putBack(m) }()
-	store, editable := r.Store.(ports.WritableStore)
-	if !editable || m.Status != flow.InStore {
+	if r.Store == nil || m.Status != flow.InStore {
 		return nil, fmt.Errorf("message %s is held, and only failed messages can be edited: release it or drop it", id)
 	}
 	if m.Payload != nil { // the takeover may not have stored it yet
@@ -132,7 +123,7 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 		err = check(f.Payload)
 	}
 	if err == nil {
-		err = store.Edit(ctx, id, part, content)
+		err = r.Store.Edit(ctx, id, part, content)
 	}
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // failedStore is a fake ports.FailedStore.
@@ -21,6 +22,9 @@ type failedStore struct {
 	// slow holds up each Put until it is closed, listing each List; nil does not.
 	slow, listing chan struct{}
 }
+
+func (*failedStore) Edits(context.Context) map[string]time.Time      { return nil }
+func (*failedStore) Edit(context.Context, string, int, []byte) error { return errors.ErrUnsupported }
 
 func newFailedStore(w *world) *failedStore {
 	return &failedStore{world: w, items: map[string]ports.Failed{}}
@@ -50,6 +54,15 @@ func (s *failedStore) Get(_ context.Context, id string) (ports.Failed, error) {
 		return f, ports.ErrNoSuchFailed
 	}
 	return f, nil
+}
+
+func (s *failedStore) Index(ctx context.Context) (ports.FailedIndex, error) {
+	list, err := s.List(ctx)
+	messages := make([]*ports.Failed, len(list))
+	for i := range list {
+		messages[i] = &list[i]
+	}
+	return ports.NewFailedIndex(messages), err
 }
 
 func (s *failedStore) List(context.Context) ([]ports.Failed, error) {
@@ -230,7 +243,7 @@ func TestSenderHearsOfAPart(t *testing.T) {
 		close(w.source().input)
 		a := w.start(t, workflowText("acknowledge: late", "services: [{id: check, do: x}]"))
 		<-a.Done()
-		if !ports.IsContent(told) || !strings.HasPrefix(told.Error(), "part 2 has failed") || !w.has("produce files/w/producer a|c as m") || !w.has("store put m!1.2") {
+		if !component.IsContent(told) || !strings.HasPrefix(told.Error(), "part 2 has failed") || !w.has("produce files/w/producer a|c as m") || !w.has("store put m!1.2") {
 			t.Errorf("%v: %q", told, w.calls())
 		}
 		stop(t, a)

@@ -27,6 +27,8 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 // world is everything around an adapter: gate, mirror, sources and receivers. Its trace has every call of the
 // engine in order; shutAt shuts the gate right before the call with that number.
 type world struct {
+	ports.NoMirror // for the methods that mirror lacks
+
 	mu     sync.Mutex
 	trace  []string
 	count  int
@@ -36,8 +38,8 @@ type world struct {
 	quiet bool
 	// unmirrored tells the engine that the mirror keeps nothing; shared: that another node has what it keeps.
 	unmirrored, shared bool
-	// forms tells the engine what all nodes understand; nil: there are no others.
-	forms  func() ports.Forms
+	// format tells the engine what all nodes understand; nil: there are no others.
+	format func() ports.FormatVersion
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -295,7 +297,7 @@ func (w *world) start(t *testing.T, text string, inFlight ...ports.Entry) *adapt
 	if err := a.Init(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, Unmirrored: w.unmirrored, Shared: func() bool { return w.shared }, Forms: w.forms, InFlight: inFlight}); err != nil {
+	if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, Unmirrored: w.unmirrored, Shared: func() bool { return w.shared }, Format: w.format, InFlight: inFlight}); err != nil {
 		t.Fatal(err)
 	}
 	return a

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A delivery with a fault is stored and acknowledged. No step gets it, and the next message is not affected.
@@ -17,7 +17,7 @@ func TestDeliveryWithFault(t *testing.T) {
 		source := w.source()
 		a := w.start(t, workflowText("services: [{id: check, do: x}]"))
 		d := source.delivery("doubtful")
-		d.Fault = &ports.ContentError{Err: errors.New("it may be a repeat")}
+		d.Fault = &component.ContentError{Err: errors.New("it may be a repeat")}
 		source.input <- d
 		source.put("next")
 		time.Sleep(time.Minute)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // As long as a node of the cluster is of version 0.1.0, ids are as they are there, and a message fails as a whole. A message keeps the
@@ -16,7 +17,7 @@ import (
 func TestFormsThatAllNodesUnderstand(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		var understood atomic.Uint32
-		w.forms = func() ports.Forms { return ports.Forms(understood.Load()) }
+		w.format = func() ports.FormatVersion { return ports.FormatVersion(understood.Load()) }
 		w.failed = newFailedStore(w)
 		source := w.source()
 		w.factory.services = map[string]serviceFunc{"check": markBad, "each": each}
@@ -33,7 +34,7 @@ func TestFormsThatAllNodesUnderstand(t *testing.T) {
 		deliver("1001", "a|b")
 		deliver("1002", "a|bad")
 		deliver("1003!1.2", "a")
-		understood.Store(uint32(ports.NewestForms))
+		understood.Store(uint32(component.FormatNewest))
 		if err := a.TakeUp(t.Context(), []ports.Entry{before}); err != nil {
 			t.Fatal(err)
 		}

@@ -63,7 +63,7 @@ type gatherer struct {
 }
 
 func (p gatherer) Produce(ctx context.Context, b ports.Batch) error {
-	g, workflow, done := p.of, ports.GatheringOf(ctx), make(chan error, 1)
+	g, workflow, done := p.of, ports.CallOf(ctx).Gathering, make(chan error, 1)
 	g.mu.Lock()
 	g.texts, g.waiting = append(g.texts, b.(*batch).Text), append(g.waiting, done)
 	full := len(g.texts) == 3
@@ -83,7 +83,7 @@ func (p gatherer) Produce(ctx context.Context, b ports.Batch) error {
 	return <-done
 }
 
-func (g *gathering) flush(ctx context.Context, workflow *ports.Gathering) {
+func (g *gathering) flush(ctx context.Context, workflow ports.Gathering) {
 	g.mu.Lock()
 	texts, waiting := g.texts, g.waiting
 	g.texts, g.waiting = nil, nil

@@ -18,11 +18,10 @@ import (
 
 // tracker returns what reads the origin and the business keys of a workflow's messages; nil if nothing is recorded.
 func (b *builder) tracker(cfg *spec.WorkflowConfig) ports.Tracker {
-	factory, able := b.factory.(ports.TrackerFactory)
-	if !able || b.options.Recorder == nil || cfg.History == spec.HistoryOff {
+	if b.options.Recorder == nil || cfg.History == spec.HistoryOff {
 		return nil
 	}
-	tracker, err := factory.Tracker(cfg.Consumer)
+	tracker, err := b.factory.Tracker(cfg.Consumer)
 	if err != nil {
 		b.errs = append(b.errs, err)
 	}

@@ -416,7 +416,7 @@ func TestFlightsSayWhatHindersThem(t *testing.T) {
 		w.factory.services["s"] = func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			switch calls.Add(1) {
 			case 1: // it repeats by itself
-				ports.TriesAgain(ctx, errors.New("no answer"), 3*time.Second)
+				ports.CallOf(ctx).Retrying(errors.New("no answer"), 3*time.Second)
 				time.Sleep(3 * time.Second)
 				return nil, errors.New("gave up")
 			case 2:

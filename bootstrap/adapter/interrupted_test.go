@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // restart stops the workflow in the middle of what it does, lets mend change the world, and starts the workflow again.
@@ -55,13 +56,13 @@ func TestStopWhileAPartIsStored(t *testing.T) {
 				w.failed = newFailedStore(w)
 				w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
 				w.fail = test.fail
-				w.fail["produce files/w/producer a|b|c as m"] = []error{&ports.PartErrors{Failed: map[int]error{1: errContent}}}
+				w.fail["produce files/w/producer a|b|c as m"] = []error{&component.PartErrors{Failed: map[int]error{1: errContent}}}
 				w.deliverText("m", "a|b|c")
 				a := w.start(t, workflowText())
 				synctest.Wait()
 				restart(t, a, func() {
 					w.plan("")
-					w.plan("produce files/w/producer a|b|c as m possible-duplicate=true", &ports.PartErrors{Failed: map[int]error{1: errContent}})
+					w.plan("produce files/w/producer a|b|c as m possible-duplicate=true", &component.PartErrors{Failed: map[int]error{1: errContent}})
 				})
 				if _, stored := w.failed.items["m!1.2"]; !stored && !w.done["m!1.2"] || !w.done["m"] {
 					t.Errorf("%q", w.calls())
@@ -109,7 +110,7 @@ func TestStopWhileASenderWaits(t *testing.T) {
 		a := w.start(t, workflowText("acknowledge: late", "retry: {max: 999, delay: 10ms, max-delay: 10ms}"))
 		synctest.Wait()
 		restart(t, a, func() { w.plan("") })
-		if !errors.Is(told, ports.ErrMirrored) || !w.done["m"] || w.number("produce files/w/producer m as m") != 1 {
+		if !errors.Is(told, component.ErrContinues) || !w.done["m"] || w.number("produce files/w/producer m as m") != 1 {
 			t.Errorf("the sender hears %v: %q", told, w.calls())
 		}
 		stop(t, a)

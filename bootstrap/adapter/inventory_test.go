@@ -23,6 +23,8 @@ type asked struct {
 	log       *profiler.LogContext
 }
 
+func (*asked) Messages(profiler.Kind, string, string) profiler.MessageHook { return nil }
+
 func (a *asked) Lifecycle(kind profiler.Kind, path, typ string) profiler.Hook {
 	a.lifecycle = append(a.lifecycle, fmt.Sprint(kind, " ", path, " ", typ))
 	return nil

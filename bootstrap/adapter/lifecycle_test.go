@@ -29,6 +29,9 @@ type weaver struct {
 	veto, panics string
 }
 
+func (*weaver) Messages(profiler.Kind, string, string) profiler.MessageHook { return nil }
+func (*weaver) LogContext() *profiler.LogContext                            { return nil }
+
 func (v *weaver) Lifecycle(profiler.Kind, string, string) profiler.Hook {
 	if v.hook {
 		return v

@@ -22,6 +22,8 @@ type foresighted struct {
 	ending time.Duration
 }
 
+func (foresighted) Pipelines() bool { return true }
+
 func (m foresighted) Done(ctx context.Context, id string) error {
 	time.Sleep(m.ending)
 	return m.mirror.Done(ctx, id)

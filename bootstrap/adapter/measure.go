@@ -91,7 +91,7 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 		addStep("service", service.Spec)
 	}
 	addStep("producer", built.Config.Producer).Done = s.Produced
-	if backlog, known := ports.BacklogOf(built.Consumer); known {
+	if backlog, known := built.Consumer.Backlog(); known {
 		w.Backlog, w.Steps[0].Waiting = &backlog.Messages, backlog.Messages
 		if backlog.Messages > 0 && !backlog.Oldest.IsZero() {
 			w.Oldest = max(0, now.Sub(backlog.Oldest))

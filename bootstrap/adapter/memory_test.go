@@ -17,7 +17,7 @@ func TestMemory(t *testing.T) {
 		var memory *ports.Memory
 		var recalled []string
 		w.source().opening = func(ctx context.Context) {
-			memory = ports.MemoryIn(ctx)
+			memory = ports.CallOf(ctx).Memory
 			recalled = append(recalled, memory.Recall("here"))
 		}
 		a := w.start(t, workflowText())
@@ -57,7 +57,7 @@ func TestNoMemoryWithoutAMirror(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.unmirrored = true
 		w.source().opening = func(ctx context.Context) {
-			if ports.MemoryIn(ctx) != nil {
+			if ports.CallOf(ctx).Memory != nil {
 				t.Error("there is one")
 			}
 		}

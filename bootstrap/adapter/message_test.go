@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func upper(_ context.Context, b *batch) ([]ports.Batch, error) {
@@ -27,7 +28,7 @@ func split(_ context.Context, b *batch) ([]ports.Batch, error) {
 }
 
 func mark(_ context.Context, b *batch) ([]ports.Batch, error) {
-	b.failed = &ports.ContentError{Err: errors.New("bad content")}
+	b.failed = &component.ContentError{Err: errors.New("bad content")}
 	return []ports.Batch{b}, nil
 }
 
@@ -119,7 +120,7 @@ func TestMessagePaths(t *testing.T) {
 		"a newer master is at the receiver, on-error is not for that": {
 			settings:   []string{"on-error: {out: {}}"},
 			idempotent: []string{"files/w/producer"},
-			fail:       map[string][]error{"produce files/w/producer a as a": {fmt.Errorf("folder: %w", ports.ErrFenced)}},
+			fail:       map[string][]error{"produce files/w/producer a as a": {fmt.Errorf("folder: %w", component.ErrFenced)}},
 			want:       []string{"mirror received a", "produce files/w/producer a as a", "settle a failed"},
 		},
 		"the produce fails for good": {

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // watchedMirror keeps what a new master would find after each change.
@@ -97,7 +98,7 @@ func TestPartlyDeliveredMessageWaitsForItsOnError(t *testing.T) {
 				w.factory.traits = map[string]ports.Traits{consumerPath: traits}
 				w.failed = newFailedStore(w)
 				const handled = "produce files/w/on-error a|b|c as m possible-duplicate=true error-step=producer error=part 1: no good"
-				w.plan("produce files/w/producer a|b|c as m", &ports.PartErrors{Failed: map[int]error{1: errContent}})
+				w.plan("produce files/w/producer a|b|c as m", &component.PartErrors{Failed: map[int]error{1: errContent}})
 				w.plan(handled, slices.Repeat([]error{ports.ErrStoreFull}, 3)...)
 				w.plan("store put m", slices.Repeat([]error{ports.ErrStoreFull}, 3)...)
 				w.deliverText("m", "a|b|c")

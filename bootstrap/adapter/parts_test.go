@@ -14,9 +14,10 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-var errContent = &ports.ContentError{Err: errors.New("no good")}
+var errContent = &component.ContentError{Err: errors.New("no good")}
 
 // markBad marks the parts that begin with bad.
 func markBad(_ context.Context, b *batch) ([]ports.Batch, error) {
@@ -63,14 +64,14 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 		for _, i := range parts {
 			failed[i] = errContent
 		}
-		return &ports.PartErrors{Failed: failed}
+		return &component.PartErrors{Failed: failed}
 	}
 	away := func(parts ...int) error {
 		failed := map[int]error{}
 		for _, i := range parts {
 			failed[i] = errors.New("away")
 		}
-		return &ports.PartErrors{Failed: failed}
+		return &component.PartErrors{Failed: failed}
 	}
 	for name, test := range map[string]struct {
 		settings []string
@@ -312,7 +313,7 @@ func TestRefusedPartsLeaveRepeatsMarked(t *testing.T) {
 		failure  error
 		again    string
 	}{
-		"a part of a batch": {fail: whole, failure: &ports.PartErrors{Failed: map[int]error{1: errContent}}, again: whole + " possible-duplicate=true"},
+		"a part of a batch": {fail: whole, failure: &component.PartErrors{Failed: map[int]error{1: errContent}}, again: whole + " possible-duplicate=true"},
 		"all of it":         {fail: whole, failure: errContent, again: whole},
 		"one batch of several": {
 			services: "services: [{id: each, do: x}]", fail: "produce files/w/producer b as m!0.2", failure: errContent,
@@ -396,7 +397,7 @@ func TestMirrorHasPartsWhole(t *testing.T) {
 			settings: []string{"services: [{id: check, do: x}]", "on-takeover: hold"}, want: []string{"received m!1.2", "producing m!1.2"},
 		},
 		"its receiver may have it": {
-			fail: map[string][]error{"produce files/w/producer a|c as m": {&ports.PartErrors{Failed: map[int]error{1: errors.New("no answer")}}}},
+			fail: map[string][]error{"produce files/w/producer a|c as m": {&component.PartErrors{Failed: map[int]error{1: errors.New("no answer")}}}},
 			want: []string{"introduced m!3.2 producing", "stepped m!3.2 check unchanged wait", "resumed m!3.2"},
 		},
 	} {
@@ -474,7 +475,7 @@ func TestAccountOfRetries(t *testing.T) {
 func TestRefusedPartWaitsForItsOnError(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
-		w.fail["produce files/w/producer a|b|c as m"] = []error{&ports.PartErrors{Failed: map[int]error{1: errContent}}}
+		w.fail["produce files/w/producer a|b|c as m"] = []error{&component.PartErrors{Failed: map[int]error{1: errContent}}}
 		w.fail["produce files/w/on-error b as m!1.2 error-step=producer error=no good"] = []error{errors.New("away")}
 		w.deliverText("m", "a|b|c")
 		close(w.source().input)
@@ -517,7 +518,7 @@ func (p oneByOneProducer) Produce(ctx context.Context, b ports.Batch) error {
 		}
 	}
 	if len(failed) > 0 {
-		return &ports.PartErrors{Failed: failed}
+		return &component.PartErrors{Failed: failed}
 	}
 	return nil
 }

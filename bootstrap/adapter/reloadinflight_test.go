@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A part was split off at step 2, and its message waits. When the first service is removed, the producer is step 2, and the part with that
@@ -72,7 +73,7 @@ func TestRenumberedStepSplitsOffNothing(t *testing.T) {
 		w.failed = newFailedStore(w)
 		stored := entry("m!2.2", cluster.EntryHeld, "first", "bad")
 		stored.Reason = "failed: check: no good"
-		w.plan("produce files/w/producer a|c|d as m possible-duplicate=true", &ports.PartErrors{Failed: map[int]error{1: errContent}})
+		w.plan("produce files/w/producer a|c|d as m possible-duplicate=true", &component.PartErrors{Failed: map[int]error{1: errContent}})
 		a := w.start(t, workflowText("services: [{id: check, do: x}]"), stored, entry("m", cluster.EntryReceived, "check", "a|c|d"))
 		time.Sleep(time.Minute)
 		if f, err := a.FailedMessage(t.Context(), "m"); err != nil || !strings.Contains(string(f.Payload), "c") || w.done["m"] {

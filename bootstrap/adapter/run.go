@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // run is one term as master: what the adapter has while it is started.
@@ -33,8 +34,8 @@ func newRun(a *Adapter, with ports.Run) *run {
 		Table: &a.table, Codec: a.codec, Log: a.log, Store: a.options.Failed, BeforeStore: r.storeSync.noteStored, Memory: a.options.Memory,
 		MaxMirrored: a.options.MaxMirrored, RedeliveryWait: a.options.RedeliveryWait, Grace: a.options.Grace, Recorder: a.options.Recorder,
 	}
-	if weaver, is := a.weaver.(ports.LogWeaver); is {
-		options.LogContext = weaver.LogContext()
+	if a.weaver != nil {
+		options.LogContext = a.weaver.LogContext()
 	}
 	if r.Term = worker.NewTerm(with, options); r.Store == nil {
 		close(r.storeSync.listed)
@@ -49,12 +50,12 @@ func newRun(a *Adapter, with ports.Run) *run {
 
 func (r *run) writer() worker.Writer { return r.Writer(r.Log) }
 
-// consumerContext adds to ctx what Consumer.Open can ask for: forms, history, vacancy and, with a mirror, the Memory.
+// consumerContext returns the context for Consumer.Open.
 func (r *run) consumerContext(ctx context.Context) context.Context {
-	ctx = ports.WithForms(ctx, r.Understood)
-	ctx = ports.WithHistory(ctx, history{r})
-	ctx = ports.WithVacancy(ctx, ports.Vacancy{Since: r.VacantSince, Mirrored: !r.Unmirrored})
-	return ports.WithMemory(ctx, r.memory)
+	return ports.WithCall(ctx, func(c *ports.Call) {
+		c.Format, c.History, c.Memory = r.Understood, history{r}, r.memory
+		c.Takeover = component.Takeover{Since: r.VacantSince, Mirrored: !r.Unmirrored}
+	})
 }
 
 // history implements ports.History.
@@ -62,7 +63,6 @@ type history struct{ run *run }
 
 func (h history) Undelivered(messageID string) bool { return h.run.Table.Undelivered(messageID) }
 
-// Awaits implements component.Awaiter for package bridge.
 func (h history) Awaits(messageID string) bool { return h.run.Table.Awaits(messageID) }
 
 func (h history) Finished(ctx context.Context, messageID string) (bool, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // end is how a part of a message has come to an end.
@@ -34,7 +35,7 @@ func ends(found map[string][]end, calls []string, refused map[string][]error) {
 		if planned := refused[call]; len(planned) > 0 {
 			failure, refused[call] = planned[0], planned[1:]
 		}
-		parts, named := errors.AsType[*ports.PartErrors](failure)
+		parts, named := errors.AsType[*component.PartErrors](failure)
 		if failure != nil && !named {
 			continue
 		}
@@ -97,7 +98,7 @@ func TestEachPartOverTwoTerms(t *testing.T) {
 		},
 		"the receiver gives a part up": {
 			settings: []string{"retries: 0"}, text: "a|b|c", refused: map[string][]error{
-				"produce files/w/producer a|b|c as m": {&ports.PartErrors{Failed: map[int]error{1: away}}},
+				"produce files/w/producer a|b|c as m": {&component.PartErrors{Failed: map[int]error{1: away}}},
 			},
 		},
 		"the receiver gives a message up": {

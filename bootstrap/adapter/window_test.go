@@ -24,6 +24,12 @@ const roundTrip = time.Second
 // pipelined is a mirror that applies a change at once, and answers after a round trip.
 type pipelined struct{ mirror }
 
+func (pipelined) Pipelines() bool { return true }
+
+func (m pipelined) Introduce(ctx context.Context, e ports.Entry) func(context.Context) (bool, error) {
+	return m.SendReceived(ctx, e)
+}
+
 func afterRoundTrip(done bool, err error) func(context.Context) (bool, error) {
 	committed := time.Now().Add(roundTrip)
 	return func(ctx context.Context) (bool, error) {

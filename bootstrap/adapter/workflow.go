@@ -33,11 +33,12 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	w.Producer, w.Gathers = new(b.producer(n, cfg.Producer)), b.traits(cfg.Producer).Gathers
 	for _, s := range cfg.Services {
 		built := b.service(n, s.Spec)
-		pure, mayBePure := built.Service.(ports.PureService)
-		merging, mayMerge := built.Service.(ports.MergingService)
+		if built.Service == nil {
+			continue // b has the error
+		}
 		w.Services = append(w.Services, built)
 		w.Policy.Services = append(w.Policy.Services,
-			flow.Service{ID: s.ID, Checkpoint: s.Checkpoint, Pure: mayBePure && pure.Pure(), Merges: mayMerge && merging.Merges()})
+			flow.Service{ID: s.ID, Checkpoint: s.Checkpoint, Pure: built.Pure(), Merges: built.Merges()})
 	}
 	w.Policy.Agents = w.Producer.Hook != nil || len(w.Services) == 0 && w.Step.Hook != nil
 	consumer := cfg.Consumer
@@ -45,8 +46,8 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	if w.Consumer = b.consumer(n, consumer); w.Consumer != nil {
 		b.addSource(w, handlers)
 	}
-	if inspector, able := b.factory.(ports.Inspector); able && w.Policy.Source.Waits() {
-		w.Credentials, w.Policy.Public = worker.Inspect(inspector, cfg, onErrors)
+	if w.Policy.Source.Waits() {
+		w.Credentials, w.Policy.Public = worker.Inspect(b.factory, cfg, onErrors)
 	}
 	w.Tracker = b.tracker(cfg)
 	labelSteps(w)

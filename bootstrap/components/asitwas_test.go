@@ -22,6 +22,7 @@ import (
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // changing are services of which each can come after each. The first four, and jq, write to what they read.
@@ -170,6 +171,10 @@ type trial struct {
 	// marking: all parts fail, each with a mark of its own.
 	marking bool
 }
+
+func (*trial) Pure() bool         { return false }
+func (*trial) Merges() bool       { return false }
+func (*trial) Unconnected() error { return nil }
 
 var errPlanned = errors.New("planned")
 
@@ -435,13 +440,17 @@ type once struct {
 	messages       service.MessageBatch
 }
 
+func (*once) Rescanned() <-chan struct{}         { return nil }
+func (*once) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (*once) Unconnected() error                 { return nil }
+
 func (*once) Open(context.Context) error  { return nil }
 func (*once) Close(context.Context) error { return nil }
 func (*once) Redelivers() bool            { return false }
 
 func (o *once) Receive(context.Context) (*ports.Delivery, error) {
 	if o.messages == nil {
-		return nil, ports.ErrEndOfInput
+		return nil, component.ErrEndOfInput
 	}
 	batch := message.NewBatch(o.messages)
 	o.messages = nil

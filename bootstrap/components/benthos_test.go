@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -67,7 +68,7 @@ func TestResourcesLoggerAndRelativePathsReachComponents(t *testing.T) {
 		t.Errorf("read %q", got)
 	}
 	must(t, delivery.Settle(t.Context(), nil))
-	if _, err := input.Receive(within(t)); !errors.Is(err, ports.ErrEndOfInput) {
+	if _, err := input.Receive(within(t)); !errors.Is(err, component.ErrEndOfInput) {
 		t.Errorf("after the last line: %v", err)
 	}
 	must(t, input.Close(within(t)))

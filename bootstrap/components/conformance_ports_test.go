@@ -50,9 +50,8 @@ func (s *publicStep) Open(ctx context.Context) (err error) {
 		return err
 	}
 	s.service, err = s.factory.Service(specOf(profiler.KindService, tryParse(s.text))) //nolint:contextcheck // building takes no context
-	pure, declares := s.service.(ports.PureService)
 	s.mu.Lock()
-	s.pure = declares && pure.Pure()
+	s.pure = s.service.Pure()
 	s.mu.Unlock()
 	if err != nil {
 		return component.Content(errors.Join(err, s.Close(ctx))) // so that the suite does not retry it
@@ -125,7 +124,7 @@ func publicParts(from ports.Batch, model *component.Message) (parts []*component
 }
 
 func publicFailure(err error) error {
-	if ports.IsContent(err) {
+	if component.IsContent(err) {
 		return component.Content(err)
 	}
 	return err

@@ -7,10 +7,10 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// These wrappers remove the adapter file's secrets from a component's errors. They must also forward every optional interface that the
-// engine checks for.
+// These wrappers remove the adapter file's secrets from a component's errors.
 
 type discreetConsumer struct {
 	ports.Consumer
@@ -36,16 +36,7 @@ func (c *discreetConsumer) Close(ctx context.Context) error {
 }
 
 func (c *discreetConsumer) Unconnected() error {
-	return c.secrets.Error(ports.MissingConnection(c.Consumer))
-}
-
-// Backlog implements ports.Backlogger.
-func (c *discreetConsumer) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
-
-// discreetRescanner is a discreet consumer that can report when it has offered everything.
-type discreetRescanner struct {
-	*discreetConsumer
-	ports.Rescanner
+	return c.secrets.Error(c.Consumer.Unconnected())
 }
 
 type discreetService struct {
@@ -67,16 +58,6 @@ func (s *discreetService) Close(ctx context.Context) error {
 	return s.secrets.Error(s.Service.Close(ctx))
 }
 
-func (s *discreetService) Pure() bool {
-	pure, is := s.Service.(ports.PureService)
-	return is && pure.Pure()
-}
-
-func (s *discreetService) Merges() bool {
-	merging, is := s.Service.(ports.MergingService)
-	return is && merging.Merges()
-}
-
 type discreetProducer struct {
 	ports.Producer
 	secrets *secrets.Secrets
@@ -88,7 +69,7 @@ func (p *discreetProducer) Open(ctx context.Context) error {
 
 func (p *discreetProducer) Produce(ctx context.Context, batch ports.Batch) error {
 	err := p.Producer.Produce(ctx, batch)
-	if parts, named := errors.AsType[*ports.PartErrors](err); named { // the engine reports each by itself
+	if parts, named := errors.AsType[*component.PartErrors](err); named { // the engine reports each by itself
 		for i, reason := range parts.Failed {
 			parts.Failed[i] = p.secrets.Error(reason)
 		}
@@ -101,5 +82,5 @@ func (p *discreetProducer) Close(ctx context.Context) error {
 }
 
 func (p *discreetProducer) Unconnected() error {
-	return p.secrets.Error(ports.MissingConnection(p.Producer))
+	return p.secrets.Error(p.Producer.Unconnected())
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -32,7 +32,7 @@ func TestStepsNameTheEncoding(t *testing.T) {
 		switch {
 		case test.want == "" && failure != nil:
 			t.Errorf("%q: %v", test.content, failure)
-		case test.want != "" && (failure == nil || !strings.Contains(failure.Error(), test.want) || !ports.IsContent(failure)):
+		case test.want != "" && (failure == nil || !strings.Contains(failure.Error(), test.want) || !component.IsContent(failure)):
 			t.Errorf("%q: %v, want %q", test.content, failure, test.want)
 		}
 	}

@@ -274,11 +274,7 @@ func (f *Factory) Consumer(spec ports.Spec) (ports.Consumer, error) {
 	if err != nil || !f.secrets.Any() {
 		return consumer, f.secrets.Error(err)
 	}
-	discreet := &discreetConsumer{consumer, f.secrets}
-	if rescanner, is := consumer.(ports.Rescanner); is {
-		return &discreetRescanner{discreet, rescanner}, nil
-	}
-	return discreet, nil
+	return &discreetConsumer{consumer, f.secrets}, nil
 }
 
 func (f *Factory) consumer(spec ports.Spec) (ports.Consumer, error) {

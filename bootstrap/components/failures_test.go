@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -138,13 +138,13 @@ func TestStatusInsideOfOtherComponents(t *testing.T) {
 		for _, text := range []string{"branch: {processors: [{http: OPTIONS}]}", "try: [{mapping: root = 1}, {http: OPTIONS}]"} {
 			out, err := processor(t, made, strings.Replace(text, "OPTIONS", options, 1)).Process(within(t), batch("x"))
 			must(t, err)
-			if err := out[0].Err(); err == nil || ports.IsContent(err) != content {
+			if err := out[0].Err(); err == nil || component.IsContent(err) != content {
 				t.Errorf("%s: %v; a fault of the content: want %v", text, err, content)
 			}
 		}
 		output := producer(t, made, "reject_errored: {http_client: "+options+"}")
 		must(t, output.Open(t.Context()))
-		if err := output.Produce(within(t), batch("x")); err == nil || ports.IsContent(err) != content {
+		if err := output.Produce(within(t), batch("x")); err == nil || component.IsContent(err) != content {
 			t.Errorf("reject_errored: %v; a fault of the content: want %v", err, content)
 		}
 		must(t, output.Close(within(t)))

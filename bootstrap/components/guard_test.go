@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The same document in several encodings.
@@ -92,7 +93,7 @@ func checkEncodings(t *testing.T, s ports.Service, name string, refused ...strin
 	}
 	for _, content := range refused {
 		got, failures := outcomes(t, s, content)
-		if got[0] != content || !ports.IsContent(failures[0]) {
+		if got[0] != content || !component.IsContent(failures[0]) {
 			t.Errorf("%s, for %q: %q, %v", name, content, got, failures[0])
 		} else if reason := failures[0].Error(); !strings.Contains(reason, charset.Remedy) && content != surrogate {
 			t.Errorf("%s, for %q: no remedy in %q", name, content, reason)
@@ -161,7 +162,7 @@ func TestValuesThatJSONCannotHold(t *testing.T) {
 	} {
 		eachNesting(t, step, func(s ports.Service, name string) {
 			got, failures := outcomes(t, s, content)
-			if got[0] != content || !ports.IsContent(failures[0]) || !cannotHold.MatchString(failures[0].Error()) {
+			if got[0] != content || !component.IsContent(failures[0]) || !cannotHold.MatchString(failures[0].Error()) {
 				t.Errorf("%s: %q, %v", name, got, failures[0])
 			}
 		})
@@ -183,8 +184,8 @@ func TestProducersDoNotMisread(t *testing.T) {
 		must(t, p.Open(within(t)))
 		err := p.Produce(within(t), batch(inANSI, charset.BOM+inUTF8))
 		must(t, p.Close(within(t)))
-		parts, named := errors.AsType[*ports.PartErrors](err)
-		if !named || len(parts.Failed) != 1 || !ports.IsContent(parts.Failed[0]) || !strings.Contains(err.Error(), charset.Remedy) {
+		parts, named := errors.AsType[*component.PartErrors](err)
+		if !named || len(parts.Failed) != 1 || !component.IsContent(parts.Failed[0]) || !strings.Contains(err.Error(), charset.Remedy) {
 			t.Errorf("%s: %v", text, err)
 		}
 		written, err := filepath.Glob(filepath.Join(dir, "[^.]*"))
@@ -234,12 +235,12 @@ func TestInputsDoNotMisread(t *testing.T) {
 		var got []string
 		for {
 			delivery, err := c.Receive(within(t))
-			if errors.Is(err, ports.ErrEndOfInput) {
+			if errors.Is(err, component.ErrEndOfInput) {
 				break
 			}
 			must(t, err)
 			text := contents(t, delivery.Batch)[0]
-			if err := p.Produce(within(t), mirrored(t, delivery.Batch)); ports.IsContent(err) {
+			if err := p.Produce(within(t), mirrored(t, delivery.Batch)); component.IsContent(err) {
 				text = refused + text
 			}
 			got = append(got, text)
@@ -255,7 +256,7 @@ func TestInputsDoNotMisread(t *testing.T) {
 // mirrored returns a batch as the next master, or the failed store, would give it back.
 func mirrored(t testing.TB, b ports.Batch) ports.Batch {
 	t.Helper()
-	payload, err := message.Codec{}.Marshal([]ports.Batch{b}, ports.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{b}, component.FormatNewest)
 	must(t, err)
 	batches, err := message.Codec{}.Unmarshal(payload)
 	must(t, err)

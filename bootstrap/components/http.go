@@ -56,8 +56,6 @@ func renameOutputs(key string, node *yaml.Node) {
 	}
 }
 
-var _ ports.MemoryUser = (*Factory)(nil)
-
 // UseMemory lets the HTTP clients pass their OAuth 2 refresh tokens on to the next master.
 func (f *Factory) UseMemory(memory *ports.Memory) {
 	if memory == nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -24,7 +25,7 @@ func TestHTTPByItsOwnName(t *testing.T) {
 	from, to := consumer(t, made, "http: {path: '/orders/{id}'}"), producer(t, made, "http: {url: 'http://"+address+"/orders/7', retries: 0, compression: gzip}")
 	must(t, errors.Join(from.Open(t.Context()), to.Open(t.Context())))
 	defer func() { must(t, errors.Join(to.Close(t.Context()), from.Close(within(t)))) }()
-	for _, failure := range []error{nil, &ports.ContentError{Err: errors.New("refused for good")}} {
+	for _, failure := range []error{nil, &component.ContentError{Err: errors.New("refused for good")}} {
 		settled := make(chan error, 1)
 		go func() {
 			delivery, err := from.Receive(within(t))
@@ -38,7 +39,7 @@ func TestHTTPByItsOwnName(t *testing.T) {
 		}()
 		message := batch("x")
 		message.SetMeta(ports.MetaMessageID, "m-1")
-		if err := to.Produce(within(t), message); ports.IsContent(err) != (failure != nil) || (err == nil) != (failure == nil) {
+		if err := to.Produce(within(t), message); component.IsContent(err) != (failure != nil) || (err == nil) != (failure == nil) {
 			t.Errorf("%v, for %v", err, failure)
 		}
 		must(t, <-settled)
@@ -176,7 +177,7 @@ func TestPartIsRefusedBehindALimit(t *testing.T) {
 	must(t, to.Open(t.Context()))
 	defer func() { must(t, to.Close(t.Context())) }()
 	err := to.Produce(within(t), batch("a", "b", "c"))
-	if refused, named := errors.AsType[*ports.PartErrors](err); !named || len(refused.Failed) != 1 || !ports.IsContent(refused.Failed[1]) {
+	if refused, named := errors.AsType[*component.PartErrors](err); !named || len(refused.Failed) != 1 || !component.IsContent(refused.Failed[1]) {
 		t.Errorf("%v", err)
 	}
 }

@@ -13,9 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-var _ ports.Inspector = (*Factory)(nil)
-
-// Inspect implements ports.Inspector.
+// Inspect implements ports.Factory.
 func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	node, _ := f.resolve(spec)
 	found := ports.Inspection{Names: map[string]bool{}}

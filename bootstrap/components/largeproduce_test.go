@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // These producers copy only some parts of a batch at a time.
@@ -38,7 +39,7 @@ func TestOversizedSplitIsRefusedWithoutEncoding(t *testing.T) {
 	split := rows(count)
 	split.SetMeta("name", strings.Repeat("x", 100))
 	allocations := testing.AllocsPerRun(5, func() {
-		if _, err := (message.Codec{}).MarshalUpTo([]ports.Batch{split}, ports.NewestForms, count*100); !errors.Is(err, ports.ErrPayloadTooLarge) {
+		if _, err := (message.Codec{}).MarshalUpTo([]ports.Batch{split}, component.FormatNewest, count*100); !errors.Is(err, ports.ErrPayloadTooLarge) {
 			t.Errorf("got %v, want ErrPayloadTooLarge", err)
 		}
 	})

@@ -151,7 +151,7 @@ func TestRegisteredServiceInsideProcessors(t *testing.T) {
 				t.Errorf("after a panic: %q, %v", got, err)
 			}
 			_, err := serveNested(t, step, "fenced")
-			if fenced, is := errors.AsType[*ports.FencedError](err); !is || fenced.By.Number != 9 {
+			if fenced, is := errors.AsType[*component.FencedError](err); !is || fenced.By.Number != 9 {
 				t.Errorf("after a fenced write: %v", err)
 			}
 		})
@@ -183,7 +183,7 @@ func TestNestedServiceResults(t *testing.T) {
 func TestCatchDoesNotHideFencing(t *testing.T) {
 	b, registry := newBookings(t)
 	step := processor(t, factory(t, components.Options{Registry: registry}), `processors: [{book: {}}, {catch: [{mapping: 'root = "next"'}]}, {book: {}}]`)
-	if _, err := serveNested(t, step, "fenced"); !errors.Is(err, ports.ErrFenced) || len(b.keysOf("next")) > 0 {
+	if _, err := serveNested(t, step, "fenced"); !errors.Is(err, component.ErrFenced) || len(b.keysOf("next")) > 0 {
 		t.Errorf("%v; the next service was called with the keys %q", err, b.keysOf("next"))
 	}
 }
@@ -259,7 +259,7 @@ func TestSubflowWithARequestIsNotPure(t *testing.T) {
 	must(t, err)
 	step, err := factory.Service(specOf(profiler.KindService, tryParse(`subflow: {processors: [{http: {url: "http://127.0.0.1:1/"}}]}`)))
 	must(t, err)
-	if pure, declares := step.(ports.PureService); declares && pure.Pure() {
+	if step.Pure() {
 		t.Error("the step is pure")
 	}
 	must(t, errors.Join(step.Close(t.Context()), factory.Close(t.Context())))

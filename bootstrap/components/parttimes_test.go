@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // When the time of a produce ends in the middle of a message, what the receiver has already is not sent again.
@@ -32,7 +32,7 @@ func TestPartsDeliveredInTime(t *testing.T) {
 			output := producer(t, made, strings.Replace(text, "URL", receiver.URL, 1))
 			must(t, output.Open(t.Context()))
 			err := output.Produce(ctx, batch("first", "second", "third"))
-			refused, named := errors.AsType[*ports.PartErrors](err)
+			refused, named := errors.AsType[*component.PartErrors](err)
 			if !named || len(refused.Failed) != 2 || refused.Failed[0] != nil {
 				t.Errorf("%v, want failures of the second and the third part", err)
 			}
@@ -53,7 +53,7 @@ func TestPartsOfOutputsInTurn(t *testing.T) {
 		strings.Replace("broker: {pattern: fan_out_sequential_fail_fast, outputs: [{http_client: {url: 'URL', retries: 0}}, {drop: {}}]}", "URL", receiver.URL, 1))
 	must(t, output.Open(t.Context()))
 	err := output.Produce(within(t), batch("good", "bad"))
-	if _, named := errors.AsType[*ports.PartErrors](err); err == nil || named {
+	if _, named := errors.AsType[*component.PartErrors](err); err == nil || named {
 		t.Errorf("%v, want the failure of the whole message", err)
 	}
 	must(t, output.Close(within(t)))

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -54,7 +54,7 @@ func TestProgramSaysWhetherContentIsBad(t *testing.T) {
 				text := fmt.Sprintf(place, c.step)
 				out, err := processor(t, made, text).Process(within(t), batch(c.script))
 				must(t, err)
-				if err := out[0].Err(); err == nil || ports.IsContent(err) != c.content {
+				if err := out[0].Err(); err == nil || component.IsContent(err) != c.content {
 					t.Errorf("%s: %v; a content fault: want %v", text, err, c.content)
 				}
 			}

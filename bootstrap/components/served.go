@@ -160,9 +160,6 @@ type servedConsumer struct {
 	open bool // guarded by mu
 }
 
-// Unconnected returns why the input has no connection, nil if it has one.
-func (c *servedConsumer) Unconnected() error { return ports.MissingConnection(c.Consumer) }
-
 // Open opens the input, then lets the server listen. The first to do so comes before the others of its file.
 func (c *servedConsumer) Open(ctx context.Context) error {
 	c.mu.Lock()

@@ -54,6 +54,8 @@ type lineWorkflow struct {
 	received      []string
 }
 
+func (*lineWorkflow) Unconnected() error { return nil }
+
 func (*lineWorkflow) Check(ports.Spec) []error       { return nil }
 func (*lineWorkflow) Traits(ports.Spec) ports.Traits { return ports.Traits{Transient: true} }
 func (*lineWorkflow) Codec() ports.Codec             { return message.Codec{} }

@@ -41,7 +41,7 @@ adapter:
         - {id: two, consumer: {fs: {directory: DIR/in}}, producer: {file: {path: DIR/two, codec: lines}}}
 `, components.Options{Logger: w.log.logger()})
 	must(t, err)
-	payload, err := made.Codec().Marshal([]ports.Batch{delivery.Batch}, ports.NewestForms)
+	payload, err := made.Codec().Marshal([]ports.Batch{delivery.Batch}, component.FormatNewest)
 	must(t, err)
 	w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Grace: 10 * time.Second})
 	must(t, err)

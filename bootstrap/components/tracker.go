@@ -7,9 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/track"
 )
 
-var _ ports.TrackerFactory = (*Factory)(nil)
-
-// Tracker implements ports.TrackerFactory.
+// Tracker implements ports.Factory.
 func (f *Factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
 	tracker, faults := track.New(f.source(consumer.File), consumer, f.secrets.Hide)
 	return tracker, f.secrets.Error(errors.Join(faults...))

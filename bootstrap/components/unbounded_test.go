@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestDocumentOfAJSONScannerIsLimited(t *testing.T) {
@@ -35,7 +35,7 @@ func TestFileIsNotNamedNaN(t *testing.T) {
 	output := producer(t, factory(t, components.Options{}), "fs: {directory: '"+dir+"', name: '${! this.n.number() }.json'}")
 	must(t, output.Open(t.Context()))
 	must(t, output.Produce(within(t), batch(`{"n": "1.5"}`)))
-	if err := output.Produce(within(t), batch(`{"n": "NaN"}`)); !ports.IsContent(err) {
+	if err := output.Produce(within(t), batch(`{"n": "NaN"}`)); !component.IsContent(err) {
 		t.Errorf("want a content fault: %v", err)
 	}
 	must(t, output.Close(within(t)))

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
@@ -31,7 +30,7 @@ func TestInputThatNeverConnects(t *testing.T) {
 				must(t, input.Open(t.Context()))
 				if tried {
 					ctx := within(t)
-					for input.(ports.Connector).Unconnected() == nil {
+					for input.Unconnected() == nil {
 						must(t, ctx.Err())
 					}
 				}

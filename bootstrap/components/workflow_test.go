@@ -29,6 +29,7 @@ import (
 
 // testCluster is the gate and the mirror of a node that leads, for as long as the test runs.
 type testCluster struct {
+	ports.NoMirror
 	mu       sync.Mutex
 	finished []string
 	released []string

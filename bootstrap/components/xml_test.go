@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // An invalid document is a content fault and a missing schema is not, also inside another service.
@@ -26,11 +26,11 @@ func TestXSDFailuresAreClassified(t *testing.T) {
 			return out[0].Err()
 		}
 		must(t, failure("<a/>"))
-		if err := failure("<b/>"); !ports.IsContent(err) {
+		if err := failure("<b/>"); !component.IsContent(err) {
 			t.Errorf("%s, invalid document: %v", config, err)
 		}
 		must(t, os.Remove(schema))
-		if err := failure("<a/>"); err == nil || ports.IsContent(err) {
+		if err := failure("<a/>"); err == nil || component.IsContent(err) {
 			t.Errorf("%s, missing schema: %v", config, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/plugins/component"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -158,7 +159,7 @@ const healthMemory = "health"
 // memory returns nil unless this node is the master, and every node understands the mirror's stored texts.
 func (m *monitored) memory() *ports.Memory {
 	if a := m.runner.engine.Adapter(); a != nil {
-		if memory := a.Memory(); memory != nil && memory.Forms() >= ports.PartForms {
+		if memory := a.Memory(); memory != nil && memory.Format() >= component.FormatParts {
 			return memory
 		}
 	}

@@ -196,7 +196,7 @@ func benchEngine(b *testing.B, workflow benchWorkflow, n int, weaver ports.Weave
 	}
 	b.ResetTimer()
 	began := time.Now()
-	if err := a.Start(b.Context(), ports.Run{Gate: openForBench{}, Mirror: noMirrorForBench{}, Unmirrored: true}); err != nil {
+	if err := a.Start(b.Context(), ports.Run{Gate: openForBench{}, Mirror: ports.NoMirror{}, Unmirrored: true}); err != nil {
 		b.Fatal(err)
 	}
 	<-a.Done()
@@ -211,21 +211,9 @@ func benchEngine(b *testing.B, workflow benchWorkflow, n int, weaver ports.Weave
 	return took
 }
 
-// openForBench is a gate that nobody shuts, noMirrorForBench a mirror that keeps nothing.
-type (
-	openForBench     struct{}
-	noMirrorForBench struct{}
-)
+// openForBench is a gate that nobody shuts.
+type openForBench struct{}
 
 func (openForBench) Check() error             { return nil }
 func (openForBench) Context() context.Context { return context.Background() }
 func (openForBench) Term() string             { return "1:n" }
-
-func (noMirrorForBench) Receive(context.Context, ports.Entry) (bool, error) { return false, nil }
-func (noMirrorForBench) Step(context.Context, string, string, []byte, bool) error {
-	return nil
-}
-func (noMirrorForBench) Producing(context.Context, string) error    { return nil }
-func (noMirrorForBench) Done(context.Context, string) error         { return nil }
-func (noMirrorForBench) Release(context.Context, string) error      { return nil }
-func (noMirrorForBench) Hold(context.Context, string, string) error { return nil }

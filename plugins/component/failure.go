@@ -73,11 +73,16 @@ func Content(err error) error {
 	return &ContentError{Err: err}
 }
 
-// IsContent reports whether err is or wraps a content failure.
+// IsContent reports whether err is or wraps a content failure. A [PartErrors] is one if all of its failures are.
 func IsContent(err error) bool {
-	_, is := errors.AsType[*ContentError](err)
-	return is
+	classified, is := errors.AsType[interface {
+		error
+		isContent() bool
+	}](err)
+	return is && classified.isContent()
 }
+
+func (*ContentError) isContent() bool { return true }
 
 // Error returns the text of Err.
 func (e *ContentError) Error() string { return e.Err.Error() }
@@ -148,6 +153,19 @@ func (e *PartErrors) Error() string {
 		texts = append(texts, fmt.Sprintf("part %d: %v", i+1, e.Failed[i]))
 	}
 	return strings.Join(texts, "; ")
+}
+
+// Unwrap returns the failures of the parts, in their order.
+func (e *PartErrors) Unwrap() []error {
+	failures := make([]error, 0, len(e.Failed))
+	for _, i := range slices.Sorted(maps.Keys(e.Failed)) {
+		failures = append(failures, e.Failed[i])
+	}
+	return failures
+}
+
+func (e *PartErrors) isContent() bool {
+	return len(e.Failed) > 0 && !slices.ContainsFunc(e.Unwrap(), func(err error) bool { return !IsContent(err) })
 }
 
 // InTurn implements Produce for a receiver that takes one part at a time. It continues after a content failure. After any other failure

@@ -138,8 +138,10 @@ const (
 	FormatParts
 	// FormatRows puts a digest into the ids of database rows.
 	FormatRows
+	// FormatKeys makes [Message.Key] unique across clusters, edits and reused ids.
+	FormatKeys
 	// FormatNewest is the newest format of this release.
-	FormatNewest = FormatRows
+	FormatNewest = FormatKeys
 )
 
 type hostKey struct{}

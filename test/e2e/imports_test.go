@@ -321,12 +321,12 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/role/gate"},
-		ours:     []string{"bootstrap/adapter/...", "plugins/contract"},
+		ours:     []string{"bootstrap/adapter/...", "plugins/component", "plugins/contract"},
 		why:      "the gate depends only on a clock and on the leases that the host passes to it",
 	},
 	{
 		packages: []string{"bootstrap/role/host"},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/contract"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/component", "plugins/contract"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the host's life is told over small interfaces of its own; package node fills them",
 	},
@@ -356,16 +356,17 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/adapter/budget"},
+		ours:     []string{"plugins/component"},
 		why:      "the memory budget counts bytes, and depends on nothing that it counts",
 	},
 	{
 		packages: []string{"bootstrap/adapter/simulation"},
-		ours:     []string{"bootstrap/adapter/...", "cachesync/ledger"},
+		ours:     []string{"bootstrap/adapter/...", "cachesync/ledger", "plugins/component"},
 		why:      "the model of the mirror uses the real ledger, and everything else is its own",
 	},
 	{
 		packages: []string{"bootstrap/adapter/flow"},
-		ours:     []string{"bootstrap/adapter/ports"},
+		ours:     []string{"bootstrap/adapter/ports", "plugins/component"},
 		std:      append([]string{"context", "sync", "sync/...", "time"}, noIO...),
 		why:      "a core is pure: events in, requests and effects out",
 	},

@@ -3,6 +3,8 @@ package budget
 import (
 	"fmt"
 	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Limits bound what one step may make of one message.
@@ -32,7 +34,7 @@ func CurrentLimits() Limits {
 	return DefaultLimits(1 << 30)
 }
 
-// LimitError reports that the result of a step would exceed a limit. The engine treats it as a content fault.
+// LimitError reports that the result of a step would exceed a limit. It is returned as a content failure.
 type LimitError struct{ text string }
 
 func (e *LimitError) Error() string { return e.text }
@@ -40,8 +42,8 @@ func (e *LimitError) Error() string { return e.text }
 // CheckSize returns a *LimitError if a result of this many bytes is too large.
 func CheckSize(bytes int64) error {
 	if limit := CurrentLimits().Size; bytes > limit {
-		return &LimitError{fmt.Sprintf(
-			"the result would be larger than %d bytes (memory.max.result.size): send smaller messages, or raise the limit", limit)}
+		return component.Content(&LimitError{fmt.Sprintf(
+			"the result would be larger than %d bytes (memory.max.result.size): send smaller messages, or raise the limit", limit)})
 	}
 	return nil
 }
@@ -49,8 +51,8 @@ func CheckSize(bytes int64) error {
 // CheckParts returns a *LimitError if a result of this many parts is too large.
 func CheckParts(parts int) error {
 	if limit := CurrentLimits().Parts; parts > limit {
-		return &LimitError{fmt.Sprintf(
-			"the result would have more than %d parts (memory.max.result.parts): send smaller messages, or raise the limit", limit)}
+		return component.Content(&LimitError{fmt.Sprintf(
+			"the result would have more than %d parts (memory.max.result.parts): send smaller messages, or raise the limit", limit)})
 	}
 	return nil
 }

@@ -19,11 +19,6 @@ import (
 // The record of a message is written after its payload and metadata, and keeps its modification time when the message fails again. So a
 // file with a later time has been edited.
 
-var (
-	_ ports.EditableStore = (*Store)(nil)
-	_ ports.WritableStore = (*Store)(nil)
-)
-
 // editedAt returns when the payload or the metadata in the folder of a message was last edited; zero if neither was.
 func editedAt(dir string) time.Time {
 	_, edited := inspect(dir)
@@ -52,7 +47,7 @@ func inspect(dir string) (size int64, edited time.Time) {
 	return size, edited
 }
 
-// Edits implements ports.EditableStore. It does not delay the other methods.
+// Edits implements ports.FailedStore. It does not delay the other methods.
 func (s *Store) Edits(ctx context.Context) map[string]time.Time {
 	s.mu.Lock()
 	names := slices.Collect(maps.Keys(s.sizes))
@@ -71,7 +66,7 @@ func (s *Store) Edits(ctx context.Context) map[string]time.Time {
 	return edits
 }
 
-// Edit implements ports.WritableStore.
+// Edit implements ports.FailedStore.
 func (s *Store) Edit(_ context.Context, id string, part int, content []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,8 +17,6 @@ import (
 // The store keeps the size and the record of each folder in memory. A list reads only the names of the folders, and only if they may have
 // changed. So it notices what an operator has removed or restored, and stays fast with 100,000 messages.
 
-var _ ports.IndexedStore = (*Store)(nil)
-
 // List implements ports.FailedStore.
 func (s *Store) List(ctx context.Context) ([]ports.Failed, error) {
 	index, err := s.Index(ctx)
@@ -29,7 +27,7 @@ func (s *Store) List(ctx context.Context) ([]ports.Failed, error) {
 	return list, err
 }
 
-// Index implements ports.IndexedStore.
+// Index implements ports.FailedStore.
 func (s *Store) Index(ctx context.Context) (ports.FailedIndex, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

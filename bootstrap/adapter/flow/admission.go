@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Known is what the table of messages in flight has under the id of a message.
@@ -131,7 +132,7 @@ func (a admission) storedFailure(first Receipt) error {
 		return failure
 	}
 	if a.policy.Endless() { // such a workflow stores only refused content
-		return &ports.ContentError{Err: errStored}
+		return &component.ContentError{Err: errStored}
 	}
 	return errStored
 }
@@ -208,7 +209,7 @@ func (a admission) answerRepeat() {
 		case e.Result == Failed:
 			a.senderError = NotTaken(e.Err)
 		case Differ(a.receipt.Digest(), e.Receipt.Digest()):
-			a.senderError = ports.ErrIDReused
+			a.senderError = component.ErrIDReused
 			a.note(NoteReused, nil)
 		default:
 			a.senderError, fate = e.Receipt.failure(), PartRepeated

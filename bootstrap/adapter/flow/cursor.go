@@ -3,7 +3,7 @@ package flow
 import (
 	"errors"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // cursor is what a producer has got of a message.
@@ -36,7 +36,7 @@ func (c *cursor) passBatch(size int) {
 
 // reasons returns the failure of each part of the batch; nil for a part that the receiver has.
 func (c *cursor) reasons(err error) []error {
-	named, some := errors.AsType[*ports.PartErrors](err)
+	named, some := errors.AsType[*component.PartErrors](err)
 	reasons := make([]error, len(c.numbers))
 	for i := range reasons {
 		if reasons[i] = err; some {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 var errOriginalLost = errors.New("it wants the message as it was received, which was not kept")
@@ -75,7 +75,7 @@ func (d diversion) handlers() []Handler {
 	p := &d.policy.Errors
 	n := len(p.Handlers)
 	switch {
-	case d.byReference, d.policy.Endless() && d.isWaitedFor() && !ports.IsContent(d.failure.Err):
+	case d.byReference, d.policy.Endless() && d.isWaitedFor() && !component.IsContent(d.failure.Err):
 		return nil
 	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && d.isFromStore()):
 		return append(slices.Clone(p.Handlers), StoreHandler)

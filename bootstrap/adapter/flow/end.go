@@ -3,7 +3,7 @@ package flow
 import (
 	"fmt"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // This file has the ways in which the work on a message ends.
@@ -112,7 +112,7 @@ func (m *Message) settleFailed(why error) {
 		return
 	}
 	if source := m.source; (source.Transient || source.Waits()) && m.stage.isMirrored() && m.facts.Continues {
-		why = fmt.Errorf("%w: %w", ports.ErrMirrored, why)
+		why = fmt.Errorf("%w: %w", component.ErrContinues, why)
 	}
 	m.open = false
 	m.emit(GiveBack{Err: m.policy.explain(why)})

@@ -54,8 +54,8 @@ func (e *Event) interrupted() bool { return e.Result == Halted || e.Result == Dr
 
 // Facts are the circumstances at the time of an event.
 type Facts struct {
-	// Forms are the newest forms that every node understands.
-	Forms ports.Forms
+	// Format is the newest format version that every node understands.
+	Format ports.FormatVersion
 	// Unmirrored says that the mirror keeps nothing.
 	Unmirrored bool
 	// Standby says that another node gets what the mirror commits.
@@ -78,8 +78,8 @@ type Facts struct {
 type Content struct {
 	// Sizes has the number of parts of each batch.
 	Sizes []int
-	// Forms and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
-	Forms        ports.Forms
+	// Format and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
+	Format       ports.FormatVersion
 	FirstAttempt string
 	// Unreadable is filled by the Load of a record. It is the failure of content that its consumer could not read and that nobody has
 	// corrected. ByReference says that the content has stayed in the source.

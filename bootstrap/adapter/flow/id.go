@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // PartID names a split-off part, in the same way on every node: PARENT!STEP.NUMBER. Step is the place of the failed step among the steps
@@ -56,11 +57,11 @@ var generatedID = regexp.MustCompile(`^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0
 
 // batchID names a batch of a message that services have split, counted from 1. If a sender chose the message's id, the batch's id has
 // the form of a part's id, so that batch 2 of message 1001 is not taken for message 1001#2.
-func batchID(message string, number int, forms ports.Forms) string {
+func batchID(message string, number int, format ports.FormatVersion) string {
 	switch {
 	case number == 1:
 		return message
-	case forms < ports.PartForms, generatedID.MatchString(message):
+	case format < component.FormatParts, generatedID.MatchString(message):
 		return message + "#" + strconv.Itoa(number)
 	}
 	return PartID{Parent: message, Number: number}.String()
@@ -105,11 +106,11 @@ func (m *Message) repeatsAt(step string) bool {
 }
 
 // HandledID names a batch that the services of an on-error have made of the batch with this id. number counts from 1.
-func HandledID(id string, number int, forms ports.Forms) string {
+func HandledID(id string, number int, format ports.FormatVersion) string {
 	if number == 1 {
 		return id
 	}
-	return batchID(id+"!error", number, forms)
+	return batchID(id+"!error", number, format)
 }
 
 // RestID names the parts with these places in the batch with this id.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // walk gives a message random results that its requests allow, and checks what must hold whatever the world does.
@@ -37,9 +38,9 @@ func (w *walk) policy() *Policy {
 }
 
 func (w *walk) failure() error {
-	content := &ports.ContentError{Err: errors.New("bad")}
+	content := &component.ContentError{Err: errors.New("bad")}
 	return []error{
-		errors.New("away"), content, &ports.PartErrors{Failed: map[int]error{0: content, 2: errors.New("away")}},
+		errors.New("away"), content, &component.PartErrors{Failed: map[int]error{0: content, 2: errors.New("away")}},
 	}[w.random.IntN(3)]
 }
 
@@ -50,7 +51,7 @@ func (w *walk) run(m *Message) Outcome {
 	open, sizes := m.open, []int{1}
 	for e := (Event{}); ; {
 		before := m.exposure
-		e.Facts = Facts{Forms: ports.NewestForms, Standby: w.chance(2), Idempotent: w.chance(2), Dropping: e.Result == DropOrdered}
+		e.Facts = Facts{Format: component.FormatNewest, Standby: w.chance(2), Idempotent: w.chance(2), Dropping: e.Result == DropOrdered}
 		effects, request := m.Step(e)
 		if m.exposure < before {
 			w.t.Fatalf("the exposure has fallen from %d to %d", before, m.exposure)

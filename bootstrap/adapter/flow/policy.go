@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Policy is what the core has to know of a workflow. It does not change.
@@ -128,7 +128,7 @@ func (p *Policy) ShouldRetry(f *Failure, tries int, persistent bool) bool {
 	counted := p.Retry.Services || f.Step == p.Producer
 	_, givenUp := errors.AsType[*GivenUpError](f.Err)
 	switch {
-	case givenUp, len(p.Errors.Handlers) > 0 && ports.IsContent(f.Err):
+	case givenUp, len(p.Errors.Handlers) > 0 && component.IsContent(f.Err):
 		return false
 	case counted && tries < p.Retry.Max:
 		return true
@@ -164,7 +164,7 @@ func (m *Message) splits() bool {
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat a part with its parent.
 func (m *Message) tracksParts() bool {
-	return len(m.policy.Errors.Handlers) > 0 && !m.byReference && !m.policy.AllNodes && m.facts.Forms >= ports.PartForms
+	return len(m.policy.Errors.Handlers) > 0 && !m.byReference && !m.policy.AllNodes && m.facts.Format >= component.FormatParts
 }
 
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the

@@ -20,8 +20,8 @@ type position struct {
 	uncommitted bool
 	// correction is Record.Correction until a service has recorded its result.
 	correction int64
-	// forms are those that the cluster wrote when the message arrived. They decide the ids of its batches to the end.
-	forms ports.Forms
+	// format is the version that the cluster wrote when the message arrived. It decides the ids of its batches to the end.
+	format ports.FormatVersion
 }
 
 // mirroredPayload says whether the mirror has the payload of the last snapshot.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Receipt is what the mirror keeps with the id of a message that has a Delivery.Digest. By it the engine distinguishes a repeat from other
@@ -26,7 +27,7 @@ func newReceipt(digest string, failure error) Receipt {
 	switch {
 	case digest == "" || failure == nil:
 		return Receipt(digest)
-	case ports.IsContent(failure):
+	case component.IsContent(failure):
 		return Receipt(digest + "\n" + resultRefused + ports.ReasonForSender(failure))
 	}
 	return Receipt(digest + "\n" + resultFailed)
@@ -42,7 +43,7 @@ func (r Receipt) Digest() string {
 func (r Receipt) failure() error {
 	_, result, failed := strings.Cut(string(r), "\n")
 	if reason, refused := strings.CutPrefix(result, resultRefused); refused {
-		return ports.Explain(&ports.ContentError{Err: errFailedBefore}, reason)
+		return &component.ExplainedError{Err: &component.ContentError{Err: errFailedBefore}, Reason: reason}
 	}
 	if failed {
 		return errFailedBefore
@@ -93,7 +94,7 @@ var mappingPlace = regexp.MustCompile(`failed assignment \(line \d+\): `)
 
 // explain adds the ReasonForSender to a content fault.
 func (p *Policy) explain(failure error) error {
-	if failure == nil || p.Public == nil || !ports.IsContent(failure) {
+	if failure == nil || p.Public == nil || !component.IsContent(failure) {
 		return failure
 	}
 	var reasons []string
@@ -106,5 +107,5 @@ func (p *Policy) explain(failure error) error {
 	if reasons == nil {
 		return failure
 	}
-	return ports.Explain(failure, strings.ToValidUTF8(strings.Join(reasons, ": "), "?"))
+	return &component.ExplainedError{Err: failure, Reason: strings.ToValidUTF8(strings.Join(reasons, ": "), "?")}
 }

@@ -132,9 +132,9 @@ type (
 		// Original says that the message as it was received takes the place of the batch.
 		Original bool
 		// ID is the id of the batch. Place, if not nil, is that of its only part. Receivers derive the keys of parts from both.
-		ID    string
-		Place *Place
-		Forms ports.Forms
+		ID     string
+		Place  *Place
+		Format ports.FormatVersion
 		// Duplicate says that the batch is marked as a possible duplicate.
 		Duplicate bool
 		// MayLeave says that a stop of the workflow may end a wait for the connection.

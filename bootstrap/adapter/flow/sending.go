@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // sending gives the remaining batches of a message to one producer. It ends with taken or refused, unless the message is interrupted.
@@ -128,7 +129,7 @@ func (s *sending) batchDone() {
 // send produces the batch. try is the number of retries so far.
 func (s *sending) send(try int) {
 	r := Produce{
-		Cause: s.cause, Batch: s.batch, ID: batchID(s.id, s.batch+1, s.forms), Forms: s.forms,
+		Cause: s.cause, Batch: s.batch, ID: batchID(s.id, s.batch+1, s.format), Format: s.format,
 		Duplicate: s.exposure.marks(s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
 	}
 	switch {
@@ -185,12 +186,12 @@ func (s *sending) sent(e Event, try int) {
 func (s *sending) sortParts(f *Failure, try int) {
 	var refused []FailedPart
 	var leaving []int
-	stay := &ports.PartErrors{Failed: map[int]error{}}
+	stay := &component.PartErrors{Failed: map[int]error{}}
 	for i, reason := range s.reasons(f.Err) {
 		switch {
 		case reason == nil:
 			leaving = append(leaving, i)
-		case ports.IsContent(reason) && s.splits():
+		case component.IsContent(reason) && s.splits():
 			leaving, refused = append(leaving, i), append(refused, FailedPart{Number: s.numbers[i], Index: i, Err: reason})
 		default:
 			stay.Failed[len(stay.Failed)] = reason
@@ -218,7 +219,7 @@ func (s *sending) sendFailed(f *Failure, try int) {
 	// A receiver certainly has nothing only if it has refused the content of every part. An on-error may have got other parts than these.
 	reasons := s.reasons(f.Err)
 	if s.onError.Original || s.onError.HasServices ||
-		slices.ContainsFunc(reasons, func(reason error) bool { return !ports.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
+		slices.ContainsFunc(reasons, func(reason error) bool { return !component.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
 		s.expose(s.reach(s.isOnError()))
 	}
 	usedUp := try >= s.policy.Retry.Max
@@ -255,7 +256,7 @@ func (s *sending) splitFromBatch(parts []FailedPart, then func()) {
 		then()
 		return
 	}
-	r := SplitOff{Part: parts[0], Batch: s.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.batch+1, s.forms)}}
+	r := SplitOff{Part: parts[0], Batch: s.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.batch+1, s.format)}}
 	s.split(r, &Failure{Step: s.producer, Err: parts[0].Err}, func() { s.splitFromBatch(parts[1:], then) }, func(f *Failure) {
 		s.closeProduce()
 		s.refused(f)

@@ -53,7 +53,7 @@ func newSeparation(parent *Message, number int, f *Failure) *separation {
 	place, p := PartID{Parent: parent.id, Step: parent.next + 1, Number: number}, parent.policy
 	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.isPatient()}
 	s.separation, s.owned, s.parts, s.sizes = s, true, 1, []int{1}
-	s.step, s.next, s.forms = parent.step, parent.next, parent.forms
+	s.step, s.next, s.format = parent.step, parent.next, parent.format
 	if parent.exposure == MaybeSent || ports.IsPartlyDelivered(f.Err) {
 		s.expose(MaybeSent)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // serving is one call of the next service, until the mirror has its result or it has failed.
@@ -80,7 +81,7 @@ func (s serving) review(made Made) {
 
 // oneKind reports whether a retry can help either all failed parts or none.
 func oneKind(failed []FailedPart) bool {
-	return !slices.ContainsFunc(failed, func(p FailedPart) bool { return ports.IsContent(p.Err) != ports.IsContent(failed[0].Err) })
+	return !slices.ContainsFunc(failed, func(p FailedPart) bool { return component.IsContent(p.Err) != component.IsContent(failed[0].Err) })
 }
 
 // separate takes the failed parts out of the draft, one after the other. A part for which a retry succeeds keeps its place, and the
@@ -138,7 +139,7 @@ func (s serving) saved(e Event, waited bool) {
 		return
 	case Refused:
 		if s.mirrored = payloadRefused; s.service.Checkpoint {
-			refused := &ports.ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", e.Err)}
+			refused := &component.ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", e.Err)}
 			s.retryOrFail(failureOf(s.service.ID, refused))
 			return
 		}

@@ -28,7 +28,7 @@ func newMessage(p *Policy, id string, splits Splits) *Message {
 
 // loaded counts the parts of the payload that are not in the account yet.
 func (m *Message) loaded(c Content) {
-	m.sizes, m.forms, m.byReference = c.Sizes, c.Forms, c.ByReference
+	m.sizes, m.format, m.byReference = c.Sizes, c.Format, c.ByReference
 	m.multipart = m.multipart || sum(c.Sizes) > 1
 	m.count(PartReceived, max(0, sum(c.Sizes)-m.parts))
 }

@@ -3,6 +3,7 @@ package ports
 import (
 	"errors"
 
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -34,18 +35,41 @@ type Batch interface {
 	Replace(with map[int][]Batch)
 	// Copy returns a batch that can be changed without changing this one.
 	Copy() Batch
+	// Metadata returns a copy of the first part's metadata.
+	Metadata() map[string]string
+	// Contents returns the content of each part, which must not be changed.
+	Contents() ([][]byte, error)
+	// RemoveMeta removes a metadata value from every part.
+	RemoveMeta(key string)
+	// Size returns about how many bytes of content the parts have.
+	Size() int64
+	// DropCredentials removes all credentials except those with these lower-case names, and reports whether it removed any.
+	DropCredentials(except map[string]bool) bool
+	// Responder returns the function that sets the response which the acknowledgement of the delivery sends; nil if no sender waits.
+	Responder() func(component.Response)
+	// Unreadable returns why the source could not read the content, and ByReference reports whether the content has stayed in the source.
+	Unreadable() error
+	ByReference() bool
 }
 
 // Codec turns batches into the bytes that the mirror holds, and back. A message is a list of batches: a
 // service may split one into several.
 type Codec interface {
-	// Marshal uses no format version newer than forms.
-	Marshal(batches []Batch, forms Forms) ([]byte, error)
+	// Marshal uses no format version newer than format.
+	Marshal(batches []Batch, format FormatVersion) ([]byte, error)
 	Unmarshal(payload []byte) ([]Batch, error)
-	// Forms returns the format version of the payload.
-	Forms(payload []byte) Forms
+	// Format returns the format version of the payload.
+	Format(payload []byte) FormatVersion
 	// Parts counts the parts in a payload; 0 if the payload is not valid.
 	Parts(payload []byte) int
+	// MarshalUpTo is Marshal, but returns ErrPayloadTooLarge if the payload would have more than limit bytes.
+	MarshalUpTo(batches []Batch, format FormatVersion, limit int64) ([]byte, error)
+	// WithOriginal appends the payload of the message as it was received to one that has none. Unmarshal ignores it.
+	WithOriginal(payload, original []byte) []byte
+	// Original returns what WithOriginal has appended, or nil.
+	Original(payload []byte) []byte
+	// WithoutCredentials returns a payload without the credentials of its sender.
+	WithoutCredentials(payload []byte) ([]byte, error)
 }
 
 // The metadata that the engine sets on batches.
@@ -68,48 +92,5 @@ const MetaParentID = profiler.LogParentID
 // HeaderMessageID is the metadata with the id of a message that another workflow has sent over JetStream.
 const HeaderMessageID = "Understudy-Message-Id"
 
-// Readable is a Batch whose metadata and content can be passed to an agent that inspects messages.
-type Readable interface {
-	// Metadata returns a copy of the first part's metadata.
-	Metadata() map[string]string
-	// Contents returns the content of each part, which must not be changed.
-	Contents() ([][]byte, error)
-	// RemoveMeta removes a metadata value from every part.
-	RemoveMeta(key string)
-}
-
-// Sized is a Batch that reports its size for the memory budget. It is found by assertion.
-type Sized interface {
-	// Size returns about how many bytes of content the parts have.
-	Size() int64
-}
-
-// ErrPayloadTooLarge is the error of BoundedCodec.MarshalUpTo.
+// ErrPayloadTooLarge is the error of Codec.MarshalUpTo.
 var ErrPayloadTooLarge = errors.New("the encoded message is too large")
-
-// BoundedCodec is a Codec that can refuse a payload before it allocates it. It is found by assertion.
-type BoundedCodec interface {
-	// MarshalUpTo is Marshal, but returns ErrPayloadTooLarge if the payload would have more than limit bytes.
-	MarshalUpTo(batches []Batch, forms Forms, limit int64) ([]byte, error)
-}
-
-// OriginalCodec is a Codec whose payloads can contain a second one: that of the message as it was received. Unmarshal ignores it. It is
-// found by assertion.
-type OriginalCodec interface {
-	// WithOriginal appends original to a payload that has none.
-	WithOriginal(payload, original []byte) []byte
-	// Original returns what WithOriginal has appended, or nil.
-	Original(payload []byte) []byte
-}
-
-// CredentialCarrier is a Batch whose metadata may contain credentials of its sender. It is found by assertion.
-type CredentialCarrier interface {
-	// DropCredentials removes all credentials except those with these lower-case names, and reports whether it removed any.
-	DropCredentials(except map[string]bool) bool
-}
-
-// CredentialCodec is a Codec for batches that implement CredentialCarrier. It is found by assertion.
-type CredentialCodec interface {
-	// WithoutCredentials returns a payload without the credentials of its sender.
-	WithoutCredentials(payload []byte) ([]byte, error)
-}

@@ -4,13 +4,10 @@ package ports
 
 import (
 	"context"
-	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
-
-// ErrEndOfInput is returned by Consumer.Receive when the source will deliver no more messages.
-var ErrEndOfInput = errors.New("end of input")
 
 // Delivery is one message as a consumer hands it over.
 type Delivery struct {
@@ -39,20 +36,20 @@ type Consumer interface {
 	// Open connects. It returns when the consumer is ready or has begun to connect in the background. ctx limits only the call, not the
 	// lifetime of the consumer.
 	Open(ctx context.Context) error
-	// Receive waits for the next message, until ctx ends. The consumer must limit its own prefetching. See IsLast.
+	// Receive waits for the next message, until ctx ends. The consumer must limit its own prefetching. See Call.Draining.
 	Receive(ctx context.Context) (*Delivery, error)
 	// Close is called when every delivery has been settled. It is idempotent, and safe to call without Open.
 	Close(ctx context.Context) error
 	// Redelivers reports whether the source delivers an unacknowledged message again, with the same MessageID, after a restart on any
 	// node. Such a message is not replayed from the mirror: its entry waits for the source.
 	Redelivers() bool
-}
-
-// Rescanner is a Consumer that can detect when it has delivered everything that was in the source when it was opened. The engine then stops
-// waiting for redeliveries that will not come.
-type Rescanner interface {
-	// Rescanned returns a channel that is closed when all those messages have been delivered.
+	// Rescanned returns a channel that is closed when everything that the source had at Open has been delivered; nil if the consumer cannot
+	// detect that. The engine then stops waiting for redeliveries.
 	Rescanned() <-chan struct{}
+	// Backlog returns the latest measurement of what waits in the source, or false if there is none. It does not block.
+	Backlog() (component.Backlog, bool)
+	// Unconnected returns why a component that connects automatically has no connection, and otherwise nil. It may be called at any time.
+	Unconnected() error
 }
 
 // Service changes messages. Process may be called from as many goroutines as the workflow has in flight.
@@ -63,17 +60,9 @@ type Service interface {
 	Process(ctx context.Context, batch Batch) ([]Batch, error)
 	// Close is called when no Process is under way.
 	Close(ctx context.Context) error
-}
-
-// PureService is a Service that can report that it has no side effects. The engine then skips the gate check before it. It is found by
-// assertion.
-type PureService interface {
+	// Pure reports that the service has no side effects.
 	Pure() bool
-}
-
-// MergingService is a Service that may put several parts into one: parts that are missing afterwards count as merged, not as filtered.
-// It is found by assertion.
-type MergingService interface {
+	// Merges reports that it may put several parts into one. Parts that are missing afterwards then count as merged, not as filtered.
 	Merges() bool
 }
 
@@ -89,4 +78,10 @@ type Producer interface {
 	// Idempotent reports whether a second produce of the same message id has no effect. It is called for each message, because the
 	// capabilities of some receivers are known only after connecting.
 	Idempotent() bool
+	// Unconnected returns why a component that connects automatically has no connection, and otherwise nil. It may be called at any time.
+	Unconnected() error
 }
+
+// AnyContent is the Delivery.Digest of a message that is identified by its id alone, and whose repeats get the result of the first
+// delivery.
+const AnyContent = "*"

@@ -72,11 +72,11 @@ type Factory interface {
 	// may change now.
 	ChangeOver(ctx context.Context) error
 	Close(ctx context.Context) error
-}
-
-// Inspector is a Factory that can report what a component depends on. It is found by assertion.
-type Inspector interface {
 	Inspect(spec Spec) Inspection
+	// Tracker returns what reads the origin and the business keys of a consumer's messages, or nil.
+	Tracker(consumer Spec) (Tracker, error)
+	// UseMemory is called at the start of each term, with nil if there is no mirror. It applies to the factories of later reloads, too.
+	UseMemory(memory *Memory)
 }
 
 // Inspection is what the configuration of a component shows.
@@ -85,4 +85,13 @@ type Inspection struct {
 	SelfContained bool
 	// Names has, in lower case, every name by which the component may read metadata. For a consumer they are those that its answer reads.
 	Names map[string]bool
+}
+
+// Weaver selects the agents' hooks for a component, at construction; a nil result means that no agent wants the hook. path is
+// adapter/channel/workflow/id, and typ the component's type (fs, mapping, ...).
+type Weaver interface {
+	Lifecycle(kind profiler.Kind, path, typ string) profiler.Hook
+	Steps(kind profiler.Kind, path, typ string) profiler.Sink
+	Messages(kind profiler.Kind, path, typ string) profiler.MessageHook
+	LogContext() *profiler.LogContext
 }

@@ -55,6 +55,12 @@ type FailedStore interface {
 	List(ctx context.Context) ([]Failed, error)
 	// Remove deletes a message. An unknown id is not an error.
 	Remove(ctx context.Context, messageID string) error
+	// Index is List without a copy.
+	Index(ctx context.Context) (FailedIndex, error)
+	// Edits returns Failed.Edited of each message that has been edited, by its id. It returns what it has found when ctx ends.
+	Edits(ctx context.Context) map[string]time.Time
+	// Edit replaces the content of a part, counted from 0, as an operator's edit of its file does.
+	Edit(ctx context.Context, messageID string, part int, content []byte) error
 }
 
 // FailedIndex is the list of a store at one moment. It is shared, so neither it nor its messages may be changed.
@@ -71,22 +77,4 @@ func NewFailedIndex(messages []*Failed) FailedIndex {
 		index.Position[f.MessageID] = i
 	}
 	return index
-}
-
-// IndexedStore is a FailedStore that can list its messages without copying them. It is found by assertion.
-type IndexedStore interface {
-	// Index is FailedStore.List.
-	Index(ctx context.Context) (FailedIndex, error)
-}
-
-// EditableStore is a FailedStore in which operators can correct messages. It is found by assertion.
-type EditableStore interface {
-	// Edits returns Failed.Edited of each message that has been edited, by its id. It returns what it has found when ctx ends.
-	Edits(ctx context.Context) map[string]time.Time
-}
-
-// WritableStore is a FailedStore whose messages the node can correct for an operator. It is found by assertion.
-type WritableStore interface {
-	// Edit replaces the content of a part, counted from 0, as an operator's edit of its file does.
-	Edit(ctx context.Context, messageID string, part int, content []byte) error
 }

@@ -3,12 +3,9 @@ package ports
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // PartFailure is the failure of a service for one part of a batch.
@@ -18,31 +15,6 @@ type PartFailure struct {
 	// From is the index of the input part that became this part and no other; -1 if there is none.
 	From int
 	Err  error
-}
-
-// PartErrors is what Producer.Produce returns when the receiver has some parts of a batch and refused others. The parts that
-// it does not name are delivered and are not produced again.
-type PartErrors struct {
-	// Failed has the failure of each refused part by the part's index in the batch.
-	Failed map[int]error
-}
-
-// Error names the refused parts in their order.
-func (e *PartErrors) Error() string {
-	texts := make([]string, 0, len(e.Failed))
-	for _, i := range slices.Sorted(maps.Keys(e.Failed)) {
-		texts = append(texts, fmt.Sprintf("part %d: %v", i+1, e.Failed[i]))
-	}
-	return strings.Join(texts, "; ")
-}
-
-// Unwrap gives the failures of the parts, in their order.
-func (e *PartErrors) Unwrap() []error {
-	failures := make([]error, 0, len(e.Failed))
-	for _, i := range slices.Sorted(maps.Keys(e.Failed)) {
-		failures = append(failures, e.Failed[i])
-	}
-	return failures
 }
 
 // InTurn produces the parts of a batch one after the other. It continues after a part that fails with a content error. After any other
@@ -58,10 +30,10 @@ func InTurn(parts int, produce func(i int) error) error {
 		if err == nil {
 			continue
 		}
-		if failed[i] = err; IsContent(err) {
+		if failed[i] = err; component.IsContent(err) {
 			continue
 		}
-		if i == 0 || errors.Is(err, ErrFenced) {
+		if i == 0 || errors.Is(err, component.ErrFenced) {
 			return err // the whole batch fails
 		}
 		stuck = err
@@ -72,37 +44,15 @@ func InTurn(parts int, produce func(i int) error) error {
 	case parts == 1:
 		return failed[0]
 	}
-	return &PartErrors{Failed: failed}
-}
-
-// ContentError marks a failure that is caused by the content of a message. The same step would reject the same content again, so the engine
-// does not retry it. Components wrap such failures in it: a failed mapping, HTTP status 400, 413, 415 and 422, a violated database
-// constraint.
-type ContentError struct{ Err error }
-
-// Error is that of Err.
-func (e *ContentError) Error() string { return e.Err.Error() }
-
-// Unwrap gives Err.
-func (e *ContentError) Unwrap() error { return e.Err }
-
-// IsContent reports whether a failure is caused by the content of the message, which includes exceeding a size limit.
-func IsContent(err error) bool {
-	_, is := errors.AsType[*ContentError](err)
-	_, tooLarge := errors.AsType[*budget.LimitError](err)
-	return is || tooLarge
-}
-
-// Postponing is the failure of a step whose receiver has specified when to retry. It is found by assertion.
-type Postponing interface {
-	error
-	// RetryAfter returns how long to wait from now. The component has already capped the value.
-	RetryAfter() time.Duration
+	return &component.PartErrors{Failed: failed}
 }
 
 // RetryAfter returns the minimum pause before a step that failed with err is retried.
 func RetryAfter(err error) time.Duration {
-	if postponing, is := errors.AsType[Postponing](err); is {
+	if postponing, is := errors.AsType[interface {
+		error
+		RetryAfter() time.Duration
+	}](err); is {
 		return postponing.RetryAfter()
 	}
 	return 0
@@ -122,4 +72,29 @@ func IsPartlyDelivered(err error) bool {
 		PartlyDelivered() bool
 	}](err)
 	return is && partly.PartlyDelivered()
+}
+
+// ErrGateShut is returned by Gate.Check, and by whatever was cancelled because the gate was shut.
+var ErrGateShut = fmt.Errorf("the gate is shut: %w", component.ErrNotLeading)
+
+// ErrNobodyWaits is returned by Producer.Produce if it replies to a request whose sender is no longer connected, because the message was
+// replayed. Such a message is done: a retry would not reach the sender either.
+var ErrNobodyWaits = errors.New("nobody waits for the answer")
+
+// ErrStopping is the failure that a source receives for a message that was not finished because the adapter is stopping.
+var ErrStopping = errors.New("the adapter is stopping")
+
+// ErrWorkflowStopping is the failure of a message that was not finished because its workflow stops while the adapter continues.
+var ErrWorkflowStopping = errors.New("the workflow is stopping")
+
+// ErrNotTaken is the failure that a source receives for a message that it delivered but no workflow received.
+var ErrNotTaken = fmt.Errorf("this workflow is closing here: %w; send it again", component.ErrNotStarted)
+
+// ReasonForSender returns the reason that may be disclosed to an external sender for a failure passed to Delivery.Settle; "" if there is
+// none.
+func ReasonForSender(failure error) string {
+	if explained, is := errors.AsType[*component.ExplainedError](failure); is {
+		return explained.Reason
+	}
+	return ""
 }

@@ -3,6 +3,7 @@ package ports
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -42,27 +43,55 @@ type Mirror interface {
 	Release(ctx context.Context, messageID string) error
 	// Hold keeps the message for an operator. Any later change ends the hold.
 	Hold(ctx context.Context, messageID, reason string) error
-}
+	// Resume ends the hold of a message without another change. It returns ErrRefused if the plugin does not support that.
+	Resume(ctx context.Context, messageID string) error
 
-// Introducer is a Mirror that can receive a message ahead of its turn. It is found by assertion: without it each message is received
-// when its turn comes.
-type Introducer interface {
+	// Pipelines reports whether the mirror takes changes without waiting for their commits, which keep the order of the calls. The
+	// following methods are called only then.
+	Pipelines() bool
 	// Introduce is an asynchronous Receive: the change is sent to the standbys together with the caller's next change. An entry in the
 	// state EntryProducing is committed as received and as producing. done waits for the result, which is the same as that of Receive.
 	Introduce(ctx context.Context, entry Entry) (done func(ctx context.Context) (bool, error))
-}
-
-// Pipeline is a Mirror that takes changes without waiting for their commits, which keep the order of the calls. It is found by
-// assertion: without it a workflow's window has no effect.
-type Pipeline interface {
-	// SendReceived is like Introducer.Introduce, but sends the change without waiting for a next one.
+	// SendReceived is like Introduce, but sends the change without waiting for a next one.
 	SendReceived(ctx context.Context, entry Entry) (done func(ctx context.Context) (bool, error))
 	// SendDone is Done without waiting. committed waits for its result.
 	SendDone(ctx context.Context, messageID string) (committed func(ctx context.Context) error)
 }
 
-// Resumer is a Mirror that can end the hold of a message without another change. It is found by assertion: older mirrors and test doubles
-// lack it. Resume returns ErrRefused if the underlying plugin does not support it.
-type Resumer interface {
-	Resume(ctx context.Context, messageID string) error
+// NoMirror is the Mirror of an adapter that has none. It stores nothing.
+type NoMirror struct{}
+
+// Receive knows no id.
+func (NoMirror) Receive(context.Context, Entry) (bool, error) { return false, nil }
+
+// Step does nothing.
+func (NoMirror) Step(context.Context, string, string, []byte, bool) error { return nil }
+
+// Producing does nothing.
+func (NoMirror) Producing(context.Context, string) error { return nil }
+
+// Done does nothing.
+func (NoMirror) Done(context.Context, string) error { return nil }
+
+// Release does nothing.
+func (NoMirror) Release(context.Context, string) error { return nil }
+
+// Hold refuses.
+func (NoMirror) Hold(_ context.Context, id, reason string) error {
+	return fmt.Errorf("hold message %s (%s): there is no mirror: %w", id, reason, ErrRefused)
 }
+
+// Resume refuses.
+func (NoMirror) Resume(context.Context, string) error { return ErrRefused }
+
+// Pipelines returns false.
+func (NoMirror) Pipelines() bool { return false }
+
+// Introduce is not called.
+func (NoMirror) Introduce(context.Context, Entry) func(context.Context) (bool, error) { return nil }
+
+// SendReceived is not called.
+func (NoMirror) SendReceived(context.Context, Entry) func(context.Context) (bool, error) { return nil }
+
+// SendDone is not called.
+func (NoMirror) SendDone(context.Context, string) func(context.Context) error { return nil }

@@ -1,9 +1,6 @@
 package ports
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // MetaResentFrom is the metadata in which a copy from the history has the id of its original.
 const MetaResentFrom = "resent-from"
@@ -118,25 +115,4 @@ type Tracker interface {
 	Keys(batches []Batch, found uint64) ([]Key, uint64)
 	// Hide removes the secrets of the adapter file from a text.
 	Hide(text string) string
-}
-
-// TrackerFactory is a Factory that makes trackers. It is found by assertion.
-type TrackerFactory interface {
-	// Tracker may return nil.
-	Tracker(consumer Spec) (Tracker, error)
-}
-
-type answerKey struct{}
-
-// WithAnswers returns a context in which ReportAnswer calls report.
-func WithAnswers(ctx context.Context, report func(text string)) context.Context {
-	return context.WithValue(ctx, answerKey{}, report)
-}
-
-// ReportAnswer records a receiver's answer in the history of the message: a short text such as a status or a file name. ctx is the
-// context of the Produce or Process call, which must not have returned yet.
-func ReportAnswer(ctx context.Context, text string) {
-	if report, is := ctx.Value(answerKey{}).(func(string)); is {
-		report(text)
-	}
 }

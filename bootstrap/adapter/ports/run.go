@@ -14,9 +14,9 @@ type Run struct {
 	// Shared reports whether another node now gets what Mirror commits, so that a message is not lost with this node. nil means that
 	// none does. It may be called at any time, from any goroutine.
 	Shared func() bool
-	// Forms returns the newest format version that every node of the cluster currently supports. nil means that there are no other nodes.
+	// Format returns the newest format version that every node of the cluster currently supports. nil means that there are no other nodes.
 	// It may be called at any time, from any goroutine.
-	Forms func() Forms
+	Format func() FormatVersion
 	// InFlight is what the mirror held when the term was sealed.
 	InFlight []Entry
 	// Stopped are workflows that must not start, in addition to those that have a mark in InFlight.
@@ -33,4 +33,16 @@ type Run struct {
 	// AtRest is called by Stop when no message is under way any more and Mirror will not be written again, before the components are
 	// stopped. It must not block. It may be nil.
 	AtRest func()
+}
+
+// Gate is checked before a message is received, and before each service that may have a side effect, each produce and each acknowledgement.
+type Gate interface {
+	// Check returns nil while this node may work, else an error that wraps ErrGateShut and says why. It costs
+	// one clock read.
+	Check() error
+	// Context ends when the gate closes. Work that has passed the gate runs under it. The engine calls it once, at the start, so a new
+	// context requires a new Adapter.
+	Context() context.Context
+	// Term is the term for which the gate was opened, as "number:node". Every produce carries it.
+	Term() string
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // TestSimulationOnAllNodes runs workflows with nodes: all. Workers join, drain and die, while masters change and keep the failed messages.
@@ -147,6 +148,10 @@ type brokerConsumer struct {
 	node *master
 }
 
+func (*brokerConsumer) Rescanned() <-chan struct{}         { return nil }
+func (*brokerConsumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (*brokerConsumer) Unconnected() error                 { return nil }
+
 func (*brokerConsumer) Redelivers() bool { return true }
 
 func (c *brokerConsumer) Close(context.Context) error {
@@ -156,7 +161,7 @@ func (c *brokerConsumer) Close(context.Context) error {
 }
 
 func (c *brokerConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
-	for pause := time.Millisecond; ctx.Err() == nil && !ports.IsLast(ctx); pause = min(4*pause, 20*time.Second) {
+	for pause := time.Millisecond; ctx.Err() == nil && !ports.CallOf(ctx).Draining; pause = min(4*pause, 20*time.Second) {
 		if d := c.next(); d != nil {
 			return d, nil
 		}

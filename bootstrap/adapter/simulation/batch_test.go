@@ -3,11 +3,13 @@ package simulation_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // part is one order. Its name never changes. Trail has the id of each service that it has passed.
@@ -24,8 +26,16 @@ type part struct {
 // batch is a ports.Batch that keeps places as the real one does.
 type batch struct {
 	List    []part
-	respond func(ports.Response)
+	respond func(component.Response)
 }
+
+func (*batch) DropCredentials(map[string]bool) bool { return false }
+func (*batch) Unreadable() error                    { return nil }
+func (*batch) ByReference() bool                    { return false }
+func (*batch) Metadata() map[string]string          { return nil }
+func (*batch) Contents() ([][]byte, error)          { return nil, errors.ErrUnsupported }
+func (*batch) RemoveMeta(string)                    {}
+func (b *batch) Size() int64                        { return int64(b.Parts()) << 10 }
 
 func (b *batch) Parts() int { return len(b.List) }
 func (b *batch) Err() error { return nil }
@@ -95,10 +105,12 @@ func (b *batch) Copy() ports.Batch { return &batch{List: slices.Clone(b.List)} }
 // codec is a ports.Codec. With forgets it loses the key of a part's first attempt.
 type codec struct{ forgets, losesOriginal bool }
 
-func (codec) Marshal(batches []ports.Batch, _ ports.Forms) ([]byte, error) {
+func (codec) WithoutCredentials(payload []byte) ([]byte, error) { return payload, nil }
+
+func (codec) Marshal(batches []ports.Batch, _ ports.FormatVersion) ([]byte, error) {
 	return json.Marshal(batches)
 }
-func (codec) Forms([]byte) ports.Forms { return ports.NewestForms }
+func (codec) Format([]byte) ports.FormatVersion { return component.FormatNewest }
 
 func (c codec) Unmarshal(payload []byte) (batches []ports.Batch, err error) {
 	var all []*batch
@@ -131,4 +143,12 @@ func names(parts []part) (all []string) {
 		}
 	}
 	return all
+}
+
+func (c codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64) ([]byte, error) {
+	payload, err := c.Marshal(batches, format)
+	if int64(len(payload)) > limit {
+		return nil, ports.ErrPayloadTooLarge
+	}
+	return payload, err
 }

@@ -10,10 +10,15 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // factory makes the components of one master.
 type factory struct{ *master }
+
+func (factory) Inspect(ports.Spec) ports.Inspection       { return ports.Inspection{} }
+func (factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }
+func (factory) UseMemory(*ports.Memory)                   {}
 
 func (f factory) Check(ports.Spec) []error         { return nil }
 func (f factory) ChangeOver(context.Context) error { return nil }
@@ -69,10 +74,14 @@ type consumer struct {
 	out map[string]bool
 }
 
+func (*consumer) Rescanned() <-chan struct{}         { return nil }
+func (*consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (*consumer) Unconnected() error                 { return nil }
+
 func (c *consumer) Redelivers() bool { return c.master.world.source == folder }
 
 func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
-	for pause := time.Millisecond; ctx.Err() == nil && !ports.IsLast(ctx); pause = min(4*pause, 20*time.Second) {
+	for pause := time.Millisecond; ctx.Err() == nil && !ports.CallOf(ctx).Draining; pause = min(4*pause, 20*time.Second) {
 		if d := c.next(); d != nil {
 			return d, nil
 		}
@@ -98,7 +107,7 @@ func (c *consumer) next() *ports.Delivery {
 	w.logf(c.master, "deliver %s", m.Name)
 	delivered, response := &batch{List: []part{m}}, ""
 	if c.master.waiting[m.Name] = w.source == sender; w.source == sender {
-		delivered.respond = func(r ports.Response) { response = string(r.Content) }
+		delivered.respond = func(r component.Response) { response = string(r.Content) }
 	}
 	return &ports.Delivery{MessageID: m.Name, Batch: delivered, Settle: func(_ context.Context, failure error) error {
 		defer w.call(c.master, "settle %s: %v", m.Name, failure)()
@@ -124,11 +133,13 @@ type service struct {
 	id     string
 }
 
+func (service) Merges() bool { return false }
+
 func (s service) Close(context.Context) error { return nil }
 func (s service) Pure() bool                  { return s.id != "call" && s.id != "note" }
 
 var (
-	errBad  = &ports.ContentError{Err: errors.New("bad content")}
+	errBad  = &component.ContentError{Err: errors.New("bad content")}
 	errAway = errors.New("the server is away")
 )
 
@@ -154,7 +165,7 @@ func (s service) Process(ctx context.Context, given ports.Batch) (made []ports.B
 		}
 		return []ports.Batch{b}, nil
 	}
-	if s.id == "call" && w.fails("call", ports.AttemptOf(ctx).MessageID) {
+	if s.id == "call" && w.fails("call", ports.CallOf(ctx).Attempt.MessageID) {
 		return nil, errAway
 	}
 	for i := range b.List {
@@ -192,11 +203,13 @@ type producer struct {
 	left bool
 }
 
+func (*producer) Unconnected() error { return nil }
+
 func (p *producer) Idempotent() bool { return p.master.world.idempotent && !p.onError }
 
 func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
-	g := ports.GatheringOf(ctx)
-	if g == nil || p.onError {
+	g := ports.CallOf(ctx).Gathering
+	if !p.master.world.gathers || p.onError {
 		return p.send(ctx, b.(*batch), true)
 	}
 	// As a gathering producer, it takes the next message while this one waits, and repeats failures itself.
@@ -208,19 +221,19 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 	defer func() { <-p.turn }()
 	g.Taken()
 	if p.left {
-		return ports.ErrNotSent
+		return component.ErrNotSent
 	}
 	rest := b.Copy().(*batch)
 	for try := 0; ; try++ {
 		err := p.send(ctx, rest, false)
-		if _, some := errors.AsType[*ports.PartErrors](err); err == nil || some || ctx.Err() != nil {
+		if _, some := errors.AsType[*component.PartErrors](err); err == nil || some || ctx.Err() != nil {
 			return err
 		}
 		if p.master.world.mutation == impatientBatch {
 			return &flow.GivenUpError{Err: err}
 		}
 		if err := g.Repeat(ctx, err, try); err != nil {
-			p.left = errors.Is(err, ports.ErrNotSent)
+			p.left = errors.Is(err, component.ErrNotSent)
 			if _, givenUp := errors.AsType[*flow.GivenUpError](err); givenUp { // a crash may come before the on-error sees it
 				unlock := p.master.world.lock()
 				p.master.world.failed[messageOf(rest.List[0].Name)] = true
@@ -240,7 +253,7 @@ func (p *producer) send(ctx context.Context, b *batch, losesAnswers bool) error 
 		return errAway
 	}
 	lost := losesAnswers && w.fails("answer", id)
-	refused := &ports.PartErrors{Failed: map[int]error{}}
+	refused := &component.PartErrors{Failed: map[int]error{}}
 	first := len(w.arrivals)
 	for i, line := range b.List {
 		switch {

@@ -122,6 +122,8 @@ func (m *master) Step(ctx context.Context, id, step string, payload []byte, wait
 
 func (m *master) Done(ctx context.Context, id string) error { return m.SendDone(ctx, id)(ctx) }
 
+func (*master) Pipelines() bool { return true }
+
 func (m *master) Producing(ctx context.Context, id string) error {
 	return m.commit(ctx, cluster.Op{Kind: cluster.OpProducing, MessageID: id})
 }
@@ -143,6 +145,8 @@ type store struct {
 	*master
 	items map[string]ports.Failed
 }
+
+func (store) Edit(context.Context, string, int, []byte) error { return errors.ErrUnsupported }
 
 // storedMessage is a message that a store has taken. operated says that an operator may have sent it before.
 type storedMessage struct {
@@ -208,4 +212,13 @@ func (s store) Edits(context.Context) map[string]time.Time {
 		}
 	}
 	return edits
+}
+
+func (s store) Index(ctx context.Context) (ports.FailedIndex, error) {
+	list, err := s.List(ctx)
+	messages := make([]*ports.Failed, len(list))
+	for i := range list {
+		messages[i] = &list[i]
+	}
+	return ports.NewFailedIndex(messages), err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // TestSimulationWithOutages runs workflows whose stores are full at the start, or whose nodes both lose power, and with it the mirror.
@@ -42,16 +43,16 @@ func newOutagePlan(seed uint64) *plan {
 	return p
 }
 
-// forms is Run.Forms. With the format of version 0.1.0 the engine does not split off a failed part.
-func (w *world) forms() ports.Forms {
+// format is Run.Format. With the format of version 0.1.0 the engine does not split off a failed part.
+func (w *world) format() ports.FormatVersion {
 	if w.mutation != wholeWhenFull {
-		return ports.NewestForms
+		return component.FormatNewest
 	}
 	defer w.lock()()
 	if w.isFull() {
-		return ports.ReleasedForms
+		return component.FormatInitial
 	}
-	return ports.NewestForms
+	return component.FormatNewest
 }
 
 // cutPower restarts both nodes with empty mirrors, and the standby is up first. Only the stores survive that, so it does nothing unless

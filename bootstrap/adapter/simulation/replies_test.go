@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // TestSimulationWithReplies runs workflows that reply from their middle, with on-errors that have services, want the original, or reply.
@@ -58,10 +59,10 @@ func newReplyingPlan(seed uint64) *plan {
 	return p
 }
 
-// Responder implements ports.Request.
-func (b *batch) Responder() func(ports.Response) { return b.respond }
+// Responder implements ports.Batch.
+func (b *batch) Responder() func(component.Response) { return b.respond }
 
-// WithOriginal implements ports.OriginalCodec. JSON has no line break.
+// WithOriginal implements ports.Codec. JSON has no line break.
 func (c codec) WithOriginal(payload, original []byte) []byte {
 	if c.losesOriginal {
 		return payload
@@ -69,7 +70,7 @@ func (c codec) WithOriginal(payload, original []byte) []byte {
 	return slices.Concat(payload, []byte("\n"), original)
 }
 
-// Original implements ports.OriginalCodec.
+// Original implements ports.Codec.
 func (codec) Original(payload []byte) []byte {
 	_, original, _ := bytes.Cut(payload, []byte("\n"))
 	return original
@@ -81,6 +82,10 @@ type responder struct {
 	master *master
 	name   string
 }
+
+func (responder) Pure() bool         { return false }
+func (responder) Merges() bool       { return false }
+func (responder) Unconnected() error { return nil }
 
 func (responder) Idempotent() bool { return false }
 
@@ -100,7 +105,7 @@ func (r responder) Produce(ctx context.Context, b ports.Batch) error {
 	if r.name == "refuse" && r.master.waiting[message] {
 		w.refusals[message] = append(w.refusals[message], r.master.term)
 	}
-	ports.Respond(ctx, ports.Response{Content: []byte(r.name)})
+	ports.CallOf(ctx).Respond(component.Response{Content: []byte(r.name)})
 	if w.fails("respond", message) {
 		return errAway
 	}

@@ -216,7 +216,7 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	unlock = w.lock()
 	m.adapter = a
 	unlock()
-	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Succeeds: m.term.Number > 1, Forms: w.forms, Shared: func() bool {
+	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Succeeds: m.term.Number > 1, Format: w.format, Shared: func() bool {
 		defer w.lock()()
 		return !w.alone
 	}})

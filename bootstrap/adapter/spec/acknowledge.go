@@ -14,7 +14,7 @@ type Acknowledgement struct {
 	AfterResponse bool
 	// Answered says that a step makes an answer, or an on-error a response. The sender then also gets failures.
 	Answered bool
-	// Responds says that a step or an on-error may make a ports.Response.
+	// Responds says that a step or an on-error may make a component.Response.
 	Responds bool
 }
 

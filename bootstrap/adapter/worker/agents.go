@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -42,18 +41,11 @@ func (t *task) askAgents(from int, first bool, step *Step) flow.Event {
 
 func (l *Loop) showToAgents(hook profiler.MessageHook, at profiler.MessagePoint, batch ports.Batch) (err error) {
 	defer ports.Recover("message hook", &err)
-	readable, ok := batch.(ports.Readable)
-	if !ok {
-		return fmt.Errorf("an agent requested the message, and a %T cannot be shown", batch)
-	}
-	return hook.Ahead(l.ctx, at, agentView{batch: batch, Readable: readable})
+	return hook.Ahead(l.ctx, at, agentView{batch})
 }
 
 // agentView is a batch as agents may change it: they cannot touch the metadata that the engine sets.
-type agentView struct {
-	batch ports.Batch
-	ports.Readable
-}
+type agentView struct{ ports.Batch }
 
 // Parts implements profiler.MessageView.
 func (v agentView) Parts() ([][]byte, error) { return v.Contents() }
@@ -63,7 +55,7 @@ func (v agentView) SetMeta(key, value string) bool {
 	if isEngineMeta(key) {
 		return false
 	}
-	v.batch.SetMeta(key, value)
+	v.Batch.SetMeta(key, value)
 	return true
 }
 
@@ -72,7 +64,7 @@ func (v agentView) RemoveMeta(key string) bool {
 	if isEngineMeta(key) {
 		return false
 	}
-	v.Readable.RemoveMeta(key)
+	v.Batch.RemoveMeta(key)
 	return true
 }
 

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
@@ -15,25 +14,18 @@ const watchEvery = time.Second
 
 // connection is a component of a workflow that connects by itself.
 type connection struct {
-	ports.Connector
-	at string
+	unconnected func() error
+	at          string
 	// since is when it was found missing, zero if it is there.
 	since  time.Time
 	logged bool
 }
 
-// connections returns the Connectors among a workflow's own components.
+// connections returns those of a workflow's own components.
 func (w *Workflow) connections() []*connection {
-	var found []*connection
-	add := func(component any, at string) {
-		if c, ok := component.(ports.Connector); ok {
-			found = append(found, &connection{Connector: c, at: at})
-		}
-	}
-	add(w.Consumer, w.Policy.Consumer)
-	add(w.Producer.Producer, w.Producer.ID)
+	found := []*connection{{unconnected: w.Consumer.Unconnected, at: w.Policy.Consumer}, {unconnected: w.Producer.Unconnected, at: w.Producer.ID}}
 	if w.Config.OnError.HasProducer() {
-		add(w.OnErrors[0].Producer, w.OnErrors[0].ID)
+		found = append(found, &connection{unconnected: w.OnErrors[0].Unconnected, at: w.OnErrors[0].ID})
 	}
 	return found
 }
@@ -41,9 +33,6 @@ func (w *Workflow) connections() []*connection {
 // watchConnections reports missing connections, in the status and in the log, until ctx ends.
 func watchConnections(ctx context.Context, w *Workflow) {
 	connections := w.connections()
-	if len(connections) == 0 {
-		return
-	}
 	defer w.Stats.SetUnconnected(nil)
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
@@ -64,7 +53,7 @@ func watchConnections(ctx context.Context, w *Workflow) {
 }
 
 func (c *connection) check(log *slog.Logger) *stats.Unconnected {
-	err := c.Unconnected()
+	err := c.unconnected()
 	switch {
 	case err == nil && c.logged:
 		log.Info("connected again", "step", c.at, "after", time.Since(c.since).Round(time.Second))

@@ -14,7 +14,7 @@ type content struct {
 	// encodes says that snapshots are encoded: for the mirror, or for figures that have their size. Otherwise they are only taken if the
 	// message may have to go back, as rewinds says.
 	encodes, rewinds bool
-	forms            ports.Forms
+	format           ports.FormatVersion
 	// batches are the message. shared says that a snapshot refers to them: call unshare before changing them. Only the metadata of a
 	// produce is set without that, since each produce sets it again.
 	batches []ports.Batch
@@ -44,10 +44,9 @@ func (t *task) load(r flow.Load) flow.Event {
 		if err := t.loadDelivery(); err != nil {
 			return failed(err)
 		}
-		b, is := c.batches[0].(standIn)
-		return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Forms: c.forms, ByReference: is && b.ByReference()}}
+		return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Format: c.format, ByReference: c.batches[0].ByReference()}}
 	}
-	c.rewinds, c.forms, c.step = true, c.term.Codec.Forms(t.record.Payload), t.record.Step
+	c.rewinds, c.format, c.step = true, c.term.Codec.Format(t.record.Payload), t.record.Step
 	if c.saved = (snapshot{encoded: t.record.Payload}); c.step == "" {
 		c.original = c.saved
 	}
@@ -57,18 +56,12 @@ func (t *task) load(r flow.Load) flow.Event {
 		return failed(err)
 	}
 	t.setScope()
-	loaded := flow.Content{Sizes: sizes(c.batches), Forms: c.forms, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
+	loaded := flow.Content{Sizes: sizes(c.batches), Format: c.format, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
 	loaded.OriginalLost = !c.loadOriginal(t.loop.Workflow, t.record.Payload)
-	if b, is := c.batches[0].(standIn); is && c.step == "" {
+	if b := c.batches[0]; c.step == "" {
 		loaded.Unreadable, loaded.ByReference = b.Unreadable(), b.ByReference()
 	}
 	return flow.Event{Content: loaded}
-}
-
-// standIn is a batch that may have something else than the content of its message; see flow.Content.
-type standIn interface {
-	Unreadable() error
-	ByReference() bool
 }
 
 func (t *task) loadDelivery() (err error) {
@@ -88,8 +81,8 @@ func (t *task) loadDelivery() (err error) {
 }
 
 // begin makes a batch the payload, and takes the first snapshot.
-func (c *content) begin(batch ports.Batch, forms ports.Forms) (err error) {
-	c.batches, c.forms = []ports.Batch{batch}, forms
+func (c *content) begin(batch ports.Batch, format ports.FormatVersion) (err error) {
+	c.batches, c.format = []ports.Batch{batch}, format
 	c.saved, err = c.snapshot()
 	return err
 }
@@ -118,14 +111,13 @@ func (c *content) snapshot() (snapshot, error) {
 // takeSnapshot sets latest. A result that the mirror would refuse is kept without encoding it, and the error is ErrPayloadTooLarge: each
 // part has its own copy of the metadata in a payload, so that of a large split is many times larger than the message.
 func (c *content) takeSnapshot() (err error) {
-	codec, bounded := c.term.Codec.(ports.BoundedCodec)
-	if !bounded || c.term.Unmirrored || c.term.MaxMirrored == 0 {
+	if c.term.Unmirrored || c.term.MaxMirrored == 0 {
 		c.latest, err = c.snapshot()
 		return err
 	}
 	defer ports.Recover("encoding for the mirror", &err)
 	c.latest = snapshot{}
-	payload, err := codec.MarshalUpTo(c.batches, c.forms, c.term.MaxMirrored-int64(len(c.forOnError)))
+	payload, err := c.term.Codec.MarshalUpTo(c.batches, c.format, c.term.MaxMirrored-int64(len(c.forOnError)))
 	if c.latest.encoded = c.withOriginal(payload); errors.Is(err, ports.ErrPayloadTooLarge) {
 		c.latest, c.shared = snapshot{batches: c.batches}, true
 	}
@@ -140,7 +132,7 @@ func (c *content) encode(s snapshot) (payload []byte, err error) {
 		return s.encoded, nil
 	}
 	defer ports.Recover("encoding for the mirror", &err)
-	payload, err = c.term.Codec.Marshal(s.batches, c.forms)
+	payload, err = c.term.Codec.Marshal(s.batches, c.format)
 	return c.withOriginal(payload), err
 }
 

@@ -18,7 +18,7 @@ type Credentials struct {
 
 // Inspect returns the Credentials and the flow.Policy.Public of a workflow with a sender. A step is public if it and every step before it
 // are self-contained, so that its errors contain nothing but what the sender has sent.
-func Inspect(inspector ports.Inspector, cfg *spec.WorkflowConfig, onErrors []ports.Spec) (c Credentials, public map[string]bool) {
+func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports.Spec) (c Credentials, public map[string]bool) {
 	c.readOnError, public = map[string]bool{}, map[string]bool{}
 	for _, component := range append(onErrors, cfg.Consumer) {
 		maps.Copy(c.readOnError, inspector.Inspect(component).Names)
@@ -46,12 +46,7 @@ func (c *Credentials) dropUnread(step int, batches ...ports.Batch) (dropped bool
 		return false
 	}
 	for _, b := range batches {
-		dropped = dropCredentials(b, c.readFrom[step]) || dropped
+		dropped = b.DropCredentials(c.readFrom[step]) || dropped
 	}
 	return dropped
-}
-
-func dropCredentials(b ports.Batch, except map[string]bool) bool {
-	carrier, is := b.(ports.CredentialCarrier)
-	return is && carrier.DropCredentials(except)
 }

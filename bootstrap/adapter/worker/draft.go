@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // draft is what a service has made of a message, with the changes that the core has ordered since. Its parts keep their numbers until
@@ -30,7 +31,7 @@ type partOrigin struct{ batch, part, given, from int }
 func process(ctx context.Context, s ports.Service, attempt ports.Attempt, batches []ports.Batch, shared bool) (d draft, err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
-			d, err = draft{}, &ports.ContentError{Err: fmt.Errorf("panicked: %v", fault)}
+			d, err = draft{}, &component.ContentError{Err: fmt.Errorf("panicked: %v", fault)}
 		}
 	}()
 	total := 0

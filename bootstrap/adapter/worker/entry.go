@@ -184,12 +184,12 @@ func (m *mirrorEntry) holdFailed(reason string) flow.Event {
 	return halted(err)
 }
 
-// resume ends a hold. A mirror that is no Resumer gets the last finished step again or, if there is none, learns of the release with the
+// resume ends a hold. A mirror that refuses that gets the last finished step again or, if there is none, learns of the release with the
 // next change.
 func (m *mirrorEntry) resume(step string) flow.Event {
 	l := m.loop
 	return halted(l.writer.Write(l.ctx, m.id, "resumed", func(ctx context.Context) error {
-		switch err := l.writer.resume(ctx, m.id); {
+		switch err := l.term.Mirror.Resume(ctx, m.id); {
 		case !errors.Is(err, ports.ErrRefused):
 			return err
 		case step == "":

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // feeder is the goroutine of a loop that receives.
@@ -54,7 +55,7 @@ func (f *feeder) feed() (endOfInput bool) {
 			if failed = 0; !f.dispatch(delivery) {
 				return false
 			}
-		case errors.Is(err, ports.ErrEndOfInput):
+		case errors.Is(err, component.ErrEndOfInput):
 			w.Log.Info("end of input")
 			return true
 		case l.receiving.Err() == nil:
@@ -83,7 +84,7 @@ func (f *feeder) drain() {
 	last, cancel := outlasting(f.loop.ctx, f.loop.term.Grace/4)
 	defer cancel()
 	for last.Err() == nil && f.loop.term.Gate.Check() == nil {
-		ctx, cancel := context.WithTimeout(ports.WithLast(last), drainTimeout)
+		ctx, cancel := context.WithTimeout(ports.WithCall(last, func(c *ports.Call) { c.Draining = true }), drainTimeout)
 		delivery, err := f.receive(ctx)
 		cancel()
 		if err != nil {
@@ -104,8 +105,8 @@ func (f *feeder) receive(ctx context.Context) (d *ports.Delivery, err error) {
 		return nil, errors.New("the consumer returned no message and no error")
 	}
 	d.MessageID = f.messageID(d.MessageID)
-	if sized, is := d.Batch.(ports.Sized); is && d.Memory == nil && f.loop.term.Memory != nil {
-		d.Memory, _ = f.loop.term.Memory.Reserve(ctx, sized.Size())
+	if d.Batch != nil && d.Memory == nil && f.loop.term.Memory != nil {
+		d.Memory, _ = f.loop.term.Memory.Reserve(ctx, d.Batch.Size())
 	}
 	return d, nil
 }
@@ -116,10 +117,10 @@ func (f *feeder) messageID(id string) string {
 	if id == "" {
 		return uuid.Must(uuid.NewRandomFromReader(f.random)).String() // crypto/rand never fails
 	}
-	if !flow.NeedsEscape(id) || term.Understood() < ports.PartForms {
+	if !flow.NeedsEscape(id) || term.Understood() < component.FormatParts {
 		return id
 	}
-	if payload := term.Table.Get(id).Payload; payload != nil && term.Codec.Forms(payload) < ports.PartForms {
+	if payload := term.Table.Get(id).Payload; payload != nil && term.Codec.Format(payload) < component.FormatParts {
 		return id // the message has begun under this id, beside nodes of version 0.1.0
 	}
 	return id + "!"

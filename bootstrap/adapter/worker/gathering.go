@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A producer that puts several messages into one batch needs the next message before the current one is delivered. In such a workflow
@@ -62,13 +62,14 @@ func (w *worker) releaseSlot() {
 	}
 }
 
-// gathering implements ports.Gatherer for the produce of one message.
+// gathering implements ports.Gathering for the produce of one message.
 type gathering struct {
 	worker     *worker
 	persistent bool
 }
 
 func (g *gathering) Persistent() bool         { return g.persistent }
+func (g *gathering) Last() <-chan struct{}    { return g.worker.loop.slots.last }
 func (g *gathering) Taken()                   { g.worker.releaseSlot() }
 func (g *gathering) Starved() <-chan struct{} { return g.worker.loop.term.Memory.Starved() }
 
@@ -93,6 +94,6 @@ func (g *gathering) Repeat(ctx context.Context, err error, tries int) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-l.waiting.Done():
-		return ports.ErrNotSent
+		return component.ErrNotSent
 	}
 }

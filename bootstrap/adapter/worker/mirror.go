@@ -95,14 +95,6 @@ func (w Writer) HoldFailed(ctx context.Context, id, reason string) (mirrored boo
 	return err == nil, err
 }
 
-// resume ends the hold of a message. It returns ErrRefused if the mirror is no Resumer.
-func (w Writer) resume(ctx context.Context, id string) error {
-	if resumer, able := w.mirror.(ports.Resumer); able {
-		return resumer.Resume(ctx, id)
-	}
-	return ports.ErrRefused
-}
-
 // Insert puts an entry into the mirror with its step and its marks. The changes travel together: a takeover in between must not find half
 // of the entry, which would go through services again, or lack the mark of a duplicate. done says that the id was finished before.
 //
@@ -112,7 +104,6 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 	if replace {
 		payload = e.Payload
 	}
-	introducer, able := w.mirror.(ports.Introducer)
 	first := e
 	first.State, first.Step = cluster.EntryReceived, ""
 	if e.PossibleDuplicate && e.Step != "" {
@@ -129,8 +120,8 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 	}
 	err = w.Write(ctx, e.MessageID, "received", func(ctx context.Context) error {
 		var err, changed error
-		if able && (e.Step != "" || e.PossibleDuplicate) {
-			answer := introducer.Introduce(ctx, first)
+		if w.mirror.Pipelines() && (e.Step != "" || e.PossibleDuplicate) {
+			answer := w.mirror.Introduce(ctx, first)
 			changed = progress(ctx)
 			done, err = answer(ctx)
 		} else if done, err = w.mirror.Receive(ctx, first); err == nil && !done {
@@ -140,7 +131,7 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 			return err
 		}
 		if changed == nil && e.Released {
-			if changed = w.resume(ctx, e.MessageID); errors.Is(changed, ports.ErrRefused) {
+			if changed = w.mirror.Resume(ctx, e.MessageID); errors.Is(changed, ports.ErrRefused) {
 				return nil
 			}
 		}

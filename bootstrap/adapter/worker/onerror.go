@@ -18,7 +18,7 @@ func (c *content) keepOriginal(w *Workflow) (err error) {
 		return nil
 	}
 	from := c.saved
-	if b := c.batches[0].Copy(); dropCredentials(b, w.Credentials.readOnError) || from.none() {
+	if b := c.batches[0].Copy(); b.DropCredentials(w.Credentials.readOnError) || from.none() {
 		from = snapshot{batches: []ports.Batch{b}}
 	}
 	c.forOnError, err = c.encode(from)
@@ -27,20 +27,19 @@ func (c *content) keepOriginal(w *Workflow) (err error) {
 
 // loadOriginal is keepOriginal for the payload of a record. It returns false if that does not contain the original.
 func (c *content) loadOriginal(w *Workflow, payload []byte) (found bool) {
-	codec, able := c.term.Codec.(ports.OriginalCodec)
 	switch {
 	case !w.KeepsOriginal:
 	case c.step == "" && c.keepOriginal(w) == nil:
-	case able:
-		c.forOnError = codec.Original(payload)
+	default:
+		c.forOnError = c.term.Codec.Original(payload)
 	}
 	return c.forOnError != nil
 }
 
 // withOriginal adds the original, if it is kept, to an encoded snapshot.
 func (c *content) withOriginal(payload []byte) []byte {
-	if codec, able := c.term.Codec.(ports.OriginalCodec); able && c.forOnError != nil && payload != nil {
-		return codec.WithOriginal(payload, c.forOnError)
+	if c.forOnError != nil && payload != nil {
+		return c.term.Codec.WithOriginal(payload, c.forOnError)
 	}
 	return payload
 }
@@ -81,7 +80,7 @@ func (p produceCall) serveAndProduce(ctx context.Context, given ports.Batch) err
 		if err := p.interruptionError(); err != nil {
 			return err
 		}
-		p.stamp(b, flow.HandledID(id, i+1, p.order.Forms), p.order.Duplicate)
+		p.stamp(b, flow.HandledID(id, i+1, p.order.Format), p.order.Duplicate)
 		if err := p.producer.Produce(ctx, b); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The entry of a split-off part is how a new master knows that the parent has to leave the part out. If the part ends first, a mark takes
@@ -48,7 +49,7 @@ func (m *mirrorEntry) finishParts(e flow.FinishParts) {
 
 // markSplit commits the mark of a part. Its text names the step that has failed the part, if that is known.
 func (t *Term) markSplit(id string) {
-	if t.Unmirrored || t.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
+	if t.Unmirrored || t.Understood() < component.FormatParts { // 0.1.0 takes a mark for a message
 		return
 	}
 	step := []byte(t.Table.FailedStep(id).String())

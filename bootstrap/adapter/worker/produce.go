@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // produceCall is one call of the producer of the open flow.SpanProduce.
@@ -23,22 +24,10 @@ func (p produceCall) produce() flow.Event {
 	if e := p.interruption(); e.Result != flow.OK {
 		return e
 	}
-	ctx := w.ctx
-	if p.order.MayLeave {
-		ctx = w.leaveCtx
-	}
-	if p.order.Cause != nil {
-		ctx = ports.WithoutGathering(ctx)
-	} else if l.slots != nil {
-		ctx = ports.WithGathering(ctx, &gathering{worker: w, persistent: p.order.Persistent}, l.slots.last)
-	}
-	if forms := p.order.Forms; forms < ports.NewestForms {
-		ctx = ports.WithForms(ctx, func() ports.Forms { return forms })
-	}
 	p.progress.producing.Store(true)
 	var e flow.Event
-	switch err := p.produceOnce(ctx); {
-	case errors.Is(err, ports.ErrNotSent):
+	switch err := p.produceOnce(ports.WithCall(w.ctx, p.describe)); {
+	case errors.Is(err, component.ErrNotSent):
 		e = p.interruptionOr(halted(l.stopping()))
 	case err != nil:
 		p.producer.Counts.Failed(err)
@@ -48,10 +37,25 @@ func (p produceCall) produce() flow.Event {
 	return e
 }
 
+// describe sets what a producer may ask of the engine.
+func (p produceCall) describe(c *ports.Call) {
+	c.Format = func() ports.FormatVersion { return p.order.Format }
+	if p.order.MayLeave {
+		c.Stopping = p.loop.waiting
+	}
+	if p.order.Cause != nil { // no workers wait to fill the batches of an on-error
+		ended := make(chan struct{})
+		close(ended)
+		c.Gathering = ports.NoGathering{Ended: ended}
+	} else if p.loop.slots != nil {
+		c.Gathering = &gathering{worker: p.worker, persistent: p.order.Persistent}
+	}
+}
+
 // produceFailure classifies the error of a producer.
 func produceFailure(err error) flow.Event {
 	switch {
-	case errors.Is(err, ports.ErrFenced):
+	case errors.Is(err, component.ErrFenced):
 		return flow.Event{Result: flow.Fenced, Err: err}
 	case errors.Is(err, ports.ErrNobodyWaits):
 		return flow.Event{Result: flow.NobodyWaits, Err: err}
@@ -75,7 +79,7 @@ func (p produceCall) label() (b ports.Batch, err error) {
 	p.stamp(b, p.order.ID, p.order.Duplicate)
 	if p.order.Cause != nil {
 		b.ClearErr()
-		dropCredentials(b, p.loop.Workflow.Credentials.readOnError)
+		b.DropCredentials(p.loop.Workflow.Credentials.readOnError)
 		b.SetMeta(ports.MetaError, p.order.Cause.Reason())
 		b.SetMeta(ports.MetaErrorStep, p.order.Cause.Step)
 	}
@@ -119,15 +123,15 @@ func (p produceCall) produceOnce(ctx context.Context) (err error) {
 		return err
 	}
 	late := fmt.Errorf("not produced within %s, which is retry.timeout", limit)
-	if why := ports.MissingConnection(p.producer.Producer); why != nil {
+	if why := p.producer.Producer.Unconnected(); why != nil {
 		late = fmt.Errorf("%w: no connection: %w", late, why)
 	}
-	parts, named := errors.AsType[*ports.PartErrors](err)
+	parts, named := errors.AsType[*component.PartErrors](err)
 	if !named || len(parts.Failed) >= b.Parts() {
 		return late
 	}
 	for i, reason := range parts.Failed { // the receiver has the others
-		if !ports.IsContent(reason) {
+		if !component.IsContent(reason) {
 			parts.Failed[i] = late
 		}
 	}

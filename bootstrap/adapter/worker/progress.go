@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // progress is the part of a task that other goroutines may read at any time.
@@ -71,7 +70,7 @@ func (t *task) Progress() inflight.Progress {
 	if retry := t.progress.retry.Load(); retry != nil {
 		p.Reason = retry.String()
 	} else if p.At == w.Producer.ID {
-		if err := ports.MissingConnection(w.Producer.Producer); err != nil {
+		if err := w.Producer.Producer.Unconnected(); err != nil {
 			p.Reason = fmt.Sprintf("there is no connection: %v; it is made as soon as that works", err)
 		}
 	}

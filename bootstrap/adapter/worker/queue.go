@@ -9,7 +9,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -123,10 +122,10 @@ func (l *Loop) awaitSource(ctx context.Context) {
 		return
 	}
 	delay, reason := l.term.RedeliveryWait, "the source has not delivered it again within "+l.term.RedeliveryWait.String()
-	if r, is := l.Workflow.Consumer.(ports.Rescanner); is {
+	if rescanned := l.Workflow.Consumer.Rescanned(); rescanned != nil {
 		delay, reason = arrivalDelay, "the source has offered everything it has, but not this"
 		select {
-		case <-r.Rescanned():
+		case <-rescanned:
 		case <-ctx.Done():
 			return
 		}

@@ -117,7 +117,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	child := l.newTask(id)
 	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, t.content.step
 	child.progress.setReceived(t.progress.received())
-	if err := child.content.begin(part, t.content.forms); err != nil {
+	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)
 	}
 	child.start(r.Child)

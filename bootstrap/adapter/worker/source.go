@@ -2,10 +2,12 @@ package worker
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // source answers the source of one message.
@@ -61,3 +63,31 @@ func (s *source) giveBack(failure error) {
 		l.Workflow.Log.Warn("a message could not be returned to its source", "message-id", s.id, "error", err)
 	}
 }
+
+// response keeps the first response that a step makes, until the core has it sent or discarded. A nil *response belongs to a message
+// without a sender that waits for one.
+type response struct {
+	send func(component.Response)
+	made atomic.Pointer[component.Response]
+}
+
+func newResponse(delivered ports.Batch) *response {
+	if delivered != nil {
+		if send := delivered.Responder(); send != nil {
+			return &response{send: send}
+		}
+	}
+	return nil
+}
+
+// in returns the context for the call of a step.
+func (r *response) in(ctx context.Context) context.Context {
+	if r == nil {
+		return ctx
+	}
+	return ports.WithCall(ctx, func(c *ports.Call) {
+		c.Respond = func(made component.Response) { r.made.CompareAndSwap(nil, &made) }
+	})
+}
+
+func (r *response) isMade() bool { return r != nil && r.made.Load() != nil }

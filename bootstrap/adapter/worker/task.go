@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // task is one message with its state machine. One goroutine at a time runs it; others may only use what inflight.Owner offers.
@@ -137,9 +138,9 @@ func (t *task) rejectIfReused() bool {
 	t.note(&flow.Note{Kind: flow.NoteReused})
 	if t.trail = openTrail(t); t.trail != nil {
 		t.trail.reused = true
-		t.trail.recordEnd(t, flow.Outcome{Kind: flow.Returned, Err: ports.ErrIDReused})
+		t.trail.recordEnd(t, flow.Outcome{Kind: flow.Returned, Err: component.ErrIDReused})
 	}
-	t.source.giveBack(ports.ErrIDReused)
+	t.source.giveBack(component.ErrIDReused)
 	return true
 }
 
@@ -201,7 +202,7 @@ func (t *task) dropping() *inflight.Drop {
 func (t *task) facts() flow.Facts {
 	l := t.loop
 	f := flow.Facts{
-		Forms: l.term.Understood(), Unmirrored: l.term.Unmirrored,
+		Format: l.term.Understood(), Unmirrored: l.term.Unmirrored,
 		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
 		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
 		Responded: t.source.response.isMade(),

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -52,7 +53,7 @@ type Term struct {
 func NewTerm(run ports.Run, options Options) *Term {
 	run.InFlight = nil
 	t := &Term{Run: run, Options: options, name: run.Gate.Term(), trials: trials{turn: make(chan struct{}, 1)}}
-	t.Work, t.Cancel = context.WithCancelCause(ports.WithGate(run.Gate.Context(), run.Gate))
+	t.Work, t.Cancel = context.WithCancelCause(ports.WithCall(run.Gate.Context(), func(c *ports.Call) { c.Leads = run.Gate.Check }))
 	t.Receiving, t.StopReceiving = context.WithCancel(t.Work)
 	return t
 }
@@ -71,12 +72,12 @@ func (t *Term) Halted() error {
 	return flow.Halt(ports.ErrGateShut)
 }
 
-// Understood returns the newest forms that every node of the cluster understands.
-func (t *Term) Understood() ports.Forms {
-	if t.Forms == nil {
-		return ports.NewestForms
+// Understood returns the newest format version that every node of the cluster understands.
+func (t *Term) Understood() ports.FormatVersion {
+	if t.Format == nil {
+		return component.FormatNewest
 	}
-	return min(t.Forms(), ports.NewestForms)
+	return min(t.Format(), component.FormatNewest)
 }
 
 // hasStandby reports whether another node now gets what the mirror commits.
@@ -84,10 +85,8 @@ func (t *Term) hasStandby() bool { return t.Shared != nil && t.Shared() }
 
 // StoreFailed puts a message into the failed-message store, without the credentials of its sender.
 func (t *Term) StoreFailed(ctx context.Context, f ports.Failed) (err error) {
-	if codec, is := t.Codec.(ports.CredentialCodec); is {
-		if f.Payload, err = codec.WithoutCredentials(f.Payload); err != nil {
-			return err
-		}
+	if f.Payload, err = t.Codec.WithoutCredentials(f.Payload); err != nil {
+		return err
 	}
 	return t.Store.Put(ctx, f)
 }

@@ -206,8 +206,8 @@ func (r *trail) keepPayload(c *content) {
 		from.batches = c.batches
 	}
 	payload, err := c.encode(from)
-	if codec, is := c.term.Codec.(ports.CredentialCodec); is && err == nil {
-		payload, err = codec.WithoutCredentials(payload)
+	if err == nil {
+		payload, err = c.term.Codec.WithoutCredentials(payload)
 	}
 	if err != nil {
 		r.Add(ports.Event{Kind: ports.EventNote, Detail: "the payload is not kept", Err: err})

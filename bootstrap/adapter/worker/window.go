@@ -15,8 +15,8 @@ import (
 // then travels with that record, and a message needs one round trip. Nothing else is done for the next message before its turn.
 func (w *worker) lookAhead() {
 	l := w.loop
-	mirror, able := l.term.Mirror.(ports.Introducer)
-	if !able || !w.pooled || w.next != nil || l.slots != nil || l.window != nil || l.term.Unmirrored {
+	mirror := l.term.Mirror
+	if !mirror.Pipelines() || !w.pooled || w.next != nil || l.slots != nil || l.window != nil || l.term.Unmirrored {
 		return
 	}
 	select {
@@ -64,7 +64,7 @@ func (t *task) receiveAhead(send func(context.Context, ports.Entry) func(context
 // them, and the next master replays them in their order.
 type window struct {
 	loop   *Loop
-	mirror ports.Pipeline
+	mirror ports.Mirror
 	// places has one element for each message in the window.
 	places    chan struct{}
 	finishing chan *task
@@ -72,8 +72,8 @@ type window struct {
 
 // newWindow returns nil if the workflow has no window, or the mirror has no use for one.
 func newWindow(l *Loop) *window {
-	mirror, able := l.term.Mirror.(ports.Pipeline)
-	if !able || l.term.Unmirrored || !l.Workflow.Policy.Windowed {
+	mirror := l.term.Mirror
+	if !mirror.Pipelines() || l.term.Unmirrored || !l.Workflow.Policy.Windowed {
 		return nil
 	}
 	size := max(l.Workflow.Config.Window, l.Workflow.Config.Pool+l.Workflow.Gathers) // or workers would be idle, and batches never full

@@ -16,14 +16,14 @@ import (
 type worker struct {
 	loop *Loop
 	// ctx is what steps run under. It ends with the loop's, or when an operator drops the message; only then is a new one made, which saves
-	// a context for each message. leaveCtx is ctx for a produce that may stop waiting for a connection, see ports.Stopping.
-	ctx, leaveCtx context.Context
-	cancel        context.CancelFunc
+	// a context for each message.
+	ctx    context.Context
+	cancel context.CancelFunc
 	// scope gives log lines the id of the message; nil if no agent has asked for that.
 	scope *profiler.LogScope
 	// memory is the reservation of its message; nil without a budget.
 	memory *budget.Reservation
-	// current is the task that components report to, see ports.TriesAgain.
+	// current is the task that components report to, see ports.Call.Retrying.
 	current atomic.Pointer[task]
 	// answered is the trail that gets the answers of receivers, while a step runs.
 	answered atomic.Pointer[trail]
@@ -50,15 +50,9 @@ func (l *Loop) withWorker(do func(*worker)) {
 
 // renew gives the next messages a new context.
 func (w *worker) renew() {
-	ctx := ports.WithTriesAgain(budget.With(w.loop.ctx, w.memory), w.triesAgain)
-	if w.loop.term.Recorder != nil {
-		ctx = ports.WithAnswers(ctx, w.answer)
-	}
-	if w.loop.Workflow.Config.Retry.Services {
-		ctx = ports.WithRetriesServices(ctx)
-	}
-	w.ctx, w.cancel = context.WithCancel(ctx)
-	w.leaveCtx = ports.WithStopping(w.ctx, w.loop.waiting)
+	w.ctx, w.cancel = context.WithCancel(ports.WithCall(budget.With(w.loop.ctx, w.memory), func(c *ports.Call) {
+		c.Retrying, c.Answer, c.RetriesServices = w.triesAgain, w.answer, w.loop.Workflow.Config.Retry.Services
+	}))
 }
 
 // triesAgain shows operators why the current step has not finished.

@@ -12,7 +12,6 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -67,10 +66,10 @@ var contentErrorTexts = []string{"failed assignment", "interpolation error", "re
 
 // classify marks a failure that the message's content has caused.
 func (r reach) classify(err error) error {
-	if err == nil || ports.IsContent(err) || !r.isContentFault(err) {
+	if err == nil || component.IsContent(err) || !r.isContentFault(err) {
 		return err
 	}
-	return &ports.ContentError{Err: err}
+	return &component.ContentError{Err: err}
 }
 
 func (r reach) isContentFault(err error) bool {
@@ -117,22 +116,22 @@ func partErrors(err error, index *service.Indexer, parts int, classify func(erro
 			failed[i] = classify(err)
 		}
 	}
-	return &ports.PartErrors{Failed: failed}
+	return &component.PartErrors{Failed: failed}
 }
 
 // asBatchError turns the failures of single parts into one failure of the whole batch.
 func asBatchError(err error) error {
-	some, is := errors.AsType[*ports.PartErrors](err)
+	some, is := errors.AsType[*component.PartErrors](err)
 	if !is {
 		return err
 	}
 	whole := errors.New(err.Error())
 	for _, failure := range some.Failed {
-		if !ports.IsContent(failure) {
+		if !component.IsContent(failure) {
 			return whole
 		}
 	}
-	return &ports.ContentError{Err: whole}
+	return &component.ContentError{Err: whole}
 }
 
 // Catches reports whether a processor or an output, or a component inside of it, looks at the failures that parts carry.

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Gatherer puts the messages of a workflow into batches by the batching policy of its output, and gives the batches to a Producer without
@@ -49,8 +50,6 @@ type gathered struct {
 
 // isGivenUp reports whether its Produce has returned. Such a message is not sent: it has been dropped or stored, or is redelivered.
 func (w *gathered) isGivenUp() bool { return w.ctx.Err() != nil }
-
-var _ ports.Connector = (*Gatherer)(nil)
 
 // maxGathered bounds how many messages wait for each other if the policy sets no count.
 const maxGathered = 1024
@@ -147,7 +146,7 @@ func (g *Gatherer) Produce(ctx context.Context, batch ports.Batch) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
-	workflow := ports.GatheringOf(ctx)
+	workflow := ports.CallOf(ctx).Gathering
 	own := &gathered{ctx: ctx, parts: message.Placed(messages), result: make(chan error, 1)} //nolint:contextcheck // parts have contexts of their own
 	if g.add(own) {                                                                          //nolint:contextcheck // the trigger does nothing that could be cancelled
 		g.flush() //nolint:contextcheck // it is for all that wait. The next message waits, too, and so the order stays
@@ -238,7 +237,7 @@ func (g *Gatherer) flush() {
 	if err == nil {
 		err = ctx.Err()
 	}
-	parts, named := errors.AsType[*ports.PartErrors](err)
+	parts, named := errors.AsType[*component.PartErrors](err)
 	at := 0
 	for _, w := range waiting {
 		if named && kept {
@@ -272,9 +271,9 @@ func placesIn(made service.MessageBatch, given int) (places []int, kept bool) {
 // retried individually could arrive in any order.
 func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	if g.left {
-		return ports.ErrNotSent
+		return component.ErrNotSent
 	}
-	workflow := ports.GatheringOf(ctx)
+	workflow := ports.CallOf(ctx).Gathering
 	rest, failed := message.NewBatch(batch), map[int]error{}
 	indexes := make([]int, len(batch)) // those that the parts of rest have in batch
 	for i := range indexes {
@@ -282,12 +281,12 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	}
 	for try := 0; ; try++ {
 		err := g.Producer.Produce(ctx, rest)
-		if parts, named := errors.AsType[*ports.PartErrors](err); named {
+		if parts, named := errors.AsType[*component.PartErrors](err); named {
 			messages, before := message.Placed(rest.Messages()), indexes //nolint:contextcheck // parts have contexts of their own
 			var again service.MessageBatch
 			indexes, err = nil, nil
 			for i, part := range messages {
-				if reason := parts.Failed[i]; ports.IsContent(reason) {
+				if reason := parts.Failed[i]; component.IsContent(reason) {
 					failed[before[i]] = reason
 				} else if reason != nil {
 					again, indexes, err = append(again, part), append(indexes, before[i]), reason
@@ -301,7 +300,7 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 				continue
 			}
 		}
-		g.left = errors.Is(err, ports.ErrNotSent)
+		g.left = errors.Is(err, component.ErrNotSent)
 		if err == nil && len(failed) == 0 || err != nil && len(indexes) == len(batch) {
 			return err
 		}
@@ -310,12 +309,12 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 				failed[i] = err
 			}
 		}
-		return &ports.PartErrors{Failed: failed}
+		return &component.PartErrors{Failed: failed}
 	}
 }
 
 // errorOfMessage picks the failures of one message out of those of its batch. places are the indexes of its parts there.
-func errorOfMessage(all *ports.PartErrors, places []int) error {
+func errorOfMessage(all *component.PartErrors, places []int) error {
 	failed := map[int]error{}
 	for i, place := range places {
 		if err := all.Failed[place]; err != nil {
@@ -328,13 +327,13 @@ func errorOfMessage(all *ports.PartErrors, places []int) error {
 	case len(places) == 1:
 		return failed[0]
 	}
-	return &ports.PartErrors{Failed: failed}
+	return &component.PartErrors{Failed: failed}
 }
 
 // jointContext returns a context that ends when the contexts of all waiting messages have ended. It has the values of a persistent
 // message, if there is one, so that the batch is repeated for as long as any of its messages requires.
 func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
-	persistent := slices.IndexFunc(waiting, func(w *gathered) bool { return ports.GatheringOf(w.ctx).Persistent() })
+	persistent := slices.IndexFunc(waiting, func(w *gathered) bool { return ports.CallOf(w.ctx).Gathering.Persistent() })
 	ctx, cancel := context.WithCancel(context.WithoutCancel(waiting[max(persistent, 0)].ctx))
 	var left atomic.Int64
 	left.Store(int64(len(waiting)))
@@ -353,9 +352,6 @@ func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
 		cancel()
 	}
 }
-
-// Unconnected returns why the output has no connection, nil if it has one.
-func (g *Gatherer) Unconnected() error { return ports.MissingConnection(g.Producer) }
 
 // Idempotent is false: a repeated message may come in another batch.
 func (g *Gatherer) Idempotent() bool { return false }

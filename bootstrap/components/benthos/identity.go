@@ -118,21 +118,12 @@ type Identified struct {
 	log      *slog.Logger
 }
 
-var (
-	_ ports.Consumer  = (*Identified)(nil)
-	_ ports.Connector = (*Identified)(nil)
-)
+var _ ports.Consumer = (*Identified)(nil)
 
 // NewIdentified gives the messages of an input ids.
 func NewIdentified(consumer ports.Consumer, identity *Identity, path string, log *slog.Logger) *Identified {
 	return &Identified{Consumer: consumer, identity: identity, path: path, log: log}
 }
-
-// Unconnected returns why the input has no connection, nil if it has one.
-func (c *Identified) Unconnected() error { return ports.MissingConnection(c.Consumer) }
-
-// Backlog implements ports.Backlogger.
-func (c *Identified) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
 
 // Receive gives the next message its id, with the path of this consumer in front, because no two sources may have the same id. A message that
 // has no id counts as a new message, with a warning.
@@ -184,6 +175,3 @@ func (n Named) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	return delivery, nil
 }
-
-// Unconnected returns why the input does not listen, nil if it does.
-func (n Named) Unconnected() error { return ports.MissingConnection(n.Consumer) }

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // errNotOpen is returned when a component is used before Open or after Close.
@@ -34,10 +35,7 @@ type Consumer struct {
 	drain *drain  // guarded by mu
 }
 
-var (
-	_ ports.Consumer  = (*Consumer)(nil)
-	_ ports.Connector = (*Consumer)(nil)
-)
+var _ ports.Consumer = (*Consumer)(nil)
 
 // NewConsumer takes a resolved configuration that has been checked.
 func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, error) {
@@ -79,12 +77,12 @@ func (c *Consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		return nil, fmt.Errorf("%s: %w", c.path, errNotOpen)
 	}
 	read := input.read
-	if ports.IsLast(ctx) {
+	if ports.CallOf(ctx).Draining {
 		read = last.read
 	}
 	messages, ack, err := read(ctx)
 	if errors.Is(err, service.ErrEndOfInput) {
-		return nil, ports.ErrEndOfInput
+		return nil, component.ErrEndOfInput
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: receive: %w", c.path, err)
@@ -93,7 +91,7 @@ func (c *Consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	return &ports.Delivery{
 		Batch: message.NewBatch(messages),
 		Settle: func(ctx context.Context, failure error) error {
-			if errors.Is(failure, ports.ErrMirrored) && !c.answers {
+			if errors.Is(failure, component.ErrContinues) && !c.answers {
 				failure = nil // Benthos would bring it again while the workflow stops
 			}
 			if err := ack(ctx, failure); err != nil {
@@ -177,3 +175,9 @@ func (c *Consumer) Unconnected() error {
 
 // Redelivers is false: without ids a redelivered message cannot be recognized.
 func (c *Consumer) Redelivers() bool { return false }
+
+// Rescanned implements ports.Consumer.
+func (*Consumer) Rescanned() <-chan struct{} { return nil }
+
+// Backlog implements ports.Consumer.
+func (*Consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }

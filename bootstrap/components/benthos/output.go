@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Producer is a Benthos output, in a stream of its own. It is built in Open.
@@ -37,10 +38,7 @@ type Producer struct {
 // request. Benthos does not export the error; a test checks the text.
 const noStore = "result store not found"
 
-var (
-	_ ports.Producer  = (*Producer)(nil)
-	_ ports.Connector = (*Producer)(nil)
-)
+var _ ports.Producer = (*Producer)(nil)
 
 // NewProducer takes a resolved configuration that has been checked.
 func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, error) {
@@ -140,7 +138,7 @@ func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch)
 	case !over:
 		p.ongoing.keep(batch, w)
 		return err
-	case errors.Is(err, ports.ErrNotSent):
+	case errors.Is(err, component.ErrNotSent):
 		return err
 	}
 	err = partErrors(err, w.index, batch.Parts(), p.traits.reach.classify)
@@ -166,7 +164,7 @@ func dropInSlices(ctx context.Context, output *stream, batch ports.Batch) error 
 // withRefusals adds to the result of a write the refusals that Benthos has not seen. After a failure of the whole batch they stay in the
 // receipts, for the next attempt.
 func withRefusals(err error, receipts message.Receipts) error {
-	parts, named := errors.AsType[*ports.PartErrors](err)
+	parts, named := errors.AsType[*component.PartErrors](err)
 	if len(receipts) == 0 || err != nil && !named {
 		return err
 	}
@@ -177,7 +175,7 @@ func withRefusals(err error, receipts message.Receipts) error {
 	if len(failed) == 0 || len(receipts) == 1 {
 		return failed[0]
 	}
-	return &ports.PartErrors{Failed: failed}
+	return &component.PartErrors{Failed: failed}
 }
 
 // begin hands a copy of the batch to the output. It needs a copy because it may still read it after the produce was given up, while the

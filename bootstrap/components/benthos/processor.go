@@ -30,12 +30,7 @@ type Service struct {
 	reach         reach
 }
 
-var (
-	_ ports.Service     = (*Service)(nil)
-	_ ports.PureService = (*Service)(nil)
-
-	_ ports.MergingService = (*Service)(nil)
-)
+var _ ports.Service = (*Service)(nil)
 
 // NewService builds the processor, so that a resource that is not there shows before the node leads.
 func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error) {
@@ -109,10 +104,10 @@ func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.Mess
 	}
 }
 
-// Pure implements ports.PureService.
+// Pure implements ports.Service.
 func (s *Service) Pure() bool { return s.pure }
 
-// Merges implements ports.MergingService.
+// Merges implements ports.Service.
 func (s *Service) Merges() bool { return s.merges }
 
 // Close closes the processor.

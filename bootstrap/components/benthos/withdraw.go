@@ -8,6 +8,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master can do that
@@ -27,7 +28,7 @@ func (p *Producer) mayWithdraw(batch ports.Batch) bool {
 	return p.traits.withdrawable && batch.Parts() == 1
 }
 
-// beginOrWithdraw is stream.begin, except that it returns ports.ErrNotSent if the workflow stops before the output takes the batch.
+// beginOrWithdraw is stream.begin, except that it returns component.ErrNotSent if the workflow stops before the output takes the batch.
 func beginOrWithdraw(ctx context.Context, output *stream, messages service.MessageBatch) (result <-chan error, err error) {
 	j := job{messages, make(chan error, 1)}
 	select {
@@ -35,20 +36,20 @@ func beginOrWithdraw(ctx context.Context, output *stream, messages service.Messa
 		return j.result, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-ports.Stopping(ctx).Done():
+	case <-ports.CallOf(ctx).Stopping.Done():
 	case <-output.ended:
 	}
-	return nil, ports.ErrNotSent
+	return nil, component.ErrNotSent
 }
 
-// awaitOrWithdraw is stream.await, except that it returns ports.ErrNotSent if there is no connection when the workflow stops.
+// awaitOrWithdraw is stream.await, except that it returns component.ErrNotSent if there is no connection when the workflow stops.
 func (p *Producer) awaitOrWithdraw(ctx context.Context, output *stream, result <-chan error) (over bool, err error) {
 	select {
 	case err := <-result:
 		return true, err
 	case <-ctx.Done():
 		return false, ctx.Err()
-	case <-ports.Stopping(ctx).Done():
+	case <-ports.CallOf(ctx).Stopping.Done():
 	case <-output.ended:
 	}
 	return p.withdraw(ctx, output, result)
@@ -76,7 +77,7 @@ func (p *Producer) withdraw(ctx context.Context, output *stream, result <-chan e
 			case err := <-result:
 				return true, err
 			default:
-				return true, ports.ErrNotSent
+				return true, component.ErrNotSent
 			}
 		default:
 		}

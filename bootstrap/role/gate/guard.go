@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -22,39 +23,12 @@ type guardedFactory struct {
 	fenced func(by contract.Term)
 }
 
-// Inspect implements ports.Inspector.
-func (f guardedFactory) Inspect(spec ports.Spec) ports.Inspection {
-	if inspector, is := f.Factory.(ports.Inspector); is {
-		return inspector.Inspect(spec)
-	}
-	return ports.Inspection{}
-}
-
-// Tracker implements ports.TrackerFactory.
-func (f guardedFactory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
-	if factory, is := f.Factory.(ports.TrackerFactory); is {
-		return factory.Tracker(consumer)
-	}
-	return nil, nil
-}
-
-// UseMemory implements ports.MemoryUser.
-func (f guardedFactory) UseMemory(memory *ports.Memory) {
-	if user, is := f.Factory.(ports.MemoryUser); is {
-		user.UseMemory(memory)
-	}
-}
-
 func (f guardedFactory) Consumer(spec ports.Spec) (ports.Consumer, error) {
 	c, err := f.Factory.Consumer(spec)
 	if err != nil {
 		return nil, err
 	}
-	guarded := &guardedConsumer{Consumer: c, gate: f.gate}
-	if r, ok := c.(ports.Rescanner); ok {
-		return guardedRescanner{guardedConsumer: guarded, Rescanner: r}, nil
-	}
-	return guarded, nil
+	return &guardedConsumer{Consumer: c, gate: f.gate}, nil
 }
 
 func (f guardedFactory) Producer(spec ports.Spec) (ports.Producer, error) {
@@ -82,28 +56,16 @@ type guardedService struct {
 func (s *guardedService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	pass := s.factory.gate.current()
 	batches, err := s.Service.Process(ctx, batch)
-	if pass != nil && errors.Is(err, ports.ErrFenced) {
+	if pass != nil && errors.Is(err, component.ErrFenced) {
 		s.factory.fenceOff(pass.term, err)
 	}
 	return batches, err
 }
 
-// Pure implements ports.PureService.
-func (s *guardedService) Pure() bool {
-	pure, is := s.Service.(ports.PureService)
-	return is && pure.Pure()
-}
-
-// Merges implements ports.MergingService.
-func (s *guardedService) Merges() bool {
-	merging, is := s.Service.(ports.MergingService)
-	return is && merging.Merges()
-}
-
 // fenceOff shuts the gate of a term that was fenced off.
 func (f guardedFactory) fenceOff(term contract.Term, err error) {
-	if by := (*ports.FencedError)(nil); errors.As(err, &by) {
-		f.fenced(by.By) // before the resignation, which names it
+	if by, is := errors.AsType[*component.FencedError](err); is && !by.By.IsZero() {
+		f.fenced(contract.Term(by.By)) // before the resignation, which names it
 	}
 	f.gate.ShutTerm(term, err.Error())
 }
@@ -111,11 +73,6 @@ func (f guardedFactory) fenceOff(term contract.Term, err error) {
 type guardedConsumer struct {
 	ports.Consumer
 	gate *Gate
-}
-
-type guardedRescanner struct {
-	*guardedConsumer
-	ports.Rescanner
 }
 
 // Receive waits for the lease while it has lapsed, so that nothing is taken out of a source that another node may be
@@ -137,19 +94,10 @@ func (c *guardedConsumer) Receive(ctx context.Context) (*ports.Delivery, error) 
 	}
 }
 
-// Unconnected implements ports.Connector.
-func (c *guardedConsumer) Unconnected() error { return ports.MissingConnection(c.Consumer) }
-
-// Backlog implements ports.Backlogger.
-func (c *guardedConsumer) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
-
 type guardedProducer struct {
 	ports.Producer
 	factory guardedFactory
 }
-
-// Unconnected implements ports.Connector.
-func (p *guardedProducer) Unconnected() error { return ports.MissingConnection(p.Producer) }
 
 // Produce is cancelled with the lease. A cancelled write may still have reached the receiver.
 func (p *guardedProducer) Produce(ctx context.Context, batch ports.Batch) error {
@@ -161,7 +109,7 @@ func (p *guardedProducer) Produce(ctx context.Context, batch ports.Batch) error 
 		lease := pass.leased()
 		err := p.Producer.Produce(lease.during(ctx), batch)
 		again := err != nil && lease.lapsed() && ctx.Err() == nil
-		if errors.Is(err, ports.ErrFenced) {
+		if errors.Is(err, component.ErrFenced) {
 			p.factory.fenceOff(pass.term, err)
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -417,15 +418,15 @@ func (e *election) report() contract.HostReport {
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
 		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
-		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(ports.NewestForms),
+		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(component.FormatNewest),
 	}
 }
 
 // forms returns the format version that every node of the cluster supports.
-func (e *election) forms() ports.Forms {
+func (e *election) forms() ports.FormatVersion {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return ports.Forms(e.latest.Forms)
+	return ports.FormatVersion(e.latest.Forms)
 }
 
 // declineLocked declines the current term if this node is master but may not open its gate. It reports whether it is certain that no work

@@ -10,7 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -240,7 +240,7 @@ func (c fakeConsumer) Receive(ctx context.Context) (*ports.Delivery, error) { re
 
 type fakeRescanner struct{ fakeConsumer }
 
-func (fakeRescanner) Rescanned() <-chan struct{} { return nil }
+func (fakeRescanner) Rescanned() <-chan struct{} { return make(chan struct{}) }
 
 type fakeBatch struct {
 	ports.Batch
@@ -264,7 +264,7 @@ func TestGuardedProduce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := ports.MissingConnection(producer); !errors.Is(err, errAway) {
+		if err := producer.Unconnected(); !errors.Is(err, errAway) {
 			t.Errorf("a producer that can tell why it waits no longer can: %v", err)
 		}
 		batch := fakeBatch{meta: map[string]string{}}
@@ -328,7 +328,7 @@ func TestGuardedProduceThatIsDemoted(t *testing.T) {
 // Whoever is told of a newer master by a receiver does not wait for the election to hear of it, but tells it.
 func TestFencedStepShutsTheGate(t *testing.T) {
 	fenced := func(context.Context) error {
-		return fmt.Errorf("folder: %w", &ports.FencedError{By: cluster.Term{Number: 8, Node: "b"}, Err: ports.ErrFenced})
+		return fmt.Errorf("folder: %w", &component.FencedError{By: component.Term{Number: 8, Node: "b"}, Err: component.ErrFenced})
 	}
 	factory := fakeFactory{producer: fakeProducer{produce: fenced}, service: fakeService{process: fenced}}
 	for name, step := range map[string]func(t *testing.T, guarded ports.Factory) error{
@@ -352,7 +352,7 @@ func shutsTheGate(t *testing.T, step func(t *testing.T, node *host.Node) error) 
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)
-		if err := step(t, s.node); !errors.Is(err, ports.ErrFenced) {
+		if err := step(t, s.node); !errors.Is(err, component.ErrFenced) {
 			t.Error(err)
 		}
 		time.Sleep(100 * time.Millisecond) // The host looks for the answer to a report of a later moment.
@@ -380,10 +380,10 @@ func TestGuardedReceive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := consumer.(ports.Rescanner); !ok {
+		if consumer.Rescanned() == nil {
 			t.Error("a consumer that can tell when it has offered everything no longer can")
 		}
-		if err := ports.MissingConnection(consumer); !errors.Is(err, errAway) {
+		if err := consumer.Unconnected(); !errors.Is(err, errAway) {
 			t.Errorf("a consumer that can tell why it waits no longer can: %v", err)
 		}
 		received := make(chan *ports.Delivery, 1)

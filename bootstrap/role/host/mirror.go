@@ -84,17 +84,20 @@ func (m *mirror) Receive(ctx context.Context, entry ports.Entry) (bool, error) {
 	return result == contract.DoneBefore, err
 }
 
-// Introduce implements ports.Introducer.
+// Pipelines implements ports.Mirror.
+func (*mirror) Pipelines() bool { return true }
+
+// Introduce implements ports.Mirror.
 func (m *mirror) Introduce(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
 	return m.sendReceived(ctx, entry, true)
 }
 
-// SendReceived implements ports.Pipeline.
+// SendReceived implements ports.Mirror.
 func (m *mirror) SendReceived(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
 	return m.sendReceived(ctx, entry, false)
 }
 
-// SendDone implements ports.Pipeline.
+// SendDone implements ports.Mirror.
 func (m *mirror) SendDone(ctx context.Context, messageID string) func(context.Context) error {
 	committed := m.send(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
 	return func(ctx context.Context) error {
@@ -157,7 +160,7 @@ func (m *mirror) Hold(ctx context.Context, messageID, reason string) error {
 	return err
 }
 
-// Resume implements ports.Resumer. A plugin that does not support it rejects the change.
+// Resume implements ports.Mirror. A plugin that does not support it rejects the change.
 func (m *mirror) Resume(ctx context.Context, messageID string) error {
 	_, err := m.commit(ctx, contract.Op{Kind: contract.OpResumed, MessageID: messageID})
 	return err

@@ -73,31 +73,19 @@ func (t *tally) Receive(ctx context.Context, entry ports.Entry) (done bool, err 
 	return done, err
 }
 
-// Introduce implements ports.Introducer.
+// Introduce implements ports.Mirror.
 func (t *tally) Introduce(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
-	mirror, able := t.Mirror.(ports.Introducer)
-	if !able {
-		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
-	}
-	return t.sendReceived(ctx, entry, mirror.Introduce)
+	return t.sendReceived(ctx, entry, t.Mirror.Introduce)
 }
 
-// SendReceived implements ports.Pipeline.
+// SendReceived implements ports.Mirror.
 func (t *tally) SendReceived(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
-	mirror, able := t.Mirror.(ports.Pipeline)
-	if !able {
-		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
-	}
-	return t.sendReceived(ctx, entry, mirror.SendReceived)
+	return t.sendReceived(ctx, entry, t.Mirror.SendReceived)
 }
 
-// SendDone implements ports.Pipeline.
+// SendDone implements ports.Mirror.
 func (t *tally) SendDone(ctx context.Context, messageID string) func(context.Context) error {
-	mirror, able := t.Mirror.(ports.Pipeline)
-	if !able {
-		return func(ctx context.Context) error { return t.Done(ctx, messageID) }
-	}
-	committed := mirror.SendDone(ctx, messageID)
+	committed := t.Mirror.SendDone(ctx, messageID)
 	return func(ctx context.Context) error {
 		err := committed(ctx)
 		if err == nil {
@@ -146,13 +134,9 @@ func (t *tally) Step(ctx context.Context, messageID, step string, payload []byte
 	return t.Mirror.Step(ctx, messageID, step, payload, wait)
 }
 
-// Resume implements ports.Resumer. The message stops counting as held if the mirror accepts the change.
+// Resume implements ports.Mirror. The message stops counting as held if the mirror accepts the change.
 func (t *tally) Resume(ctx context.Context, messageID string) error {
-	resumer, ok := t.Mirror.(ports.Resumer)
-	if !ok {
-		return ports.ErrRefused
-	}
-	err := resumer.Resume(ctx, messageID)
+	err := t.Mirror.Resume(ctx, messageID)
 	if err == nil {
 		t.takeUp(messageID)
 	}

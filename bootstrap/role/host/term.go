@@ -58,7 +58,7 @@ type Pausable interface{ PausesAtGate() bool }
 func (m *masterTerm) start(leading, starting context.Context, report *Change) error {
 	run := ports.Run{Gate: m.pass, Mirror: ports.NoMirror{}, Unmirrored: true}
 	if m.opt.Part != Alone {
-		run.Forms = m.election.forms
+		run.Format = m.election.forms
 	}
 	began := m.opt.Clock()
 	if m.opt.Mirror && !m.term.IsZero() {

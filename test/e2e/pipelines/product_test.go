@@ -232,6 +232,7 @@ func (o outcome) addFailed(t testing.TB, store *failedstore.Store) (parts int) {
 
 // leader is the gate of a node that leads, and a mirror that remembers which messages are done.
 type leader struct {
+	ports.NoMirror
 	mu       sync.Mutex
 	finished map[string]bool // guarded by mu
 }

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // contentError marks a refusal as one that a retry cannot help, also if the component sends the part to a server.
-func contentError(reason error) error { return &ports.ContentError{Err: reason} }
+func contentError(reason error) error { return &component.ContentError{Err: reason} }
 
 // isAboutEncoding reports whether an error is about text that is not UTF-8. It reads the text, because Benthos does not always wrap errors.
 func isAboutEncoding(err error) bool { return strings.Contains(err.Error(), charset.Remedy) }

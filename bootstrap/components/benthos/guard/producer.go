@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Producer returns a producer that refuses the parts that the one with this configuration would misread, and those that their source could
@@ -20,9 +21,6 @@ func Producer(to ports.Producer, node *yaml.Node, files fs.FS, catches bool) por
 		p.streams = streamer.Streams()
 	}
 	p.guard.addOutput("", node, catches)
-	if connector, ok := to.(ports.Connector); ok {
-		return connectedProducer{p, connector}
-	}
 	return p
 }
 
@@ -32,11 +30,6 @@ type producer struct {
 	catches bool
 	// streams is set if the producer can read content that has stayed in its source.
 	streams bool
-}
-
-type connectedProducer struct {
-	*producer
-	ports.Connector
 }
 
 // Produce implements ports.Producer.
@@ -85,13 +78,13 @@ func (p *producer) produceRest(ctx context.Context, batch *message.Batch, failed
 		}
 	}
 	if len(indexes) == 0 {
-		return &ports.PartErrors{Failed: failed}
+		return &component.PartErrors{Failed: failed}
 	}
 	rest := batch.Copy()
 	rest.Replace(removed)
 	err := p.Producer.Produce(ctx, rest)
-	parts, named := errors.AsType[*ports.PartErrors](err)
-	if err != nil && !named && !ports.IsContent(err) {
+	parts, named := errors.AsType[*component.PartErrors](err)
+	if err != nil && !named && !component.IsContent(err) {
 		return err
 	}
 	for at, i := range indexes {
@@ -103,7 +96,7 @@ func (p *producer) produceRest(ctx context.Context, batch *message.Batch, failed
 			failed[i] = reason
 		}
 	}
-	return &ports.PartErrors{Failed: failed}
+	return &component.PartErrors{Failed: failed}
 }
 
 // Received fails the parts from an input that JSON cannot hold, such as a NaN from the mapping of generate.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -96,7 +95,7 @@ func (s *Service) Process(ctx context.Context, parts []*component.Message) (resu
 // classify decides as the engine does for a processor: a pure service can fail only because of the content or an interruption.
 func (s *Service) classify(err error) error {
 	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-	if ports.IsContent(err) || s.pure && !interrupted {
+	if component.IsContent(err) || s.pure && !interrupted {
 		return component.Content(err)
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Placeholder is the type of the processor that stands for a registered service. Its value is the index of the site.
@@ -68,7 +69,7 @@ type visit struct {
 func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (made service.MessageBatch, err error) {
 	defer func() { // parallel and workflow call from goroutines in which the engine cannot recover
 		if r := recover(); r != nil {
-			made, err = nil, &ports.ContentError{Err: fmt.Errorf("panicked: %v", r)}
+			made, err = nil, &component.ContentError{Err: fmt.Errorf("panicked: %v", r)}
 		}
 	}()
 	c.step.inUse.RLock()
@@ -81,11 +82,11 @@ func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (m
 		indexes[i] = message.Origin(m, c.parts)
 	}
 	if !target.Pure() {
-		if !c.firstVisit(site, indexes, ports.AttemptOf(ctx).MessageID) {
-			return nil, &ports.ContentError{Err: fmt.Errorf("%s: the part was split or added inside this step, so it has no key of its own; "+
+		if !c.firstVisit(site, indexes, ports.CallOf(ctx).Attempt.MessageID) {
+			return nil, &component.ContentError{Err: fmt.Errorf("%s: the part was split or added inside this step, so it has no key of its own; "+
 				"make the processor that does so a separate service before this one", target.Path())}
 		}
-		if err := ports.StillLeads(ctx); err != nil { // the processors before it may have taken long
+		if err := ports.CallOf(ctx).Leads(); err != nil { // the processors before it may have taken long
 			return nil, err
 		}
 	}
@@ -112,7 +113,7 @@ func (c *call) failure(err error) error {
 	if err = c.step.hide(err); endsTerm(err) {
 		c.abort(err)
 	}
-	if ports.IsContent(err) {
+	if component.IsContent(err) {
 		return err
 	}
 	return &message.ExternalError{Err: err}

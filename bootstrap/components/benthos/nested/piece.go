@@ -17,7 +17,7 @@ func ForPiece(ctx context.Context, piece *service.Message, number int) context.C
 	if !found {
 		return ctx
 	}
-	attempt := ports.AttemptOf(ctx)
+	attempt := ports.CallOf(ctx).Attempt
 	attempt.MessageID += fmt.Sprintf("!%s.%d.%d", attempt.Step, attempt.Before+message.Origin(piece, c.parts)+1, number)
 	return attempt.In(ctx)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Outer is the processor around the services, built from Layout.Running.
@@ -24,8 +25,6 @@ type Step struct {
 	// inUse is locked for reading during each call of a service: a processor may still run after an interrupted Process has returned.
 	inUse sync.RWMutex
 }
-
-var _ ports.MergingService = (*Step)(nil)
 
 // NewStep takes over a processor and the service of each of its sites. hide removes secrets from an error before a catch can read it.
 func NewStep(outer Outer, services []*bridge.Service, hide func(error) error) *Step {
@@ -48,13 +47,16 @@ func (s *Step) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, e
 	return batches, err
 }
 
-// Merges implements ports.MergingService.
+// Pure implements ports.Service.
+func (*Step) Pure() bool { return false }
+
+// Merges implements ports.Service.
 func (s *Step) Merges() bool {
 	return s.Outer.Merges() || slices.ContainsFunc(s.services, (*bridge.Service).Merges)
 }
 
 func endsTerm(err error) bool {
-	return errors.Is(err, ports.ErrFenced) || errors.Is(err, ports.ErrGateShut)
+	return errors.Is(err, component.ErrFenced) || errors.Is(err, component.ErrNotLeading)
 }
 
 // Close closes the processor and the services.

@@ -97,7 +97,7 @@ func temporaryCodes(value any) func(int) bool {
 func (c *command) process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
 	run, err := c.commandFor(m)
 	if err != nil {
-		return nil, &ports.ContentError{Err: err}
+		return nil, &component.ContentError{Err: err}
 	}
 	result, err := run.Run(ctx)
 	if err != nil {
@@ -174,10 +174,10 @@ func (c *command) failure(ctx context.Context, result child.Result, err error) e
 	case c.temporary != nil:
 		content = !c.temporary(exit.Code)
 	default:
-		content = !ports.RetriesServices(ctx)
+		content = !ports.CallOf(ctx).RetriesServices
 	}
 	if content {
-		return &ports.ContentError{Err: err}
+		return &component.ContentError{Err: err}
 	}
 	return &message.ExternalError{Err: err}
 }

@@ -6,12 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	_ "github.com/redpanda-data/benthos/v4/public/components/io" // the original command
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-
-	_ "github.com/redpanda-data/benthos/v4/public/components/io" // the original command
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func needShell(t *testing.T) {
@@ -51,7 +50,7 @@ func TestCommandOutputIsLimited(t *testing.T) {
 		switch err := result.GetError(); {
 		case (err != nil) != exceeds:
 			t.Errorf("%s: %v", script, err)
-		case exceeds && (!ports.IsContent(err) || !strings.Contains(err.Error(), "memory.max.result.size") || string(must(result.AsBytes())) != script):
+		case exceeds && (!component.IsContent(err) || !strings.Contains(err.Error(), "memory.max.result.size") || string(must(result.AsBytes())) != script):
 			t.Errorf("%s: want an unchanged message with a content fault that names the limit: %v", script, err)
 		}
 	}

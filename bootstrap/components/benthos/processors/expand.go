@@ -7,8 +7,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/compression"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // expander is a processor that makes larger or more parts of each part: decompress and unarchive. The limits of the memory budget apply
@@ -44,7 +44,7 @@ func (expand expander) ProcessBatch(ctx context.Context, batch service.MessageBa
 		case ctx.Err() != nil, errors.As(err, new(*budget.LimitError)):
 			return nil, err
 		default:
-			m.SetError(&ports.ContentError{Err: err})
+			m.SetError(&component.ContentError{Err: err})
 			result.parts = append(result.parts[:before], m)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // Connect until it succeeds, so such a component must accept Open while it is open.
 
 func unconnected(port any) error {
-	if connector, is := port.(ports.Connector); is {
+	if connector, is := port.(component.Connector); is {
 		return connector.Unconnected()
 	}
 	return nil
@@ -26,7 +26,7 @@ func unconnected(port any) error {
 
 // External marks a temporary failure, which the engine could not otherwise distinguish from that of a mapping around the component.
 func External(err error) error {
-	if err == nil || ports.IsContent(err) {
+	if err == nil || component.IsContent(err) {
 		return err
 	}
 	return &message.ExternalError{Err: err}
@@ -54,7 +54,7 @@ func (i *Input) Connect(ctx context.Context) (err error) {
 func (i *Input) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
 	delivery, err := i.Receive(ctx)
 	switch {
-	case errors.Is(err, ports.ErrEndOfInput):
+	case errors.Is(err, component.ErrEndOfInput):
 		return nil, nil, service.ErrEndOfInput
 	case err != nil && unconnected(i.Consumer) != nil:
 		i.connected = false
@@ -86,7 +86,7 @@ func (p processor) Process(ctx context.Context, m *service.Message) (service.Mes
 	switch {
 	case err == nil:
 		return made, nil
-	case p.verdicts && ports.IsContent(failure) && ports.RetriesServices(ctx):
+	case p.verdicts && component.IsContent(failure) && ports.CallOf(ctx).RetriesServices:
 		err = errors.New(err.Error())
 	}
 	return nil, External(err)

@@ -3,8 +3,8 @@ package secrets
 import (
 	"errors"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Error returns an error of the same kind without the secrets; nil for nil.
@@ -16,12 +16,12 @@ func (s *Secrets) Error(err error) error {
 	if fault, is := err.(*document.Fault); is { //nolint:errorlint // one that is wrapped keeps its place by Unwrap
 		return &document.Fault{File: fault.File, Line: fault.Line, What: s.Hide(fault.What)}
 	}
-	if some, is := errors.AsType[*ports.PartErrors](err); is { // the failures of the parts are shown one by one
+	if some, is := errors.AsType[*component.PartErrors](err); is { // the failures of the parts are shown one by one
 		failed := make(map[int]error, len(some.Failed))
 		for i, failure := range some.Failed {
 			failed[i] = s.Error(failure)
 		}
-		return &ports.PartErrors{Failed: failed}
+		return &component.PartErrors{Failed: failed}
 	}
 	return hidden
 }

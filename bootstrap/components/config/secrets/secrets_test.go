@@ -10,8 +10,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Whatever an adapter file calls a secret is in no error and in no line of the log, however it is written there.
@@ -49,12 +49,12 @@ third: {url: "http://u:b@there", headers: {Authorization: '${! meta("Authorizati
 			t.Error(shown)
 		}
 	}
-	wrapped := known.Error(fmt.Errorf("SECRET-2: %w", &ports.ContentError{Err: errors.New("no")}))
-	if !ports.IsContent(wrapped) {
+	wrapped := known.Error(fmt.Errorf("SECRET-2: %w", &component.ContentError{Err: errors.New("no")}))
+	if !component.IsContent(wrapped) {
 		t.Error("the kind of an error is lost")
 	}
-	parts := known.Error(&ports.PartErrors{Failed: map[int]error{1: errors.New("SECRET-2")}})
-	if some, is := errors.AsType[*ports.PartErrors](parts); !is || some.Failed[1].Error() != "***" {
+	parts := known.Error(&component.PartErrors{Failed: map[int]error{1: errors.New("SECRET-2")}})
+	if some, is := errors.AsType[*component.PartErrors](parts); !is || some.Failed[1].Error() != "***" {
 		t.Errorf("%v", parts)
 	}
 }

@@ -338,9 +338,9 @@ func FuzzParse(f *testing.F) {
 func TestTickInATakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(10*time.Minute + 3*time.Second) // The tick of 00:10:00 fell into the takeover.
-		vacancy := ports.Vacancy{Since: time.Now().Add(-4 * time.Second), Mirrored: true}
-		taken := func(c ports.Consumer, v ports.Vacancy) string {
-			must(t, c.Open(ports.WithVacancy(t.Context(), v)))
+		vacancy := component.Takeover{Since: time.Now().Add(-4 * time.Second), Mirrored: true}
+		taken := func(c ports.Consumer, v component.Takeover) string {
+			must(t, c.Open(ports.WithCall(t.Context(), func(c *ports.Call) { c.Takeover = v })))
 			id := receive(t, c).MessageID
 			must(t, c.Close(t.Context()))
 			return strings.TrimPrefix(id, "orders/files/w/consumer@2000-01-01T")
@@ -358,7 +358,7 @@ func TestTickInATakeover(t *testing.T) {
 			t.Errorf("without a mirror the next tick is %s", got)
 		}
 		time.Sleep(2 * time.Second)
-		if got := taken(newConsumer(t, config(t, "*/5 * * * *")), ports.Vacancy{}); got != "00:25:00Z" {
+		if got := taken(newConsumer(t, config(t, "*/5 * * * *")), component.Takeover{}); got != "00:25:00Z" {
 			t.Errorf("after a planned stop the next tick is %s", got)
 		}
 	})

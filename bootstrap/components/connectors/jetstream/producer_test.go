@@ -20,7 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestProduce(t *testing.T) {
@@ -231,15 +231,15 @@ func TestFence(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := say(older, "5", "7:a")
-	var fenced *ports.FencedError
-	if !errors.Is(err, ports.ErrFenced) || !errors.As(err, &fenced) || fenced.By != (cluster.Term{Number: 7, Node: "b"}) {
+	var fenced *component.FencedError
+	if !errors.Is(err, component.ErrFenced) || !errors.As(err, &fenced) || fenced.By != (component.Term{Number: 7, Node: "b"}) {
 		t.Errorf("the older master: %v, want ErrFenced by 7:b", err)
 	}
 	// The older node leads again, in a newer term, and a third is told by a number that is smaller as text.
 	if err := errors.Join(say(older, "6", "10:a"), say(older, "7", "10:a")); err != nil {
 		t.Error(err)
 	}
-	if err := say(newer, "8", "9:c"); !errors.Is(err, ports.ErrFenced) {
+	if err := say(newer, "8", "9:c"); !errors.Is(err, component.ErrFenced) {
 		t.Errorf("term 9 after term 10: %v", err)
 	}
 	// Without an election there is no term, and no fence.
@@ -314,7 +314,7 @@ func TestKeyValue(t *testing.T) {
 	if err := errors.Join(older.Produce(within(t), put("open", "m1", "1:a")), newer.Produce(within(t), put("paid", "m2", "2:b"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := older.Produce(within(t), put("open again", "m3", "1:a")); !errors.Is(err, ports.ErrFenced) {
+	if err := older.Produce(within(t), put("open again", "m3", "1:a")); !errors.Is(err, component.ErrFenced) {
 		t.Errorf("the older term: %v", err)
 	}
 	for key, want := range map[string]string{"order-1": "paid", "understudy-term": "2:b"} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A server that starts anew knows the ids of the messages that a stream still has. Where it has given them away, a repeat comes twice, so
@@ -63,7 +64,7 @@ func TestFenceOutlivesTheLimits(t *testing.T) {
 		if err := say(newer, fmt.Sprint(i), "8:b"); err != nil {
 			t.Fatal(err)
 		}
-		if err := say(older, fmt.Sprint("late ", i), "7:a"); !errors.Is(err, ports.ErrFenced) {
+		if err := say(older, fmt.Sprint("late ", i), "7:a"); !errors.Is(err, component.ErrFenced) {
 			t.Fatalf("after %d messages: %v", i+1, err)
 		}
 	}
@@ -89,7 +90,7 @@ func TestFenceAfterARest(t *testing.T) {
 	open(t, older)
 	open(t, newer)
 	say := func(p ports.Producer, g gate, id, term string) error {
-		return p.Produce(ports.WithGate(within(t), g), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
+		return p.Produce(ports.WithCall(within(t), func(c *ports.Call) { c.Leads = g.Check }), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
 	}
 	rest := func() {
 		for range 10 {
@@ -107,7 +108,7 @@ func TestFenceAfterARest(t *testing.T) {
 	if err := say(newer, leads, "3", "8:b"); err != nil {
 		t.Errorf("the newer master: %v", err)
 	}
-	if err := say(older, leads, "later", "7:a"); !errors.Is(err, ports.ErrFenced) {
+	if err := say(older, leads, "later", "7:a"); !errors.Is(err, component.ErrFenced) {
 		t.Errorf("the older master, when the newer one has written again: %v", err)
 	}
 	for _, message := range b.stored("DONE") {
@@ -125,7 +126,7 @@ func TestContentThatNoStreamTakes(t *testing.T) {
 	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: 'DONE.${! content() }'")
 	open(t, p)
 	for _, content := range []string{"a b", "", strings.Repeat("x", 2000)} {
-		if err := p.Produce(within(t), batch(content, ports.MetaMessageID, "1")); !ports.IsContent(err) {
+		if err := p.Produce(within(t), batch(content, ports.MetaMessageID, "1")); !component.IsContent(err) {
 			t.Errorf("%.10q: %v", content, err)
 		}
 	}
@@ -133,7 +134,7 @@ func TestContentThatNoStreamTakes(t *testing.T) {
 	err := p.Produce(within(t), message.NewBatch(service.MessageBatch{
 		service.NewMessage([]byte("a")), service.NewMessage([]byte("a b")), service.NewMessage([]byte("c")),
 	}))
-	if some, named := errors.AsType[*ports.PartErrors](err); !named || len(some.Failed) != 1 || !ports.IsContent(some.Failed[1]) || len(b.stored("DONE")) != 2 {
+	if some, named := errors.AsType[*component.PartErrors](err); !named || len(some.Failed) != 1 || !component.IsContent(some.Failed[1]) || len(b.stored("DONE")) != 2 {
 		t.Errorf("%v", err)
 	}
 }

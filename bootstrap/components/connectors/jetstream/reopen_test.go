@@ -8,6 +8,7 @@ import (
 	natsjs "github.com/nats-io/nats.go/jetstream"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // TestMaxPayloadLowered: the server does not announce a lower max_payload, and its error makes the library close the connection. The producer opens
@@ -27,7 +28,7 @@ func TestMaxPayloadLowered(t *testing.T) {
 		if err == nil {
 			t.Fatal("the large message was accepted")
 		}
-		if ports.IsContent(err) {
+		if component.IsContent(err) {
 			return nil
 		}
 		return err

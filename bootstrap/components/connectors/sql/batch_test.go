@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func numberedParts(n int) []string {
@@ -39,7 +40,7 @@ func TestPartsAreBatched(t *testing.T) {
 		for _, bad := range []int{1, 17, 1333, n} {
 			parts := numberedParts(n)
 			parts[bad-1] = `{"id":0,"name":"longer than the column allows"}`
-			if err := insert.Produce(t.Context(), batch("load", "7:a", parts...)); !ports.IsContent(err) || !strings.Contains(err.Error(), fmt.Sprintf("part %d:", bad)) {
+			if err := insert.Produce(t.Context(), batch("load", "7:a", parts...)); !component.IsContent(err) || !strings.Contains(err.Error(), fmt.Sprintf("part %d:", bad)) {
 				t.Errorf("part %d is bad: %v", bad, err)
 			}
 		}
@@ -71,7 +72,7 @@ func TestBatchesOfMySQL(t *testing.T) {
 		p := producer(t, "url: "+link.url, "statement: insert into items values (?, ?)", "values: [this.id, this.name]", "timeout: 10m")
 		parts := numberedParts(n)
 		parts[29] = parts[20]
-		if err := p.Produce(t.Context(), batch("m", "7:a", parts...)); !ports.IsContent(err) || !strings.Contains(err.Error(), "part 30:") {
+		if err := p.Produce(t.Context(), batch("m", "7:a", parts...)); !component.IsContent(err) || !strings.Contains(err.Error(), "part 30:") {
 			t.Errorf("a duplicate key in part 30: %v", err)
 		}
 		must(t, p.Produce(t.Context(), batch("m", "7:a", numberedParts(n)...)))
@@ -165,7 +166,7 @@ func TestResultsAreBounded(t *testing.T) {
 			endless = "select generate_series(1, 1000000000000) limit $1"
 		}
 		find := lookup(t, "url: "+s.url, "statement: "+endless, "values: [this.int64()]", "timeout: 1m")
-		if _, err := find.Process(t.Context(), batch("m", "", "1000000000000")); !ports.IsContent(err) || !strings.Contains(err.Error(), "larger than") {
+		if _, err := find.Process(t.Context(), batch("m", "", "1000000000000")); !component.IsContent(err) || !strings.Contains(err.Error(), "larger than") {
 			t.Errorf("an endless result: %v", err)
 		}
 		if got := process(t, find, "1"); !strings.HasSuffix(got[0], ":1}]") {
@@ -179,8 +180,8 @@ func TestResultsAreBounded(t *testing.T) {
 		query("create table large (id int primary key, a text, b text, done_at timestamp null)")
 		query("insert into large (id, a, b) values (1, repeat('x', 60000), repeat('y', 60000)), (2, 'x', 'y')")
 		c := consumer(t.Context(), t, "url: "+s.url, "table: large")
-		if d := receive(t, c); !strings.Contains(d.MessageID, "@2-") || !strings.Contains(fmt.Sprint(ports.MissingConnection(c)), "larger than") {
-			t.Errorf("%s, %v", d.MessageID, ports.MissingConnection(c))
+		if d := receive(t, c); !strings.Contains(d.MessageID, "@2-") || !strings.Contains(fmt.Sprint(c.Unconnected()), "larger than") {
+			t.Errorf("%s, %v", d.MessageID, c.Unconnected())
 		}
 	})
 }

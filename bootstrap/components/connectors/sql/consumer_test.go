@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Each row is a message under the name of its key, until it is marked. A row that has failed comes again.
@@ -47,7 +48,7 @@ func TestRowsAreMessages(t *testing.T) {
 			must(t, again.Settle(t.Context(), nil))
 		}
 		select {
-		case <-c.(ports.Rescanner).Rescanned():
+		case <-c.Rescanned():
 		default:
 			t.Error("it does not say that all rows were offered")
 		}
@@ -136,7 +137,7 @@ func TestLookup(t *testing.T) {
 			out, err := lookup.Process(t.Context(), batch("m", "", test.content))
 			must(t, errors.Join(err, lookup.Close(t.Context())))
 			if failure := out[0].Err(); test.failure != "" {
-				if !ports.IsContent(failure) || !strings.Contains(failure.Error(), test.failure) {
+				if !component.IsContent(failure) || !strings.Contains(failure.Error(), test.failure) {
 					t.Errorf("%s %s: %v", test.options, test.content, failure)
 				}
 				continue

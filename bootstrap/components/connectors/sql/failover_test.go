@@ -65,12 +65,12 @@ func TestFailover(t *testing.T) {
 		} else {
 			old.ask(t, "set global read_only = 1")
 		}
-		if _, err := c.Receive(t.Context()); !strings.Contains(fmt.Sprint(err), "read-only") || ports.MissingConnection(c) == nil {
-			t.Errorf("the consumer on a standby: %v, %v", err, ports.MissingConnection(c))
+		if _, err := c.Receive(t.Context()); !strings.Contains(fmt.Sprint(err), "read-only") || c.Unconnected() == nil {
+			t.Errorf("the consumer on a standby: %v, %v", err, c.Unconnected())
 		}
 		written := make(chan error, 2)
 		go func() { written <- p.Produce(t.Context(), batch("3", "7:a", "3")) }()
-		eventually(t, "the producer reports the standby", func() bool { return strings.Contains(fmt.Sprint(ports.MissingConnection(p)), "read-only") })
+		eventually(t, "the producer reports the standby", func() bool { return strings.Contains(fmt.Sprint(p.Unconnected()), "read-only") })
 		if got := site(); !strings.Contains(got, "old") {
 			t.Errorf("a query on a standby: %s", got)
 		}
@@ -83,8 +83,8 @@ func TestFailover(t *testing.T) {
 		must(t, receive(t, c).Settle(t.Context(), nil))
 		must(t, receive(t, c).Settle(t.Context(), nil))
 		eventually(t, "the query reaches the new primary", func() bool { return strings.Contains(site(), "new") })
-		if got := query("select id from events where done_at is not null order by id"); got != "3\n4" || ports.MissingConnection(c) != nil || ports.MissingConnection(p) != nil {
-			t.Errorf("%q, %v, %v", got, ports.MissingConnection(c), ports.MissingConnection(p))
+		if got := query("select id from events where done_at is not null order by id"); got != "3\n4" || c.Unconnected() != nil || p.Unconnected() != nil {
+			t.Errorf("%q, %v, %v", got, c.Unconnected(), p.Unconnected())
 		}
 
 		if old.isPostgres() { // a URL with both servers
@@ -106,13 +106,13 @@ func TestConsumerReportsMissingTable(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
 		query("drop table if exists outbox")
 		c := consumer(t.Context(), t, "url: "+s.url, "table: outbox")
-		if _, err := c.Receive(t.Context()); err == nil || ports.MissingConnection(c) == nil {
-			t.Errorf("%v, %v", err, ports.MissingConnection(c))
+		if _, err := c.Receive(t.Context()); err == nil || c.Unconnected() == nil {
+			t.Errorf("%v, %v", err, c.Unconnected())
 		}
 		newOutbox(query)
 		query("insert into outbox (id) values (1)")
 		receive(t, c)
-		must(t, ports.MissingConnection(c))
+		must(t, c.Unconnected())
 	})
 }
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // faultCase is a schema for the table f, and a statement that succeeds for the value 1 and fails for 2. Without a statement it inserts into f.
@@ -72,7 +72,7 @@ func TestContentFaults(t *testing.T) {
 					test.statement = "insert into f values ($1)"
 				}
 				p := producer(t, "url: "+url, s.statement(test.statement), "values: [this]")
-				if err := p.Produce(t.Context(), batch("bad", "7:a", "2")); !ports.IsContent(err) {
+				if err := p.Produce(t.Context(), batch("bad", "7:a", "2")); !component.IsContent(err) {
 					t.Errorf("want a content fault: %v", err)
 				}
 				must(t, p.Produce(t.Context(), batch("good", "7:a", "1")))
@@ -86,7 +86,7 @@ func TestContentFaults(t *testing.T) {
 		}
 		for _, statement := range wrong {
 			p := producer(t, "url: "+url, s.statement(statement), "values: [this]")
-			if err := p.Produce(t.Context(), batch("any", "7:a", "1", "1")); err == nil || ports.IsContent(err) {
+			if err := p.Produce(t.Context(), batch("any", "7:a", "1", "1")); err == nil || component.IsContent(err) {
 				t.Errorf("%s: %v", statement, err)
 			}
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/freeport"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func (s *server) isPostgres() bool { return s.driver == "pgx" }
@@ -192,7 +193,7 @@ func contents(t *testing.T, b ports.Batch) (texts []string) {
 		content, err := part.AsBytes()
 		must(t, err)
 		if failure := part.GetError(); failure != nil {
-			content = fmt.Appendf(nil, "error (content: %t): %v", ports.IsContent(failure), failure)
+			content = fmt.Appendf(nil, "error (content: %t): %v", component.IsContent(failure), failure)
 		}
 		texts = append(texts, string(content))
 	}

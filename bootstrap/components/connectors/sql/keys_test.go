@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func newOutbox(query func(string) string) {
@@ -57,7 +58,7 @@ func TestRowChangesInFlight(t *testing.T) {
 			must(t, first.Settle(t.Context(), nil))
 			if test.fails {
 				second := receive(t, c)
-				if !ports.IsContent(second.Fault) || second.MessageID == first.MessageID {
+				if !component.IsContent(second.Fault) || second.MessageID == first.MessageID {
 					t.Errorf("%v: %s, %v", test, second.MessageID, second.Fault)
 				}
 				must(t, second.Settle(t.Context(), nil))
@@ -81,7 +82,7 @@ func TestRowChangesInFlight(t *testing.T) {
 		newOutbox(query)
 		query("insert into outbox (id, item) values (1, 'one'), (1, 'another')")
 		c = consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
-		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || ports.MissingConnection(c) == nil || query("select count(*) from outbox") != "2" {
+		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || c.Unconnected() == nil || query("select count(*) from outbox") != "2" {
 			t.Errorf("a key that is not unique: %v", err)
 		}
 	})
@@ -89,6 +90,8 @@ func TestRowChangesInFlight(t *testing.T) {
 
 // history knows that the message of key 1 is in flight, and that those of the keys 2 and 5 are done, under the ids of version 0.2.0.
 type history struct{}
+
+func (history) Awaits(string) bool { return false }
 
 func (history) Undelivered(id string) bool { return strings.HasSuffix(id, "@1") }
 func (history) Finished(_ context.Context, id string) (bool, error) {
@@ -98,13 +101,13 @@ func (history) Finished(_ context.Context, id string) (bool, error) {
 // A message keeps the id that it began with, and beside version 0.2.0 a new one gets the id that it has there.
 func TestIDsAcrossUpgrade(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
-		for forms, want := range map[ports.Forms]string{
-			ports.PartForms: "1 2 3 4 5+digest",
-			ports.RowForms:  "1 2+digest(fails) 3+digest 4+digest 5+digest",
+		for forms, want := range map[ports.FormatVersion]string{
+			component.FormatParts: "1 2 3 4 5+digest",
+			component.FormatRows:  "1 2+digest(fails) 3+digest 4+digest 5+digest",
 		} {
 			newOutbox(query)
 			query("insert into outbox (id) values (1), (2), (3)")
-			ctx := ports.WithHistory(ports.WithForms(t.Context(), func() ports.Forms { return forms }), history{})
+			ctx := ports.WithCall(t.Context(), func(c *ports.Call) { c.Format, c.History = func() ports.FormatVersion { return forms }, history{} })
 			c := consumer(ctx, t, "url: "+s.url, "table: outbox")
 			var ids []string
 			for i := range 5 {
@@ -119,10 +122,10 @@ func TestIDsAcrossUpgrade(t *testing.T) {
 				ids = append(ids, id)
 				must(t, d.Settle(t.Context(), nil))
 			}
-			if forms == ports.PartForms { // the mirror has another digest for the short id
+			if forms == component.FormatParts { // the mirror has another digest for the short id
 				query("insert into outbox (id) values (6)")
 				first := receive(t, c)
-				must(t, first.Settle(t.Context(), ports.ErrIDReused))
+				must(t, first.Settle(t.Context(), component.ErrIDReused))
 				if second := receive(t, c); second.MessageID != first.MessageID+"-"+first.Digest {
 					t.Errorf("%s, then %s", first.MessageID, second.MessageID)
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // insert is the statement of these tests, with the placeholders of the database.
@@ -33,13 +34,13 @@ func TestEachMessageOnce(t *testing.T) {
 			must(t, produce("a", hostile))
 			must(t, produce("a ", `{"customer":"of another id"}`))
 			must(t, produce("A", `{"customer":"one","total":1}`, `{"customer":"two","total":2}`))
-			if err := produce("b", `{"customer":"good","total":1}`, `{"customer":"bad","total":-1}`); !ports.IsContent(err) || !strings.Contains(err.Error(), "part 2") {
+			if err := produce("b", `{"customer":"good","total":1}`, `{"customer":"bad","total":-1}`); !component.IsContent(err) || !strings.Contains(err.Error(), "part 2") {
 				t.Errorf("a violated check: %v", err)
 			}
-			if err := produce("c", `{"customer":"`+strings.Repeat("x", 41)+`"}`); !ports.IsContent(err) {
+			if err := produce("c", `{"customer":"`+strings.Repeat("x", 41)+`"}`); !component.IsContent(err) {
 				t.Errorf("a value that does not fit: %v", err)
 			}
-			if err := produce("d", `{}`); !ports.IsContent(err) {
+			if err := produce("d", `{}`); !component.IsContent(err) {
 				t.Errorf("a value that is missing: %v", err)
 			}
 		}
@@ -60,7 +61,7 @@ func TestFence(t *testing.T) {
 		must(t, older.Produce(t.Context(), batch("1", "9:b", "x")))
 		must(t, newer.Produce(t.Context(), batch("2", "10:a", "x")))
 		err := older.Produce(t.Context(), batch("3", "9:b", "x"))
-		if fenced, is := errors.AsType[*ports.FencedError](err); !is || fenced.By.String() != "10:a" || !errors.Is(err, ports.ErrFenced) {
+		if fenced, is := errors.AsType[*component.FencedError](err); !is || fenced.By.String() != "10:a" || !errors.Is(err, component.ErrFenced) {
 			t.Errorf("%v", err)
 		}
 		must(t, older.Produce(t.Context(), batch("4", "", "x"))) // of a node without an election
@@ -68,7 +69,7 @@ func TestFence(t *testing.T) {
 		for i := range 24 {
 			all.Go(func() {
 				err := []ports.Producer{older, newer}[i%2].Produce(t.Context(), batch(fmt.Sprintf("c%d", i), fmt.Sprintf("%d:a", 20+i/4), "x"))
-				if err != nil && !errors.Is(err, ports.ErrFenced) {
+				if err != nil && !errors.Is(err, component.ErrFenced) {
 					t.Error(err)
 				}
 			})
@@ -90,7 +91,7 @@ func TestServerIsAway(t *testing.T) {
 		s.stop()
 		produced := make(chan error, 1)
 		go func() { produced <- p.Produce(t.Context(), batch("while it is away", "30:a", "y")) }()
-		for late := time.Now().Add(20 * time.Second); ports.MissingConnection(p) == nil; {
+		for late := time.Now().Add(20 * time.Second); p.Unconnected() == nil; {
 			if time.Now().After(late) {
 				t.Fatal("nobody says that there is no connection")
 			}

@@ -53,7 +53,7 @@ func TestWorkflowUpdatesItsRow(t *testing.T) {
 		const update = "UPDATE outbox set item = concat(item, 'x')"
 		c := bridgetest.Build(t, consumerType, shared, "url: "+s.url, "table: outbox", "poll: 10ms").Consumer(nil)
 		bridgetest.Build(t, serviceType, shared, "url: "+s.url, s.statement(update))
-		must(t, c.Open(ports.WithHistory(t.Context(), history{})))
+		must(t, c.Open(ports.WithCall(t.Context(), func(c *ports.Call) { c.History = history{} })))
 		defer func() { must(t, c.Close(t.Context())) }()
 
 		// An earlier master has begun the first row and finished the second. The first one then fails once.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // sample is a value as JSON in a message, as the server's own client shows it, and as JSON when it is read back. An empty read is the same as
@@ -249,7 +249,7 @@ func checkType(t *testing.T, s *server, url, table string, typ columnType, sampl
 	must(t, p.Produce(t.Context(), batch(table, "7:a", parts...)))
 	for _, value := range typ.refused {
 		err := p.Produce(t.Context(), batch("refused", "7:a", `{"id":-1}`, `{"id":-2,"v":`+value+`}`, `{"id":-3}`))
-		if !ports.IsContent(err) || !strings.Contains(err.Error(), "part 2:") {
+		if !component.IsContent(err) || !strings.Contains(err.Error(), "part 2:") {
 			t.Errorf("%.40s: %.300v, want a content fault of part 2", value, err)
 		}
 	}

@@ -63,10 +63,10 @@ func TestServiceThatWrites(t *testing.T) {
 		if one, two, _ := strings.Cut(first, " "); again != first || one == two || !strings.HasPrefix(one, `[{"id":`) {
 			t.Errorf("%s, then %s", first, again)
 		}
-		if _, err := process("late", "7:a", "x"); !errors.Is(err, ports.ErrFenced) {
+		if _, err := process("late", "7:a", "x"); !errors.Is(err, component.ErrFenced) {
 			t.Errorf("an older master: %v", err)
 		}
-		if _, err := process("long", "8:b", "x", "longer than it may be"); !ports.IsContent(err) {
+		if _, err := process("long", "8:b", "x", "longer than it may be"); !component.IsContent(err) {
 			t.Errorf("a value that does not fit: %v", err)
 		}
 		if got := query("select count(*) from numbered"); got != "2" {

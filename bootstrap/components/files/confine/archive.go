@@ -7,7 +7,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Register replaces the file cache and the archive processor of an environment.
@@ -104,11 +104,11 @@ func ReadPath(parsed *service.ParsedConfig) (*BatchPath, error) {
 	return &BatchPath{p, templates}, errors.Join(err1, err2, err3, err4)
 }
 
-// For returns the path for part i of a batch. The error is a ports.ContentError.
+// For returns the path for part i of a batch. The error is a component.ContentError.
 func (p *BatchPath) For(batch service.MessageBatch, i int) (string, error) {
 	name, err := p.Render(func(template string) (string, error) { return batch.TryInterpolatedString(i, p.parsed[template]) })
 	if err != nil {
-		return "", &ports.ContentError{Err: err}
+		return "", &component.ContentError{Err: err}
 	}
 	return name, nil
 }

@@ -11,8 +11,8 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // order is a message with a text of its sender in the field x, and in two metadata values.
@@ -76,7 +76,7 @@ func TestPath(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := path.For(service.MessageBatch{order(t, c.text)}, 0); got != c.want || ports.IsContent(err) != (c.want == refused) {
+		if got, err := path.For(service.MessageBatch{order(t, c.text)}, 0); got != c.want || component.IsContent(err) != (c.want == refused) {
 			t.Errorf("%s with %.20q: got %.20q and %v, want %q", c.path, c.text, got, err, c.want)
 		}
 	}
@@ -114,7 +114,7 @@ func TestArchiveNames(t *testing.T) {
 		t.Error("the entry's name is left in the metadata")
 	}
 	results, err = processor.ProcessBatch(t.Context(), service.MessageBatch{order(t, "a"), order(t, "/../../b")})
-	if err != nil || len(results[0]) != 2 || !ports.IsContent(results[0][1].GetError()) {
+	if err != nil || len(results[0]) != 2 || !component.IsContent(results[0][1].GetError()) {
 		t.Errorf("a name that leaves the folder gives %v, %v", results, err)
 	}
 	if err := processor.Close(t.Context()); err != nil {

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // A gigabyte is refused without being read, once, and what comes after it goes on.
@@ -37,7 +35,7 @@ func TestConsumerRefusesWhatIsTooLarge(t *testing.T) {
 	if used := after.TotalAlloc - before.TotalAlloc; used > 16<<20 {
 		t.Errorf("%d bytes were used", used)
 	}
-	<-consumer.(ports.Rescanner).Rescanned()
+	<-consumer.Rescanned()
 	must(t, delivery.Settle(t.Context(), nil))
 	for i := range 50 { // many polls
 		write(t, join(dir, fmt.Sprint("d", i)), "x")
@@ -91,7 +89,7 @@ func TestConsumerWaitsUntilAFileIsQuiet(t *testing.T) {
 		if got := content(t, receive(t, consumer)); got != "12" || time.Since(begin) < 1900*time.Millisecond {
 			t.Errorf("delivered %q after %s", got, time.Since(begin))
 		}
-		<-consumer.(ports.Rescanner).Rescanned()
+		<-consumer.Rescanned()
 	})
 }
 

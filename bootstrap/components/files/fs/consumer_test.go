@@ -59,7 +59,7 @@ func TestConsumerDeliversAndDeletes(t *testing.T) {
 	if first.MessageID == second.MessageID || len(first.MessageID) != 32 {
 		t.Errorf("ids %q, %q", first.MessageID, second.MessageID)
 	}
-	<-consumer.(ports.Rescanner).Rescanned()
+	<-consumer.Rescanned()
 }
 
 func TestConsumerByTime(t *testing.T) {
@@ -101,7 +101,7 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 	var order []string
 	for i := range 6 {
 		select {
-		case <-next.(ports.Rescanner).Rescanned():
+		case <-next.Rescanned():
 			if i < 3 {
 				t.Fatal("rescanned before the claimed files were delivered")
 			}
@@ -115,7 +115,7 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 		}
 		must(t, delivery.Settle(t.Context(), nil))
 	}
-	<-next.(ports.Rescanner).Rescanned()
+	<-next.Rescanned()
 	if want := []string{"file0", "file1", "file2", "aaa", "file3", "file4"}; !slices.Equal(order, want) {
 		t.Errorf("order %q, want %q", order, want)
 	}
@@ -268,7 +268,7 @@ func TestConsumerLifecycle(t *testing.T) {
 	}
 	must(t, consumer.Close(t.Context()))
 	must(t, consumer.Open(t.Context()))
-	<-consumer.(ports.Rescanner).Rescanned() // nothing is there
+	<-consumer.Rescanned() // nothing is there
 	if _, err := consumer.Receive(ended()); !errors.Is(err, context.Canceled) {
 		t.Errorf("receive with a context that has ended: %v", err)
 	}
@@ -284,7 +284,7 @@ func TestConsumerLifecycle(t *testing.T) {
 	if again.MessageID != late.MessageID {
 		t.Error("another id after it was opened again")
 	}
-	<-consumer.(ports.Rescanner).Rescanned()
+	<-consumer.Rescanned()
 	must(t, late.Settle(t.Context(), nil))
 	must(t, again.Settle(t.Context(), nil))
 	must(t, consumer.Close(t.Context()))
@@ -320,7 +320,7 @@ func TestConsumerFolder(t *testing.T) {
 		}()
 		time.Sleep(10 * missing.Poll)
 		synctest.Wait()
-		if ports.MissingConnection(consumer) == nil {
+		if consumer.Unconnected() == nil {
 			t.Error("the folder is gone, and the consumer does not say so")
 		}
 		must(t, os.MkdirAll(join(dir, "elsewhere"), 0o755))
@@ -331,7 +331,7 @@ func TestConsumerFolder(t *testing.T) {
 		if got := content(t, delivery); got != "back" {
 			t.Errorf("delivered %q", got)
 		}
-		if err := ports.MissingConnection(consumer); err != nil {
+		if err := consumer.Unconnected(); err != nil {
 			t.Error("the folder is back, but:", err)
 		}
 		if n := out.count("folder cannot be listed"); n != 1 {

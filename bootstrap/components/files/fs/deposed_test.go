@@ -28,7 +28,7 @@ func receiveDeposed(t *testing.T, dir string, shut func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
-	ctx = ports.WithGate(ctx, lateGate{shut: shut, cancel: cancel})
+	ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Leads = lateGate{shut: shut, cancel: cancel}.Check })
 	if _, err := openConsumer(t, consumerConfig(dir)).Receive(ctx); err == nil {
 		t.Error("a file is delivered although the gate is shut")
 	}

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func namedAs(t testing.TB, dir, name string) producerSetup {
@@ -66,7 +66,7 @@ func TestAppend(t *testing.T) {
 	// A newer master writes, and the old one is kept out.
 	newer := openProducer(t, config)
 	must(t, newer.Produce(t.Context(), outgoing("n", "2:b", "new")))
-	if err := producer.Produce(t.Context(), outgoing("old", "1:a", "old")); !errors.Is(err, ports.ErrFenced) {
+	if err := producer.Produce(t.Context(), outgoing("old", "1:a", "old")); !errors.Is(err, component.ErrFenced) {
 		t.Errorf("an old master: %v", err)
 	}
 	if strings.Contains(read(t, join(dir, "log-1.txt")), "old") {

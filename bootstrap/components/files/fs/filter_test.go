@@ -59,7 +59,7 @@ func TestFilter(t *testing.T) {
 			if got := delivered(t, consumer, len(test.want)); !slices.Equal(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
-			<-consumer.(ports.Rescanner).Rescanned()
+			<-consumer.Rescanned()
 		})
 	}
 	for _, bad := range []string{"", "[", "{a", "regexp:("} {
@@ -267,7 +267,7 @@ func TestTooLargeIsMovedAway(t *testing.T) {
 	if got := content(t, receive(t, consumer)); got != "small" {
 		t.Errorf("got %q", got)
 	}
-	<-consumer.(ports.Rescanner).Rescanned()
+	<-consumer.Rescanned()
 	expectNames(t, join(dir, "large"), "a", "b")
 	write(t, join(dir, "in", "a"), "large again, other")
 	write(t, join(dir, "in", "d"), "next")

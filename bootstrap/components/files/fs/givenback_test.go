@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // history knows one message in flight and one that is done. Its first answers about the latter are the failures.
@@ -14,6 +15,8 @@ type history struct {
 	undelivered, finished string
 	failures              []error
 }
+
+func (*history) Awaits(string) bool { return false }
 
 func (h *history) Undelivered(id string) bool { return id == h.undelivered }
 
@@ -42,10 +45,10 @@ func giveBack(t *testing.T, dir string) {
 }
 
 // succeed opens the consumer of the next master.
-func succeed(t *testing.T, dir string, forms ports.Forms, known *history) ports.Consumer {
+func succeed(t *testing.T, dir string, forms ports.FormatVersion, known *history) ports.Consumer {
 	t.Helper()
 	consumer := newConsumer(t, consumerConfig(dir))
-	must(t, consumer.Open(ports.WithHistory(ports.WithForms(t.Context(), func() ports.Forms { return forms }), known)))
+	must(t, consumer.Open(ports.WithCall(t.Context(), func(c *ports.Call) { c.Format, c.History = func() ports.FormatVersion { return forms }, known })))
 	t.Cleanup(func() { must(t, consumer.Close(context.Background())) })
 	return consumer
 }
@@ -55,7 +58,7 @@ func TestGivenBackInFlight(t *testing.T) {
 	dir := t.TempDir()
 	id := claimedByReleased(t, dir)
 	write(t, join(dir, "a"), "new")
-	next := succeed(t, dir, ports.NewestForms, &history{undelivered: id})
+	next := succeed(t, dir, component.FormatNewest, &history{undelivered: id})
 	giveBack(t, dir)
 	if again := receive(t, next); again.MessageID != id {
 		t.Errorf("%q comes before what was in flight", content(t, again))
@@ -85,7 +88,7 @@ func TestGivenBackDone(t *testing.T) {
 			if !test.afterListing {
 				giveBack(t, dir)
 			}
-			next := succeed(t, dir, ports.ReleasedForms, &history{finished: id, failures: test.failures})
+			next := succeed(t, dir, component.FormatInitial, &history{finished: id, failures: test.failures})
 			if test.afterListing {
 				giveBack(t, dir)
 			}
@@ -102,7 +105,7 @@ func TestSentAgainIsNotGivenBack(t *testing.T) {
 		dir := t.TempDir()
 		id := claimedByReleased(t, dir)
 		giveBack(t, dir)
-		if receive(t, succeed(t, dir, ports.NewestForms, &history{finished: id})).MessageID == id {
+		if receive(t, succeed(t, dir, component.FormatNewest, &history{finished: id})).MessageID == id {
 			t.Error("it is taken for the message that is done")
 		}
 	})
@@ -110,7 +113,7 @@ func TestSentAgainIsNotGivenBack(t *testing.T) {
 		dir := t.TempDir()
 		id := claimedByReleased(t, dir)
 		must(t, os.Rename(join(dir, "b.wip"), join(dir, ".kept")))
-		next := succeed(t, dir, ports.ReleasedForms, &history{finished: id})
+		next := succeed(t, dir, component.FormatInitial, &history{finished: id})
 		for _, name := range []string{"first pass", "second pass"} {
 			write(t, join(dir, name), "other")
 			must(t, receive(t, next).Settle(t.Context(), nil))
@@ -153,5 +156,5 @@ func TestMessageInFlightIsDeliveredFirst(t *testing.T) {
 	s.put("a", "claimed ahead")
 	receive(t, old)
 	must(t, old.Close(t.Context()))
-	s.consume(succeed(t, join(s.dir, "in"), ports.NewestForms, &history{undelivered: id}), "first", "claimed ahead")
+	s.consume(succeed(t, join(s.dir, "in"), component.FormatNewest, &history{undelivered: id}), "first", "claimed ahead")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/internal/osfile"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestProducerWritesAndNotes(t *testing.T) {
@@ -156,8 +157,8 @@ func TestProducerSaysWhichPartsAreMissing(t *testing.T) {
 	must(t, os.WriteFile(join(dir, "c"), nil, 0o600)) // where a folder is to be
 	batch := outgoing("id", "7:a", "a", "..", "b", "c", "d")
 	err := producer.Produce(t.Context(), batch)
-	parts, named := errors.AsType[*ports.PartErrors](err)
-	if !named || !slices.Equal(slices.Sorted(maps.Keys(parts.Failed)), []int{1, 3, 4}) || !ports.IsContent(parts.Failed[1]) || ports.IsContent(parts.Failed[3]) {
+	parts, named := errors.AsType[*component.PartErrors](err)
+	if !named || !slices.Equal(slices.Sorted(maps.Keys(parts.Failed)), []int{1, 3, 4}) || !component.IsContent(parts.Failed[1]) || component.IsContent(parts.Failed[3]) {
 		t.Fatal(err)
 	}
 	must(t, os.Remove(join(dir, "c")))
@@ -367,7 +368,7 @@ func TestNamesOfPartsMeetNoOtherMessage(t *testing.T) {
 	producer := openProducer(t, producerConfig(dir))
 	must(t, producer.Produce(t.Context(), outgoing("1001", "1:a", "first", "second")))
 	must(t, producer.Produce(t.Context(), outgoing("1001-2", "1:a", "another order")))
-	released := ports.WithForms(t.Context(), func() ports.Forms { return ports.ReleasedForms })
+	released := ports.WithCall(t.Context(), func(call *ports.Call) { call.Format = func() ports.FormatVersion { return component.FormatInitial } })
 	must(t, producer.Produce(released, outgoing("1000", "1:a", "first", "second")))
 	expectNames(t, dir, "1000-1", "1000-2", "1001!%2F1", "1001!%2F2", "1001-2")
 }

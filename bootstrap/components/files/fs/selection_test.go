@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 func TestHiddenFilesAndMinimumAge(t *testing.T) {
@@ -24,7 +22,7 @@ func TestHiddenFilesAndMinimumAge(t *testing.T) {
 	if got, want := delivered(t, consumer, 2), []string{".old", "old"}; !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
-	<-consumer.(ports.Rescanner).Rescanned()
+	<-consumer.Rescanned()
 	write(t, join(dir, "z"), "z")
 	must(t, os.Chtimes(join(dir, "z"), old, old))
 	if got := delivered(t, consumer, 1); got[0] != "z" {

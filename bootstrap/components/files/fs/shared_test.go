@@ -133,7 +133,7 @@ func TestStream(t *testing.T) {
 	s.put("a", "larger than max-size")
 	delivery := receive(t, s.consumer("stream: true, max-size: 4"))
 	// The next master gets the message from the mirror.
-	payload, err := message.Codec{}.Marshal([]ports.Batch{delivery.Batch}, ports.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{delivery.Batch}, component.FormatNewest)
 	must(t, err)
 	batches, err := message.Codec{}.Unmarshal(payload)
 	must(t, err)
@@ -161,13 +161,13 @@ func TestLargeFileIsStreamedByDefault(t *testing.T) {
 	for _, c := range []struct {
 		options   string
 		mayStream bool
-		forms     ports.Forms
+		forms     ports.FormatVersion
 		streamed  bool
 	}{
-		{"", true, ports.NewestForms, true}, {"after: keep", true, ports.NewestForms, true},
-		{"", false, ports.NewestForms, false}, {"", true, ports.PartForms, false}, {"after: keep", true, ports.PartForms, false},
-		{"max-size: 60MiB", true, ports.NewestForms, false}, {"stream: false", true, ports.NewestForms, false},
-		{"shared: false", true, ports.NewestForms, false}, {"charset: utf-8", true, ports.NewestForms, false},
+		{"", true, component.FormatNewest, true}, {"after: keep", true, component.FormatNewest, true},
+		{"", false, component.FormatNewest, false}, {"", true, component.FormatParts, false}, {"after: keep", true, component.FormatParts, false},
+		{"max-size: 60MiB", true, component.FormatNewest, false}, {"stream: false", true, component.FormatNewest, false},
+		{"shared: false", true, component.FormatNewest, false}, {"charset: utf-8", true, component.FormatNewest, false},
 	} {
 		s := newSite(t)
 		s.env.MayStream = c.mayStream
@@ -175,7 +175,7 @@ func TestLargeFileIsStreamedByDefault(t *testing.T) {
 		must(t, os.Truncate(join(s.dir, "in", "a"), 61<<20))
 		s.put("b", "small")
 		consumer := bridgetest.Build(t, consumerType, s.env, "{directory: in, quiet: 0s, poll: 10ms, "+c.options+"}").Consumer(nil)
-		must(t, consumer.Open(ports.WithForms(t.Context(), func() ports.Forms { return c.forms })))
+		must(t, consumer.Open(ports.WithCall(t.Context(), func(call *ports.Call) { call.Format = func() ports.FormatVersion { return c.forms } })))
 		if c.streamed {
 			if batch, _ := receive(t, consumer).Batch.(*message.Batch); !batch.ByReference() {
 				t.Errorf("%+v: the large file is not streamed", c)
@@ -241,7 +241,7 @@ func TestBacklog(t *testing.T) {
 	consumer := s.consumer("filter: '*.csv'")
 	receive(t, consumer)
 	for ctx := within(t); ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		if backlog, known := consumer.(ports.Backlogger).Backlog(); known {
+		if backlog, known := consumer.Backlog(); known {
 			if backlog.Messages != 2 || !backlog.Oldest.Equal(old) {
 				t.Errorf("backlog %+v", backlog)
 			}

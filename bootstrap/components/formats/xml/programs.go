@@ -10,7 +10,6 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/program"
@@ -196,7 +195,7 @@ func parseForProgram(m *service.Message) (*dom.Document, error) {
 func classify(step string, err error) error {
 	err = fmt.Errorf("%s: %w", step, err)
 	if _, is := errors.AsType[*program.DocumentError](err); is {
-		return &ports.ContentError{Err: err}
+		return &component.ContentError{Err: err}
 	}
 	return &message.ExternalError{Err: err}
 }

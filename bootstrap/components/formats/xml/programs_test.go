@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/internal/xmltest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func schema(body string) string {
@@ -51,7 +51,7 @@ func folder(t *testing.T, files map[string]string) string {
 func outcome(ctx context.Context, p native.Each, content string) string {
 	results, err := apply(ctx, p, content)
 	switch {
-	case ports.IsContent(err):
+	case component.IsContent(err):
 		return "content: " + err.Error()
 	case err != nil:
 		return "external: " + err.Error()
@@ -228,7 +228,7 @@ func TestProgramFailuresAreNotContentFaults(t *testing.T) {
 	expectOutcome(t, impatient, "<a/>", "external: did not finish within 300ms")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := apply(ended, p, "<a/>"); !errors.Is(err, context.Canceled) || ports.IsContent(err) {
+	if _, err := apply(ended, p, "<a/>"); !errors.Is(err, context.Canceled) || component.IsContent(err) {
 		t.Errorf("after the end of the context: %v", err)
 	}
 	if err := os.Remove(script); err != nil {

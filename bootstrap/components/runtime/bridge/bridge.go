@@ -45,11 +45,7 @@ func Build(definition component.Definition, config *component.Config, env compon
 // Consumer returns the port of a consumer. memory may be nil.
 func (in *Instance) Consumer(memory *budget.Budget) ports.Consumer {
 	source, _ := in.Component.(component.Consumer) // Build has checked the kind
-	c := &consumer{port: port{in}, source: source, memory: memory}
-	if rescanner, is := source.(component.Rescanner); is {
-		return rescanningConsumer{c, rescanner}
-	}
-	return c
+	return &consumer{port: port{in}, source: source, memory: memory}
 }
 
 // Service returns the port of a service.
@@ -79,7 +75,7 @@ func (p port) Open(ctx context.Context) error {
 // Close closes the component.
 func (p port) Close(ctx context.Context) error { return p.failure(p.in.Component.Close(ctx)) }
 
-// Unconnected implements ports.Connector.
+// Unconnected returns why there is no connection, or nil.
 func (p port) Unconnected() error {
 	if connector, is := p.in.Component.(component.Connector); is {
 		return connector.Unconnected()

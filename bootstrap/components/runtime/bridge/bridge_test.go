@@ -110,17 +110,17 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 		err error
 		is  func(error) bool
 	}{
-		"temporary": {errors.New("down"), func(err error) bool { return !ports.IsContent(err) && err.Error() == path+": down" }},
-		"content":   {fmt.Errorf("wrapped: %w", bad), ports.IsContent},
-		"not sent":  {component.ErrNotSent, func(err error) bool { return errors.Is(err, ports.ErrNotSent) }},
+		"temporary": {errors.New("down"), func(err error) bool { return !component.IsContent(err) && err.Error() == path+": down" }},
+		"content":   {fmt.Errorf("wrapped: %w", bad), component.IsContent},
+		"not sent":  {component.ErrNotSent, func(err error) bool { return errors.Is(err, component.ErrNotSent) }},
 		"postponed": {&component.RetryError{After: time.Hour, Err: errors.New("busy")}, func(err error) bool { return ports.RetryAfter(err) == time.Hour }},
 		"fenced": {component.Fenced(component.Term{Number: 4, Node: "b"}), func(err error) bool {
-			fenced, is := errors.AsType[*ports.FencedError](err)
-			return is && fenced.By.String() == "4:b" && errors.Is(err, ports.ErrFenced)
+			fenced, is := errors.AsType[*component.FencedError](err)
+			return is && fenced.By.String() == "4:b" && errors.Is(err, component.ErrFenced)
 		}},
 		"one part": {&component.PartErrors{Failed: map[int]error{1: bad}}, func(err error) bool {
-			parts, is := errors.AsType[*ports.PartErrors](err)
-			return is && len(parts.Failed) == 1 && ports.IsContent(parts.Failed[1])
+			parts, is := errors.AsType[*component.PartErrors](err)
+			return is && len(parts.Failed) == 1 && component.IsContent(parts.Failed[1])
 		}},
 		// The engine would take both parts for delivered.
 		"a part that does not exist": {&component.PartErrors{Failed: map[int]error{2: bad}}, isMisuse},
@@ -134,8 +134,8 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 }
 
 func isMisuse(err error) bool {
-	_, named := errors.AsType[*ports.PartErrors](err)
-	return !named && !ports.IsContent(err) && strings.Contains(err.Error(), "report that to its author")
+	_, named := errors.AsType[*component.PartErrors](err)
+	return !named && !component.IsContent(err) && strings.Contains(err.Error(), "report that to its author")
 }
 
 func TestServiceChangesSplitsFiltersAndFails(t *testing.T) {
@@ -170,7 +170,7 @@ func TestServiceChangesSplitsFiltersAndFails(t *testing.T) {
 		if got, want := show(t, out[0]), `a= a2=7!step/11 c=old {"d":1,"n":12345678901234567890}=old`; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		if failures := out[0].Failures(); len(failures) != 1 || failures[0].Part != 2 || failures[0].From != 2 || !ports.IsContent(failures[0].Err) {
+		if failures := out[0].Failures(); len(failures) != 1 || failures[0].Part != 2 || failures[0].From != 2 || !component.IsContent(failures[0].Err) {
 			t.Errorf("failures: %+v", failures)
 		}
 	}
@@ -203,7 +203,7 @@ func TestConsumerIDsAndSettlement(t *testing.T) {
 	if err != nil || delivery.MessageID != path+"@1" || consumer.Redelivers() {
 		t.Fatalf("%+v, %v", delivery, err)
 	}
-	for given, want := range map[error]error{nil: nil, ports.ErrGateShut: component.ErrHandover, ports.ErrIDReused: component.ErrIDReused} {
+	for given, want := range map[error]error{nil: nil, ports.ErrGateShut: component.ErrHandover, component.ErrIDReused: component.ErrIDReused} {
 		if err := delivery.Settle(t.Context(), given); err != nil || !errors.Is(settled, want) {
 			t.Errorf("%v became %v, %v", given, settled, err)
 		}

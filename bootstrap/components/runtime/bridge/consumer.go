@@ -22,28 +22,23 @@ type consumer struct {
 	opened atomic.Pointer[host]
 }
 
-type rescanningConsumer struct {
-	*consumer
-	component.Rescanner
-}
-
 // Open implements ports.Consumer.
 func (c *consumer) Open(ctx context.Context) error {
-	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
+	h := &host{in: c.in, ctx: ctx, opened: ctx, memory: c.memory}
 	c.opened.Store(h)
 	return c.failure(c.source.Open(component.WithHost(ctx, h)))
 }
 
 // Receive implements ports.Consumer.
 func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
-	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
+	h := &host{in: c.in, ctx: ctx, opened: ctx, memory: c.memory}
 	if opened := c.opened.Load(); opened != nil {
 		h.opened = opened.opened
 	}
 	from, err := c.source.Receive(component.WithHost(ctx, h))
 	switch {
 	case errors.Is(err, component.ErrEndOfInput):
-		return nil, ports.ErrEndOfInput
+		return nil, component.ErrEndOfInput
 	case err != nil:
 		return nil, c.failure(err)
 	case from == nil:
@@ -51,9 +46,6 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
 	delivery.Redelivered = from.Redelivered
-	if component.IsContent(from.Fault) {
-		delivery.Fault = &ports.ContentError{Err: from.Fault}
-	}
 	if reserved, is := from.Reservation.(*budget.Reservation); is {
 		delivery.Memory = reserved
 	} else if from.Reservation != nil {
@@ -107,14 +99,14 @@ func (c *consumer) replier(
 	parts service.MessageBatch, from *component.Delivery, settle func(context.Context, error) error,
 ) (service.MessageBatch, func(context.Context, error) error) {
 	parts, replies := parts.WithSyncResponseStore()
-	var made atomic.Pointer[ports.Response]
-	message.AttachResponder(parts, func(response ports.Response) { made.Store(&response) })
+	var made atomic.Pointer[component.Response]
+	message.AttachResponder(parts, func(response component.Response) { made.Store(&response) })
 	reply, respond := from.Reply, from.Respond // from has the content, which the engine may be done with long before
 	return parts, func(ctx context.Context, failure error) error {
 		switch response, messages := made.Load(), slices.Concat(replies.Read()...); {
 		case failure != nil:
 		case response != nil && respond != nil:
-			respond(ctx, component.Response(*response))
+			respond(ctx, *response)
 		case response != nil:
 			reply(c.in.Export(ctx, service.MessageBatch{service.NewMessage(response.Content)}))
 		case len(messages) > 0 && reply != nil:
@@ -139,13 +131,20 @@ func (c *consumer) settler(settle func(context.Context, error) error) func(conte
 // Redelivers implements ports.Consumer.
 func (c *consumer) Redelivers() bool { return c.capabilities().Redelivers }
 
-// Backlog implements ports.Backlogger.
-func (c *consumer) Backlog() (ports.Backlog, bool) {
-	if backlogger, is := c.source.(component.Backlogger); is {
-		backlog, measured := backlogger.Backlog()
-		return ports.Backlog(backlog), measured
+// Rescanned implements ports.Consumer.
+func (c *consumer) Rescanned() <-chan struct{} {
+	if rescanner, is := c.source.(component.Rescanner); is {
+		return rescanner.Rescanned()
 	}
-	return ports.Backlog{}, false
+	return nil
+}
+
+// Backlog implements ports.Consumer.
+func (c *consumer) Backlog() (component.Backlog, bool) {
+	if backlogger, is := c.source.(component.Backlogger); is {
+		return backlogger.Backlog()
+	}
+	return component.Backlog{}, false
 }
 
 // messageID returns the id under which the cluster knows a message that has this id in its source.

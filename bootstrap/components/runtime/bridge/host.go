@@ -12,22 +12,19 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The public formats are the engine's. This does not compile if only one side gets a new one.
-var _ = [1]struct{}{}[component.FormatNewest-component.Format(ports.NewestForms)]
-
-// host answers a component from the values that the engine puts into contexts.
+// host answers a component from the ports.Call of the engine.
 type host struct {
 	in *Instance
-	// call is the context of the current call. opened is that of Open for a consumer, and call for others. Only their values are used.
-	call, opened context.Context
-	memory       *budget.Budget
+	// ctx is the context of the current call. opened is that of Open for a consumer, and ctx for others. Only their values are used.
+	ctx, opened context.Context
+	memory      *budget.Budget
 	// messages are those of the call, by Message.Origin. grown is what Reserve has added to the reservation of their message.
 	messages service.MessageBatch
 	grown    atomic.Int64
 }
 
 func (in *Instance) newHost(ctx context.Context, messages service.MessageBatch) *host {
-	return &host{in: in, call: ctx, opened: ctx, messages: messages}
+	return &host{in: in, ctx: ctx, opened: ctx, messages: messages}
 }
 
 func (h *host) attach(ctx context.Context) context.Context { return component.WithHost(ctx, h) }
@@ -66,24 +63,19 @@ func (h *host) Reply(parts []*component.Message) error {
 	return batch.AddSyncResponse()
 }
 
-func (h *host) Respond(response component.Response) { ports.Respond(h.call, ports.Response(response)) }
+func (h *host) Respond(response component.Response) { ports.CallOf(h.ctx).Respond(response) }
 
 func (h *host) Retrying(failure error, pause time.Duration) {
 	if failure != nil {
-		ports.TriesAgain(h.call, failure, pause)
+		ports.CallOf(h.ctx).Retrying(failure, pause)
 	}
 }
 
-func (h *host) Leads() error {
-	if err := ports.StillLeads(h.call); err != nil {
-		return &alsoError{err, component.ErrNotLeading}
-	}
-	return nil
-}
+func (h *host) Leads() error { return ports.CallOf(h.ctx).Leads() }
 
-func (h *host) Stopping() context.Context { return ports.Stopping(h.call) }
+func (h *host) Stopping() context.Context { return ports.CallOf(h.ctx).Stopping }
 
-func (h *host) Draining() bool { return ports.IsLast(h.call) }
+func (h *host) Draining() bool { return ports.CallOf(h.ctx).Draining }
 
 func (h *host) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
 	if h.messages == nil {
@@ -102,49 +94,42 @@ type growth struct{ h *host }
 func (growth) Release() {}
 
 func (g growth) Grow(ctx context.Context, bytes int64) error {
-	waiting, cancel := context.WithCancel(g.h.call) // it has the reservation
+	waiting, cancel := context.WithCancel(g.h.ctx) // it has the reservation
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	err := budget.Grow(waiting, bytes) //nolint:contextcheck // ctx ends it
-	switch {
-	case err == nil:
+	if err == nil {
 		g.h.grown.Add(bytes)
-	case ports.IsContent(err):
-		return component.Content(err)
 	}
 	return err
 }
 
-func (h *host) Format() component.Format { return component.Format(ports.FormsIn(h.opened)()) }
+func (h *host) Format() component.Format { return ports.CallOf(h.opened).Format() }
 
 func (h *host) InFlight(id string) bool {
-	return ports.HistoryIn(h.opened).Undelivered(h.in.messageID(id))
+	return ports.CallOf(h.opened).History.Undelivered(h.in.messageID(id))
 }
 
 // Awaits implements component.Awaiter.
 func (h *host) Awaits(id string) bool {
-	awaiter, is := ports.HistoryIn(h.opened).(component.Awaiter)
-	return is && awaiter.Awaits(h.in.messageID(id))
+	return ports.CallOf(h.opened).History.Awaits(h.in.messageID(id))
 }
 
 func (h *host) Finished(ctx context.Context, id string) (bool, error) {
-	return ports.HistoryIn(h.opened).Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
+	return ports.CallOf(h.opened).History.Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
 }
 
-func (h *host) Takeover() component.Takeover {
-	vacancy := ports.VacancyIn(h.opened)
-	return component.Takeover{Since: vacancy.Since, Mirrored: vacancy.Mirrored}
-}
+func (h *host) Takeover() component.Takeover { return ports.CallOf(h.opened).Takeover }
 
 func (h *host) LoadState(context.Context) (string, error) {
-	if memory := ports.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
+	if memory := ports.CallOf(h.opened).Memory; memory != nil { //nolint:contextcheck // opened only holds the memory
 		return memory.Recall(h.in.env.Path), nil
 	}
 	return "", nil
 }
 
 func (h *host) SaveState(ctx context.Context, state string) error {
-	if memory := ports.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
+	if memory := ports.CallOf(h.opened).Memory; memory != nil { //nolint:contextcheck // opened only holds the memory
 		return memory.Remember(ctx, h.in.env.Path, state)
 	}
 	return nil

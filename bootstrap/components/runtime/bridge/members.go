@@ -56,11 +56,11 @@ func (g *group) Idempotent() bool {
 	return g.capabilities().RemovesDuplicates && !slices.ContainsFunc(g.members, func(member Member) bool { return !member.Idempotent() })
 }
 
-// Unconnected implements ports.Connector.
+// Unconnected returns why there is no connection, or nil.
 func (g *group) Unconnected() error {
 	errs := []error{g.port.Unconnected()}
 	for _, member := range g.members {
-		errs = append(errs, ports.MissingConnection(member.Producer))
+		errs = append(errs, member.Producer.Unconnected())
 	}
 	return errors.Join(errs...)
 }
@@ -83,7 +83,7 @@ func (g *group) Produce(ctx context.Context, batch ports.Batch) error {
 	if err == nil {
 		return call.unanswered
 	}
-	parts, named := errors.AsType[*ports.PartErrors](err)
+	parts, named := errors.AsType[*component.PartErrors](err)
 	if !named {
 		return withReceipts(err, receipts...)
 	}
@@ -97,7 +97,7 @@ func (g *group) Produce(ctx context.Context, batch ports.Batch) error {
 
 // withReceipts marks the refusal of parts that a member has accepted.
 func withReceipts(err error, receipts ...*component.Receipt) error {
-	if ports.IsContent(err) && slices.ContainsFunc(receipts, func(receipt *component.Receipt) bool { return receipt.Accepted > 0 }) {
+	if component.IsContent(err) && slices.ContainsFunc(receipts, func(receipt *component.Receipt) bool { return receipt.Accepted > 0 }) {
 		return &partlyDeliveredError{err}
 	}
 	return err
@@ -123,7 +123,7 @@ type groupCall struct {
 }
 
 func (h *host) Members() (members []component.Member) {
-	if call, found := h.call.Value(groupCallKey{h.in}).(*groupCall); found {
+	if call, found := h.ctx.Value(groupCallKey{h.in}).(*groupCall); found {
 		for _, member := range call.group.members {
 			members = append(members, calledMember{call, member})
 		}
@@ -153,7 +153,7 @@ func (m calledMember) Produce(ctx context.Context, parts []*component.Message) e
 		m.unanswered = err
 		return nil
 	}
-	return memberFailure(err)
+	return err
 }
 
 // batchOf returns the engine's messages for some parts of the call, so that they keep their parsed content, stream and place.

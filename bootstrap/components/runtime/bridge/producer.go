@@ -36,13 +36,13 @@ func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, ad
 		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
 			metadata = metadataOf(m)
 		}
-		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, ports.NewestForms)
+		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, component.FormatNewest)
 		if name := p.in.Spec.KeyMetadata; name != "" {
 			m.MetaSetMut(name, key)
 		}
 		part.Key, part.PossibleDuplicate = key, message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
 		part.Index, part.Total = message.PlaceOf(messages, i)
-		if part.Term, err = parseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
+		if part.Term, err = component.ParseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
 			return p.failure(err)
 		}
 		if p.in.traits.Streams && message.IsByReference(m) { // package guard keeps such a part from other producers
@@ -55,7 +55,7 @@ func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, ad
 		}
 		parts[i] = part
 	}
-	if workflow := ports.GatheringOf(ctx); workflow != nil && p.in.traits.Gathers > 0 {
+	if workflow := ports.CallOf(ctx).Gathering; workflow.Last() != nil && p.in.traits.Gathers > 0 {
 		ctx = component.WithGathering(ctx, workflow)
 	}
 	p.in.evaluate(messages, parts)
@@ -70,7 +70,7 @@ func (p *producer) Streams() bool { return p.in.traits.Streams }
 func reportAnswers(ctx context.Context, parts []*component.Message) {
 	for _, part := range parts {
 		if part != nil && part.Answer != "" {
-			ports.ReportAnswer(ctx, part.Answer)
+			ports.CallOf(ctx).Answer(part.Answer)
 		}
 	}
 }
@@ -112,12 +112,4 @@ func equal(a, b any) bool {
 		return b == text
 	}
 	return reflect.DeepEqual(a, b)
-}
-
-func parseTerm(text string) (component.Term, error) {
-	if text == "" {
-		return component.Term{}, nil
-	}
-	term, err := ports.ParseTerm(text)
-	return component.Term(term), err
 }

@@ -28,10 +28,10 @@ type Service struct {
 	open    atomic.Bool
 }
 
-// Pure implements ports.PureService.
+// Pure implements ports.Service.
 func (s *Service) Pure() bool { return s.capabilities().Pure }
 
-// Merges implements ports.MergingService.
+// Merges implements ports.Service.
 func (s *Service) Merges() bool { return s.in.Spec.Merges }
 
 func (s *Service) ensureOpen(ctx context.Context) error {
@@ -90,7 +90,7 @@ func (s *Service) Run(
 	if err := s.ensureOpen(ctx); err != nil {
 		return nil, err
 	}
-	parts, err := s.exportAll(ports.AttemptOf(ctx), given, indexes, total)
+	parts, err := s.exportAll(ports.CallOf(ctx).Attempt, given, indexes, total)
 	if err != nil {
 		return nil, s.failure(err)
 	}
@@ -104,7 +104,7 @@ func (s *Service) Run(
 }
 
 func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
-	term, err := parseTerm(attempt.Term)
+	term, err := component.ParseTerm(attempt.Term)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ const (
 	fieldParts   = 1
 )
 
-func marshalPart(message *service.Message, forms ports.Forms) (*mirrorv1.PayloadPart, error) {
+func marshalPart(message *service.Message, format ports.FormatVersion) (*mirrorv1.PayloadPart, error) {
 	content, err := message.AsBytes()
 	if err == nil && len(content) == 0 && message.HasStructured() { // Benthos returns no bytes for a value that JSON cannot hold
 		value, _ := message.AsStructured()
@@ -40,7 +40,7 @@ func marshalPart(message *service.Message, forms ports.Forms) (*mirrorv1.Payload
 	if err != nil {
 		return nil, fmt.Errorf("content: %w", err)
 	}
-	part := &mirrorv1.PayloadPart{Content: content, Types: typesOf(message, forms)}
+	part := &mirrorv1.PayloadPart{Content: content, Types: typesOf(message, format)}
 	if failure := message.GetError(); failure != nil {
 		part.Failed, part.Error = true, []byte(redact.ErrorText(failure))
 	}
@@ -110,24 +110,24 @@ func unmarshalBatch(data []byte) (service.MessageBatch, error) {
 	return messages, err
 }
 
-// Forms returns the format version of a payload, which is stored at its end.
-func (Codec) Forms(data []byte) (forms ports.Forms) {
+// Format returns the format version of a payload, which is stored at its end.
+func (Codec) Format(data []byte) (format ports.FormatVersion) {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {
-			return forms
+			return format
 		}
 		data = data[n:]
 		if number == fieldForms && kind == protowire.VarintType {
 			value, _ := protowire.ConsumeVarint(data)
-			forms = ports.Forms(value)
+			format = ports.FormatVersion(value)
 		}
 		if n = protowire.ConsumeFieldValue(number, kind, data); n < 0 {
-			return forms
+			return format
 		}
 		data = data[n:]
 	}
-	return forms
+	return format
 }
 
 // Parts counts the parts of a payload without reading what is in them. It stops at the first error.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -17,7 +18,7 @@ func TestUnmarshalOfTruncatedPayloads(t *testing.T) {
 	part.MetaSetMut("key", "value")
 	payload, err := message.Codec{}.Marshal([]ports.Batch{
 		message.NewBatch(service.MessageBatch{part, part}), message.NewBatch(nil), message.NewBatch(service.MessageBatch{part}),
-	}, ports.NewestForms)
+	}, component.FormatNewest)
 	must(t, err)
 	for end := range len(payload) + 1 {
 		var want mirrorv1.Payload

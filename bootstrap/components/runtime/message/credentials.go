@@ -11,11 +11,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 )
 
-var (
-	_ ports.CredentialCarrier = (*Batch)(nil)
-	_ ports.CredentialCodec   = Codec{}
-)
-
 func setMarks(part *service.Message, marks url.Values) {
 	if len(marks) == 0 {
 		part.MetaDelete(credential.MetaKey)
@@ -29,7 +24,7 @@ func HasCredential(batch ports.Batch, name string) bool {
 	return strings.Contains("&"+batch.Meta(credential.MetaKey), "&"+url.QueryEscape(name)+"=")
 }
 
-// DropCredentials implements ports.CredentialCarrier.
+// DropCredentials implements ports.Batch.
 func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	for i := range b.messages {
 		marked := MetaText(b.messages[i], credential.MetaKey)
@@ -53,7 +48,7 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	return dropped
 }
 
-// WithoutCredentials implements ports.CredentialCodec.
+// WithoutCredentials implements ports.Codec.
 func (c Codec) WithoutCredentials(payload []byte) ([]byte, error) {
 	if !bytes.Contains(payload, []byte(credential.MetaKey)) {
 		return payload, nil
@@ -65,5 +60,5 @@ func (c Codec) WithoutCredentials(payload []byte) ([]byte, error) {
 	for _, batch := range batches {
 		batch.(*Batch).DropCredentials(nil)
 	}
-	return c.Marshal(batches, c.Forms(payload))
+	return c.Marshal(batches, c.Format(payload))
 }

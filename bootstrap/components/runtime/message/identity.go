@@ -15,15 +15,15 @@ import (
 
 // PartID returns the idempotency key of a part, which is the same in every attempt, even after other parts of its batch are done. It
 // consists of the message id, the part number from the second part on, and "!error" for an on-error, which may have the same receiver. It
-// is empty if the message has no id. i counts from 0. forms is the message's format version for a receiver that 0.1.0 can write to, and
+// is empty if the message has no id. i counts from 0. format is the message's format version for a receiver that 0.1.0 can write to, and
 // otherwise the newest.
-func PartID(messages service.MessageBatch, i int, forms ports.Forms) string {
+func PartID(messages service.MessageBatch, i int, format ports.FormatVersion) string {
 	id := MetaText(messages[i], ports.MetaMessageID)
 	if id == "" {
 		return ""
 	}
 	if place, _ := PlaceOf(messages, i); place > 0 {
-		id += filename.PartSeparator(id, component.Format(forms)) + strconv.Itoa(place+1)
+		id += filename.PartSeparator(id, format) + strconv.Itoa(place+1)
 	}
 	if members, joined := messages[i].Context().Value(joinedKey{}).(string); joined {
 		id += members
@@ -71,7 +71,7 @@ func Repacked(messages service.MessageBatch) service.MessageBatch {
 func Keys(messages service.MessageBatch) []string {
 	keys, seen := make([]string, len(messages)), map[string]int{}
 	for i, m := range messages {
-		key := PartID(messages, i, ports.NewestForms)
+		key := PartID(messages, i, component.FormatNewest)
 		if key == "" {
 			continue
 		}
@@ -103,7 +103,7 @@ func Members(parts service.MessageBatch) string {
 	}
 	var ids []byte
 	for i := range parts {
-		ids = strconv.AppendQuote(ids, PartID(parts, i, ports.NewestForms))
+		ids = strconv.AppendQuote(ids, PartID(parts, i, component.FormatNewest))
 	}
 	return hashSuffix(ids)
 }

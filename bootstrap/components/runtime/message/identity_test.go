@@ -32,9 +32,9 @@ func TestPartID(t *testing.T) {
 	const made = "01234567-89ab-cdef-0123-456789abcdef"
 	for _, test := range []struct {
 		id    string
-		forms ports.Forms
+		forms ports.FormatVersion
 		want  string
-	}{{"1001", ports.NewestForms, "1001!/2"}, {"1001", ports.ReleasedForms, "1001/2"}, {made, ports.NewestForms, made + "/2"}} {
+	}{{"1001", component.FormatNewest, "1001!/2"}, {"1001", component.FormatInitial, "1001/2"}, {made, component.FormatNewest, made + "/2"}} {
 		batch := message.NewBatch(service.MessageBatch{service.NewMessage(nil), service.NewMessage(nil)})
 		batch.SetMeta(ports.MetaMessageID, test.id)
 		first, second := message.PartID(batch.Messages(), 0, test.forms), message.PartID(batch.Messages(), 1, test.forms)

@@ -11,19 +11,17 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-var _ ports.BoundedCodec = Codec{}
-
 // keptParts is how many parts MarshalUpTo keeps between its two passes. It converts the others twice: a converted part needs about a
 // kilobyte, which for a large split would be many times the payload.
 const keptParts = 1024
 
 // Marshal gives the payload of a message.
-func (c Codec) Marshal(batches []ports.Batch, forms ports.Forms) ([]byte, error) {
-	return c.MarshalUpTo(batches, forms, math.MaxInt64)
+func (c Codec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
+	return c.MarshalUpTo(batches, format, math.MaxInt64)
 }
 
-// MarshalUpTo implements ports.BoundedCodec. It measures the payload first, and then writes it into a buffer of that size.
-func (Codec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) ([]byte, error) {
+// MarshalUpTo implements ports.Codec. It measures the payload first, and then writes it into a buffer of that size.
+func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64) ([]byte, error) {
 	type measured struct {
 		*Batch
 		size int
@@ -33,8 +31,8 @@ func (Codec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) 
 		kept  = make([]*mirrorv1.PayloadPart, 0, 1)
 		total int
 	)
-	if forms != 0 {
-		total = protowire.SizeTag(fieldForms) + protowire.SizeVarint(uint64(forms))
+	if format != 0 {
+		total = protowire.SizeTag(fieldForms) + protowire.SizeVarint(uint64(format))
 	}
 	for _, batch := range batches {
 		own, err := Own(batch)
@@ -46,7 +44,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) 
 		}
 		size := 0
 		for _, message := range own.messages {
-			part, err := marshalPart(message, forms)
+			part, err := marshalPart(message, format)
 			if err != nil {
 				return nil, fmt.Errorf("marshal: %w", err)
 			}
@@ -72,7 +70,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) 
 			var err error
 			if len(kept) > 0 {
 				part, kept = kept[0], kept[1:]
-			} else if part, err = marshalPart(message, forms); err != nil {
+			} else if part, err = marshalPart(message, format); err != nil {
 				return nil, fmt.Errorf("marshal: %w", err)
 			}
 			payload = appendLength(payload, fieldParts, proto.Size(part))
@@ -81,8 +79,8 @@ func (Codec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) 
 			}
 		}
 	}
-	if forms != 0 {
-		payload = protowire.AppendVarint(protowire.AppendTag(payload, fieldForms, protowire.VarintType), uint64(forms))
+	if format != 0 {
+		payload = protowire.AppendVarint(protowire.AppendTag(payload, fieldForms, protowire.VarintType), uint64(format))
 	}
 	return payload, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -43,9 +44,9 @@ func TestCodecKeepsEverything(t *testing.T) {
 		message.NewBatch(nil),
 	}
 	codec := message.Codec{}
-	payload, err := codec.Marshal(before, ports.NewestForms)
+	payload, err := codec.Marshal(before, component.FormatNewest)
 	must(t, err)
-	again, err := codec.Marshal(before, ports.NewestForms)
+	again, err := codec.Marshal(before, component.FormatNewest)
 	must(t, err)
 	if !slices.Equal(payload, again) {
 		t.Error("the same batches gave other bytes")
@@ -71,7 +72,7 @@ func TestCodecKeepsEverything(t *testing.T) {
 	if err := after[0].Err(); err == nil || err.Error() != "no good" || after[1].Err() != nil {
 		t.Errorf("failure %v", err)
 	}
-	third, err := codec.Marshal(after, ports.NewestForms)
+	third, err := codec.Marshal(after, component.FormatNewest)
 	must(t, err)
 	if !slices.Equal(payload, third) {
 		t.Error("what came back gives other bytes")
@@ -82,7 +83,7 @@ func TestCodecWritesWhatJSONCannotHoldAsText(t *testing.T) {
 	part := service.NewMessage(nil)
 	part.MetaSetMut("nan", math.NaN())
 	part.MetaSetMut("time", time.Unix(0, 1).UTC())
-	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, ports.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, component.FormatNewest)
 	must(t, err)
 	after, err := message.Codec{}.Unmarshal(payload)
 	must(t, err)
@@ -95,7 +96,7 @@ func TestCodecWritesWhatJSONCannotHoldAsText(t *testing.T) {
 }
 
 func TestCodecRefuses(t *testing.T) {
-	if _, err := (message.Codec{}).Marshal([]ports.Batch{nil}, ports.NewestForms); err == nil {
+	if _, err := (message.Codec{}).Marshal([]ports.Batch{nil}, component.FormatNewest); err == nil {
 		t.Error("a foreign batch was marshalled")
 	}
 	for name, meta := range map[string]*mirrorv1.PayloadMeta{
@@ -189,7 +190,7 @@ func TestCodecKeepsTypesInContent(t *testing.T) {
 		part := service.NewMessage(nil)
 		part.SetStructuredMut(content)
 		batches := []ports.Batch{message.NewBatch(service.MessageBatch{part})}
-		payload, err := message.Codec{}.Marshal(batches, ports.NewestForms)
+		payload, err := message.Codec{}.Marshal(batches, component.FormatNewest)
 		must(t, err)
 		back, err := message.Codec{}.Unmarshal(payload)
 		must(t, err)
@@ -200,7 +201,7 @@ func TestCodecKeepsTypesInContent(t *testing.T) {
 		if !reflect.DeepEqual(got, content) {
 			t.Errorf("%s: got %#v, want %#v", name, got, content)
 		}
-		again, err := message.Codec{}.Marshal(back, ports.NewestForms)
+		again, err := message.Codec{}.Marshal(back, component.FormatNewest)
 		must(t, err)
 		if !slices.Equal(again, payload) {
 			t.Errorf("%s: %q became %q", name, payload, again)
@@ -230,12 +231,12 @@ func FuzzUnmarshal(f *testing.F) {
 	part.MetaSetMut("a", "b")
 	part.MetaSetMut("n", int64(1))
 	part.SetError(errors.New("no"))
-	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, ports.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, component.FormatNewest)
 	must(f, err)
 	f.Add(payload)
 	typed := service.NewMessage(nil)
 	typed.SetStructuredMut(map[string]any{"a": []any{[]byte("x"), time.Unix(1, 0)}})
-	payload, err = message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{typed})}, ports.NewestForms)
+	payload, err = message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{typed})}, component.FormatNewest)
 	must(f, err)
 	f.Add(payload)
 	f.Add([]byte{})
@@ -245,11 +246,11 @@ func FuzzUnmarshal(f *testing.F) {
 		if err != nil {
 			return
 		}
-		first, err := message.Codec{}.Marshal(batches, ports.NewestForms)
+		first, err := message.Codec{}.Marshal(batches, component.FormatNewest)
 		must(t, err)
 		batches, err = message.Codec{}.Unmarshal(first)
 		must(t, err)
-		second, err := message.Codec{}.Marshal(batches, ports.NewestForms)
+		second, err := message.Codec{}.Marshal(batches, component.FormatNewest)
 		must(t, err)
 		if !slices.Equal(first, second) {
 			t.Errorf("%x became %x", first, second)
@@ -265,7 +266,7 @@ func BenchmarkCodec(b *testing.B) {
 	batches := []ports.Batch{message.NewBatch(service.MessageBatch{part})}
 	b.ReportAllocs()
 	for b.Loop() {
-		payload, err := message.Codec{}.Marshal(batches, ports.NewestForms)
+		payload, err := message.Codec{}.Marshal(batches, component.FormatNewest)
 		must(b, err)
 		_, err = message.Codec{}.Unmarshal(payload)
 		must(b, err)

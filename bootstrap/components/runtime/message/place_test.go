@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A receiver knows a part by its place. Where others have left the message, that outlives a takeover.
@@ -18,7 +19,7 @@ func TestPlacesOutliveTheMirror(t *testing.T) {
 	}
 	batch := message.NewBatch(messages)
 	batch.Replace(map[int][]ports.Batch{1: nil})
-	data, err := message.Codec{}.Marshal([]ports.Batch{batch}, ports.NewestForms)
+	data, err := message.Codec{}.Marshal([]ports.Batch{batch}, component.FormatNewest)
 	if err != nil {
 		t.Fatal(err)
 	}

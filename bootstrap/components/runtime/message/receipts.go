@@ -7,6 +7,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // When one of several outputs fails, Benthos gives the whole batch to that output again, and the workflow gives it to all of them again.
@@ -99,7 +100,7 @@ func IsRepeat(request any, part *service.Message) bool {
 // that stands for it.
 func WriteOnce(output any, part *service.Message, do func() error) error {
 	if refusal := Refusal(part); refusal != nil {
-		do = func() error { return &ports.ContentError{Err: refusal} }
+		do = func() error { return &component.ContentError{Err: refusal} }
 	}
 	w, found := part.Context().Value(writeKey{}).(write)
 	if !found || w.use < SkipWritten {
@@ -112,7 +113,7 @@ func WriteOnce(output any, part *service.Message, do func() error) error {
 		return nil
 	}
 	err := do()
-	if err != nil && (w.use < HideRefusals || !ports.IsContent(err)) {
+	if err != nil && (w.use < HideRefusals || !component.IsContent(err)) {
 		return err
 	}
 	w.receipts.mu.Lock()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // MetaByReference is true in a part whose content has stayed in its source. It is a boolean, which no header of a sender can be, and it
@@ -58,5 +58,5 @@ func (b *Batch) Unreadable() error {
 	if !unchanged {
 		return nil
 	}
-	return &ports.ContentError{Err: fmt.Errorf("%s; correct the content before a retry, or drop the message", reason)}
+	return &component.ContentError{Err: fmt.Errorf("%s; correct the content before a retry, or drop the message", reason)}
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestContentIsUnreadableUntilItChanges(t *testing.T) {
@@ -19,7 +19,7 @@ func TestContentIsUnreadableUntilItChanges(t *testing.T) {
 			t.Errorf("%q without a mark: %v", content, err)
 		}
 		part.MetaSetMut(message.MetaUnreadable, message.UnreadableMark([]byte(content), errors.New("too many cells")))
-		if err := batch.Unreadable(); !ports.IsContent(err) || !strings.HasPrefix(err.Error(), "too many cells; correct") {
+		if err := batch.Unreadable(); !component.IsContent(err) || !strings.HasPrefix(err.Error(), "too many cells; correct") {
 			t.Errorf("%q with a mark: %v", content, err)
 		}
 		part.SetBytes([]byte(`{"id":"2"}`))

@@ -4,6 +4,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Request is the identity that a waiting sender has given to its message. Both fields are empty if it has given none. It is kept in the
@@ -29,29 +30,27 @@ func RequestOf(batch ports.Batch) (Request, bool) {
 	return found, is
 }
 
-var _ ports.Request = (*Batch)(nil)
-
 type responderKey struct{}
 
-// AttachResponder replaces each part by one that has the way back to its sender; see ports.Request.
-func AttachResponder(parts service.MessageBatch, respond func(ports.Response)) {
+// AttachResponder replaces each part by one that has the way back to its sender; see Batch.Responder.
+func AttachResponder(parts service.MessageBatch, respond func(component.Response)) {
 	for i, part := range parts {
 		parts[i] = withValue(part, responderKey{}, respond)
 	}
 }
 
-// Responder implements ports.Request. If an input has put several requests into the batch, each gets the response.
-func (b *Batch) Responder() func(ports.Response) {
-	var all []func(ports.Response)
+// Responder implements ports.Batch. If an input has put several requests into the batch, each gets the response.
+func (b *Batch) Responder() func(component.Response) {
+	var all []func(component.Response)
 	for _, part := range b.messages {
-		if respond, is := part.Context().Value(responderKey{}).(func(ports.Response)); is {
+		if respond, is := part.Context().Value(responderKey{}).(func(component.Response)); is {
 			all = append(all, respond)
 		}
 	}
 	if all == nil {
 		return nil
 	}
-	return func(response ports.Response) {
+	return func(response component.Response) {
 		for _, respond := range all {
 			respond(response)
 		}

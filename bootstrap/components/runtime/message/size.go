@@ -8,11 +8,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 )
-
-var _ ports.Sized = (*Batch)(nil)
 
 // Size returns about how many bytes of content the parts have. It does not serialize structured content.
 func (b *Batch) Size() (size int64) {

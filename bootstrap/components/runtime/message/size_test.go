@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -110,7 +111,7 @@ func TestMarshalUpTo(t *testing.T) {
 		}
 		batches = append(batches, message.NewBatch(messages))
 	}
-	for _, forms := range []ports.Forms{0, ports.NewestForms} {
+	for _, forms := range []ports.FormatVersion{0, component.FormatNewest} {
 		payload, err := message.Codec{}.Marshal(batches, forms)
 		must(t, err)
 		var parsed mirrorv1.Payload

@@ -12,6 +12,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // types lists the paths in parsed content whose values JSON would turn into text: bytes, from content() or a hash, and times. A path
@@ -24,9 +25,9 @@ type types struct {
 }
 
 // typesOf returns the types of a message as JSON; nil if it has no such values.
-func typesOf(m *service.Message, forms ports.Forms) []byte {
+func typesOf(m *service.Message, forms ports.FormatVersion) []byte {
 	var t types
-	if forms >= ports.PartForms { // older versions write a JSON text anew when they read the types of metadata
+	if forms >= component.FormatParts { // older versions write a JSON text anew when they read the types of metadata
 		t.Metadata = typesOfMetadata(m)
 	}
 	if m.HasStructured() {

@@ -1,9 +1,5 @@
 package message
 
-import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-
-var _ ports.Readable = (*Batch)(nil)
-
 // Metadata returns a copy of the first part's metadata as text.
 func (b *Batch) Metadata() map[string]string {
 	out := map[string]string{}

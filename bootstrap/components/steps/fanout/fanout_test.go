@@ -27,6 +27,8 @@ type receiver struct {
 	got, keys []string
 }
 
+func (*receiver) Unconnected() error { return nil }
+
 func (*receiver) Open(context.Context) error  { return nil }
 func (*receiver) Close(context.Context) error { return nil }
 func (r *receiver) Idempotent() bool          { return r.idempotent }
@@ -42,7 +44,7 @@ func (r *receiver) Produce(_ context.Context, batch ports.Batch) error {
 		if message.MetaText(messages[i], ports.MetaPossibleDuplicate) == "true" {
 			text += "*"
 		}
-		r.got, r.keys = append(r.got, text), append(r.keys, message.PartID(messages, i, ports.NewestForms))
+		r.got, r.keys = append(r.got, text), append(r.keys, message.PartID(messages, i, component.FormatNewest))
 		if r.answer == nil {
 			return nil
 		}
@@ -128,11 +130,11 @@ func TestMarkOfATakeoverReachesAll(t *testing.T) {
 }
 
 func TestRefusedPartGoesNoFurther(t *testing.T) {
-	bad := &ports.ContentError{Err: errors.New("bad")}
+	bad := &component.ContentError{Err: errors.New("bad")}
 	first, second, third := &receiver{answer: once("a", bad)}, &receiver{answer: once("b", bad)}, &receiver{}
 	err := all(first, second, third).Produce(t.Context(), batchOf("a", "b", "c"))
 	expect(t, "a b c | b c | c", first, second, third)
-	parts, named := errors.AsType[*ports.PartErrors](err)
+	parts, named := errors.AsType[*component.PartErrors](err)
 	if !named || len(parts.Failed) != 2 {
 		t.Fatal(err)
 	}
@@ -141,7 +143,7 @@ func TestRefusedPartGoesNoFurther(t *testing.T) {
 			error
 			PartlyDelivered() bool
 		}](parts.Failed[i])
-		if partly != want || !ports.IsContent(parts.Failed[i]) {
+		if partly != want || !component.IsContent(parts.Failed[i]) {
 			t.Errorf("part %d: partly delivered %t, %v", i, partly, parts.Failed[i])
 		}
 	}
@@ -157,8 +159,8 @@ func TestAnswerWithoutASenderDoesNotSkipTheOthers(t *testing.T) {
 
 func TestNotSentOnlyIfARepeatIsHarmless(t *testing.T) {
 	for _, idempotent := range []bool{false, true} {
-		err := all(&receiver{idempotent: idempotent}, &receiver{answer: once("a", ports.ErrNotSent)}).Produce(t.Context(), batchOf("a"))
-		if err == nil || errors.Is(err, ports.ErrNotSent) != idempotent {
+		err := all(&receiver{idempotent: idempotent}, &receiver{answer: once("a", component.ErrNotSent)}).Produce(t.Context(), batchOf("a"))
+		if err == nil || errors.Is(err, component.ErrNotSent) != idempotent {
 			t.Errorf("the first is idempotent: %t; %v", idempotent, err)
 		}
 	}

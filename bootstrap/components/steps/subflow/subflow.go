@@ -12,7 +12,6 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/nested"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
@@ -70,7 +69,7 @@ func newSubflow(parsed *service.ParsedConfig, processors []*service.OwnedProcess
 func (s *subflow) process(ctx context.Context, original *service.Message) (service.MessageBatch, error) {
 	contents, err := s.contents(original)
 	if err != nil {
-		return nil, &ports.ContentError{Err: fmt.Errorf("split_mapping: %w", err)}
+		return nil, &component.ContentError{Err: fmt.Errorf("split_mapping: %w", err)}
 	}
 	results := []any{}
 	for i, content := range contents {
@@ -95,7 +94,7 @@ func (s *subflow) process(ctx context.Context, original *service.Message) (servi
 	if s.join != nil {
 		result.MetaSetMut(metaResults, results)
 		if result, err = result.BloblangQuery(s.join); err != nil {
-			return nil, &ports.ContentError{Err: fmt.Errorf("join_mapping: %w", err)}
+			return nil, &component.ContentError{Err: fmt.Errorf("join_mapping: %w", err)}
 		} else if result == nil {
 			return nil, nil
 		}

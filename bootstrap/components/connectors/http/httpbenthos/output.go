@@ -5,7 +5,6 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
@@ -57,7 +56,7 @@ func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) 
 	if len(failed) == 0 || len(messages) == 1 {
 		return failed[0]
 	}
-	refused := service.NewBatchError(messages, &ports.PartErrors{Failed: failed})
+	refused := service.NewBatchError(messages, &component.PartErrors{Failed: failed})
 	for i, failure := range failed {
 		refused = refused.Failed(i, failure)
 	}

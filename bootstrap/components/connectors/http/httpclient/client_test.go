@@ -162,7 +162,7 @@ func TestDelivery(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				err := produce(t, test.receiver, strings.Trim(strings.ReplaceAll(test.options, ", ", "\n"), "{}"), "order 1")
-				if (err == nil) != (test.failure == "") || err != nil && !strings.Contains(err.Error(), test.failure) || ports.IsContent(err) != test.content {
+				if (err == nil) != (test.failure == "") || err != nil && !strings.Contains(err.Error(), test.failure) || component.IsContent(err) != test.content {
 					t.Errorf("error: %v", err)
 				}
 				if err != nil && (strings.Contains(err.Error(), "SECRET") || strings.Contains(err.Error(), "HIDDEN")) {
@@ -212,8 +212,8 @@ func TestRetryAfter(t *testing.T) {
 // Each part has a request and a key of its own. The error names those that were refused.
 func TestParts(t *testing.T) {
 	to := &receiver{answer: func(_ *http.Request, attempt int) (int, http.Header) { return []int{200, 400, 200}[attempt-1], nil }}
-	some, is := errors.AsType[*ports.PartErrors](produce(t, to, "", "a", "b", "c"))
-	if !is || len(some.Failed) != 1 || !ports.IsContent(some.Failed[1]) {
+	some, is := errors.AsType[*component.PartErrors](produce(t, to, "", "a", "b", "c"))
+	if !is || len(some.Failed) != 1 || !component.IsContent(some.Failed[1]) {
 		t.Errorf("%v", some)
 	}
 	if len(to.seen) != 3 || to.seen[0].key != "m1" || to.seen[1].key != "m1!/2" || to.seen[2].key != "m1!/3" {
@@ -221,8 +221,8 @@ func TestParts(t *testing.T) {
 	}
 	// If nothing was taken, each part has its own reason all the same: one can be repeated, the other cannot.
 	to = &receiver{answer: func(_ *http.Request, attempt int) (int, http.Header) { return []int{500, 400}[attempt-1], nil }}
-	some, is = errors.AsType[*ports.PartErrors](produce(t, to, "retries: 0", "a", "b"))
-	if !is || len(some.Failed) != 2 || ports.IsContent(some.Failed[0]) || !ports.IsContent(some.Failed[1]) {
+	some, is = errors.AsType[*component.PartErrors](produce(t, to, "retries: 0", "a", "b"))
+	if !is || len(some.Failed) != 2 || component.IsContent(some.Failed[0]) || !component.IsContent(some.Failed[1]) {
 		t.Errorf("%v", some)
 	}
 	whole := statuses([2]string{}, 200)

@@ -11,6 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // senderOn returns a sender that has its state in shared, and sends all requests to a transport.
@@ -49,7 +50,7 @@ func TestRetryAfterOutlivesTheClient(t *testing.T) {
 	for _, status := range []int{413, 429, 503} {
 		synctest.Test(t, func(t *testing.T) {
 			shared, to := &Shared{}, statuses([2]string{"Retry-After", "40"}, status, 200)
-			if err := deliver(t, senderOn(t, shared, to, "")); ports.RetryAfter(err) != 40*time.Second || ports.IsContent(err) {
+			if err := deliver(t, senderOn(t, shared, to, "")); ports.RetryAfter(err) != 40*time.Second || component.IsContent(err) {
 				t.Errorf("%d: %v, to be repeated after %s", status, err, ports.RetryAfter(err))
 			}
 			nested := senderOn(t, shared, to, "")

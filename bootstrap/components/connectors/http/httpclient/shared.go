@@ -27,7 +27,7 @@ type Shared struct {
 type Mirror interface {
 	Recall(path string) string
 	Remember(ctx context.Context, path, text string) error
-	Forms() ports.Forms
+	Format() ports.FormatVersion
 }
 
 func (s *Shared) hide(err error) error {

@@ -15,8 +15,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // mirrorTimeout bounds the wait for the standbys to have a refresh token. It is longer than a master waits for a silent standby.
@@ -109,7 +109,7 @@ func (s *tokenStore) saveFile() error {
 
 func (s *tokenStore) saveMirror(ctx context.Context) error {
 	mirror := s.shared.currentMirror()
-	if mirror == nil || mirror.Forms() < ports.PartForms || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.newest.Serial {
+	if mirror == nil || mirror.Format() < component.FormatParts || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.newest.Serial {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), mirrorTimeout)

@@ -10,16 +10,17 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // testMirror is the mirror of a cluster that understands these forms.
 type testMirror struct {
 	texts map[string]string
-	forms ports.Forms
+	forms ports.FormatVersion
 }
 
-func (m *testMirror) Recall(path string) string { return m.texts[path] }
-func (m *testMirror) Forms() ports.Forms        { return m.forms }
+func (m *testMirror) Recall(path string) string   { return m.texts[path] }
+func (m *testMirror) Format() ports.FormatVersion { return m.forms }
 func (m *testMirror) Remember(_ context.Context, path, text string) error {
 	m.texts[path] = text
 	return nil
@@ -51,7 +52,7 @@ func loginWith(token string) string {
 }
 
 func TestRotatedRefreshTokenSurvives(t *testing.T) {
-	to, mirror := rotating("first"), &testMirror{texts: map[string]string{}, forms: ports.NewestForms}
+	to, mirror := rotating("first"), &testMirror{texts: map[string]string{}, forms: component.FormatNewest}
 	a, b := &Shared{TokenDir: t.TempDir(), mirror: mirror}, &Shared{TokenDir: t.TempDir(), mirror: mirror}
 	for _, step := range []struct {
 		event string
@@ -86,7 +87,7 @@ func TestRotatedRefreshTokenSurvives(t *testing.T) {
 func TestRefreshTokenIsNotMirroredToOldNodes(t *testing.T) {
 	to, mirror := rotating("first"), &testMirror{texts: map[string]string{}}
 	s := senderOn(t, &Shared{mirror: mirror}, to, loginWith("first"))
-	for want, forms := range []ports.Forms{ports.ReleasedForms, ports.PartForms} {
+	for want, forms := range []ports.FormatVersion{component.FormatInitial, component.FormatParts} {
 		if mirror.forms = forms; deliver(t, s) != nil || len(mirror.texts) != want {
 			t.Errorf("forms %d: %q", forms, mirror.texts)
 		}

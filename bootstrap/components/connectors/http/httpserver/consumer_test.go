@@ -122,11 +122,11 @@ func TestAnswers(t *testing.T) {
 		case d.MessageID != "here@k1":
 			t.Errorf("message id %q", d.MessageID)
 		case content == "refused":
-			return &ports.ContentError{Err: errors.New("no such customer")}
+			return &component.ContentError{Err: errors.New("no such customer")}
 		case content == "failed":
 			return errors.New("the database is away")
 		case content == "goes on":
-			return fmt.Errorf("%w: the workflow is stopping", ports.ErrMirrored)
+			return fmt.Errorf("%w: the workflow is stopping", component.ErrContinues)
 		}
 		return nil
 	})

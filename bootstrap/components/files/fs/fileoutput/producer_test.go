@@ -35,8 +35,8 @@ func TestProducer(t *testing.T) {
 	dir := t.TempDir()
 	p := build(t, dir, `{path: '${! json("to").not_empty() }.txt', codec: lines}`).Producer()
 	err := p.Produce(t.Context(), batch(`{"to":"a"}`, `{"to":""}`, `{"to":"b"}`, `{"to":"a","n":2}`))
-	parts, named := err.(*ports.PartErrors) //nolint:errorlint // the engine gets it as it is
-	if !named || len(parts.Failed) != 1 || !ports.IsContent(parts.Failed[1]) {
+	parts, named := err.(*component.PartErrors) //nolint:errorlint // the engine gets it as it is
+	if !named || len(parts.Failed) != 1 || !component.IsContent(parts.Failed[1]) {
 		t.Errorf("%v; want the second part to fail for its content", err)
 	}
 	if err := p.Close(t.Context()); err != nil {

@@ -1,0 +1,129 @@
+package ports
+
+import (
+	"context"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// FormatVersion is the version of the data that another node may have to read: ids, keys, file names, the content of the mirror. Each node
+// announces the newest version that it supports, and writes only what all nodes support; see docs/compatibility.md.
+type FormatVersion = component.Format
+
+// Call is everything that the engine offers a component during one call. It backs component.Host. It travels in the context of the call,
+// because that is all that Benthos passes on to a nested step.
+type Call struct {
+	// Leads checks the gate, for a component that cannot rely on the engine's earlier check.
+	Leads func() error
+	// Format returns, in Consumer.Open, the version that every node supports now; in Producer.Produce, the version of the message.
+	Format func() FormatVersion
+
+	// History, Takeover and Memory are set for Consumer.Open. Memory is nil if there is no mirror.
+	History  History
+	Takeover component.Takeover
+	Memory   *Memory
+	// Draining is set for Consumer.Receive in a workflow that is stopping. The consumer returns the messages that it has read ahead, and
+	// after those an error.
+	Draining bool
+
+	// Attempt is set for a service with side effects.
+	Attempt Attempt
+	// RetriesServices is set in a workflow with retry: {steps: all}. A service that cannot classify a failure treats it as temporary there.
+	RetriesServices bool
+	// Stopping ends when the workflow begins to stop and another node can continue the message. The context of the call ends later, because
+	// a stop waits for writes that were already sent.
+	Stopping context.Context
+	// Gathering is set for a producer with Traits.Gathers.
+	Gathering Gathering
+	// Retrying reports that the step repeats a failed attempt itself. Operators see the failure and the pause in the status of the message.
+	Retrying func(failure error, pause time.Duration)
+	// Answer records a receiver's answer in the history: a short text such as a status or a file name.
+	Answer func(text string)
+	// Respond gives the engine a response for the sender. The engine decides whether and when it is sent.
+	Respond func(component.Response)
+}
+
+type callKey struct{}
+
+// CallOf returns the Call of a context. Outside of a workflow it is one that always leads, and records nothing.
+func CallOf(ctx context.Context) Call {
+	if call, found := ctx.Value(callKey{}).(*Call); found {
+		return *call
+	}
+	var alone component.Standalone
+	return Call{
+		Leads: alone.Leads, Format: alone.Format, History: noHistory{}, Stopping: alone.Stopping(), Gathering: NoGathering{},
+		Retrying: alone.Retrying, Answer: func(string) {}, Respond: alone.Respond,
+	}
+}
+
+// WithCall returns a context with a changed copy of its Call.
+func WithCall(ctx context.Context, change func(*Call)) context.Context {
+	call := CallOf(ctx)
+	change(&call)
+	return context.WithValue(ctx, callKey{}, &call)
+}
+
+// Attempt is what a service with side effects can send along with a message, so that its receiver can detect a duplicate.
+type Attempt struct {
+	// MessageID is the id of the message, and Step the id of the service.
+	MessageID, Step string
+	// Before is the number of parts of the message that precede this batch in the service's input. It is the same in every attempt.
+	Before int
+	// Repeated is set if the service may have processed this message before.
+	Repeated bool
+	// Term is the current term, as in MetaTerm.
+	Term string
+}
+
+// In returns a context whose Call has the attempt.
+func (a Attempt) In(ctx context.Context) context.Context {
+	return WithCall(ctx, func(c *Call) { c.Attempt = a })
+}
+
+// History reports which message ids earlier masters have used. A consumer that generates ids needs it: a message that an earlier master
+// began must keep its id, or it would be processed twice. The methods may be called from the first Receive on.
+type History interface {
+	// Undelivered reports whether a message was in flight when this term began, and has not been delivered since.
+	Undelivered(messageID string) bool
+	// Awaits is component.Awaiter.Awaits.
+	Awaits(messageID string) bool
+	// Finished reports whether the mirror remembers a message as done. It costs a call to the mirror.
+	Finished(ctx context.Context, messageID string) (bool, error)
+}
+
+type noHistory struct{}
+
+func (noHistory) Undelivered(string) bool                        { return false }
+func (noHistory) Awaits(string) bool                             { return false }
+func (noHistory) Finished(context.Context, string) (bool, error) { return false, nil }
+
+// Gathering is the workflow's side of a producer that waits for more messages before it sends a batch.
+type Gathering interface {
+	component.Gathering
+	// Persistent reports whether the message is retried until it is delivered, for example because its sender has been acknowledged. If a
+	// batch contains such a message, the producer must call Repeat on that message's Gathering.
+	Persistent() bool
+}
+
+// NoGathering is the Gathering of a call for which no workers wait.
+type NoGathering struct {
+	// Ended is the result of Last.
+	Ended <-chan struct{}
+}
+
+// Persistent returns false.
+func (NoGathering) Persistent() bool { return false }
+
+// Taken does nothing.
+func (NoGathering) Taken() {}
+
+// Repeat allows no retry.
+func (NoGathering) Repeat(_ context.Context, failure error, _ int) error { return failure }
+
+// Starved is never closed.
+func (NoGathering) Starved() <-chan struct{} { return nil }
+
+// Last returns Ended.
+func (g NoGathering) Last() <-chan struct{} { return g.Ended }
