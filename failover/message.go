@@ -27,7 +27,7 @@ func toDatagram(cluster string, msg election.Message) *failoverv1.Datagram {
 			SetTerm: a.Set.Term.Proto(), SetVersion: a.Set.Version, MirrorKnown: a.MirrorKnown,
 			LacksTerm: a.Lacks.Term.Proto(), LacksVersion: a.Lacks.Version,
 			MirrorAddress: a.MirrorAddress, Forms: a.Forms, Disk: a.Disk, ClaimWon: a.Claims.Won, ClaimWithdrawn: a.Claims.Withdrawn,
-			Voters: toVoters(a.Voters), UptimeNanos: int64(a.Uptime), Site: a.Site, BoundNanos: int64(a.Bound),
+			Voters: toVoters(a.Voters), UptimeNanos: int64(a.Uptime), Site: a.Site, BoundNanos: int64(a.Bound), Fitness: []byte(a.Fitness),
 		},
 	}
 	for _, h := range a.Hears {
@@ -105,7 +105,7 @@ func fromDatagram(d *failoverv1.Datagram) election.Message {
 			Set: cluster.SetStamp{Term: clusterproto.ToTerm(a.GetSetTerm()), Version: a.GetSetVersion()}, MirrorKnown: a.GetMirrorKnown(),
 			Lacks:         cluster.SetStamp{Term: clusterproto.ToTerm(a.GetLacksTerm()), Version: a.GetLacksVersion()},
 			MirrorAddress: a.GetMirrorAddress(), Forms: a.GetForms(), Disk: a.GetDisk(), Claims: election.Claims{Won: a.GetClaimWon(), Withdrawn: a.GetClaimWithdrawn()},
-			Uptime: time.Duration(a.GetUptimeNanos()), Site: a.GetSite(), Bound: time.Duration(a.GetBoundNanos()),
+			Uptime: time.Duration(a.GetUptimeNanos()), Site: a.GetSite(), Bound: time.Duration(a.GetBoundNanos()), Fitness: string(a.GetFitness()),
 			Voters: quorum.Voters{
 				Stamp: fromStamp(a.GetVoters().GetStamp()), IDs: a.GetVoters().GetNodeIds(), Settled: a.GetVoters().GetSettled(),
 				Disks: a.GetVoters().GetDisks(),
@@ -220,14 +220,14 @@ func toLiveness(l cluster.Liveness) *failoverv1.Liveness {
 
 func toStanding(s election.Standing) *failoverv1.Standing {
 	return &failoverv1.Standing{
-		InSync: s.InSync, Priority: int32(s.Priority),
+		InSync: s.InSync, Priority: int32(s.Priority), Handicap: s.Handicap,
 		Mirror: s.Mirror.Proto(),
 	}
 }
 
 func fromStanding(s *failoverv1.Standing) election.Standing {
 	return election.Standing{
-		InSync: s.GetInSync(), Priority: int(s.GetPriority()),
+		InSync: s.GetInSync(), Priority: int(s.GetPriority()), Handicap: s.GetHandicap(),
 		Mirror: clusterproto.ToPosition(s.GetMirror()),
 	}
 }

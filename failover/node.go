@@ -381,6 +381,9 @@ func fitForWire(host cluster.HostReport) cluster.HostReport {
 	if !speakableAddress(host.MirrorAddress) {
 		host.MirrorAddress = ""
 	}
+	if len(host.Fitness) > cluster.MaxFitness {
+		host.Fitness = ""
+	}
 	host.Reason = wire.Text(host.Reason)
 	return host
 }

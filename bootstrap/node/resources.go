@@ -39,7 +39,7 @@ func (r *runner) openResources(ctx context.Context, node *host.Node) {
 	res.options.Config, _ = r.setup.programConfig()
 	res.jobs = supervisor.NewJobs(res.options) // it lives until Close
 	if res.options.Config.Warm.Enabled() {
-		res.warm = supervisor.NewWarm(res.options, node.SetUnready)
+		res.warm = supervisor.NewWarm(res.options, func(reason string) { node.Exclude("program", reason) })
 	}
 	role := supervisor.RoleConfig{
 		Addresses: r.setup.floating, RepeatHook: node.RepeatHook, ConflictsWon: func() uint64 { return node.Role().ConflictsWon },

@@ -50,7 +50,7 @@ func (m *Machine) considerPreemption(master *masterState) {
 		if !p.live(m.now) || !p.about.CanLead || !inSync || p.about.Standing.Priority <= m.cfg.Priority || m.now < p.behindOthersUntil {
 			continue
 		}
-		if wait, obstacle := m.electable(p); wait > 0 || obstacle != "" {
+		if wait, obstacle := m.electable(p); wait > 0 || obstacle != "" || p.about.Standing.Handicap > m.host.Handicap {
 			continue
 		}
 		if best == "" || outranks(p.about.Standing, p.id, m.peers.find(best).about.Standing, best) {

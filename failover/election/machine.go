@@ -317,6 +317,9 @@ func (m *Machine) hostChanged(host cluster.HostReport) {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
 		}
 	}
+	if host.Handicap != m.host.Handicap || host.Fitness != m.host.Fitness {
+		m.sendSoon()
+	}
 	m.host.HostReport, m.host.at = host, m.now
 	// A mirror refuses any term lower than that of its last write.
 	m.highest = max(m.highest, host.Mirror.Term.Number)
@@ -418,7 +421,7 @@ func (m *Machine) canLead() bool {
 }
 
 func (m *Machine) standing() Standing {
-	return Standing{InSync: m.host.MirrorInSync, Mirror: m.host.Mirror, Priority: m.cfg.Priority}
+	return Standing{InSync: m.host.MirrorInSync, Mirror: m.host.Mirror, Handicap: m.host.Handicap, Priority: m.cfg.Priority}
 }
 
 func (m *Machine) do(action Action) { m.out = append(m.out, action) }
@@ -449,7 +452,7 @@ func (m *Machine) sendTo(to string, body Body) {
 	switch body.(type) {
 	case Heartbeat, Presence:
 		msg.About.Hears, msg.About.Voters = m.hears(), m.voteFile.written.Voters // Peers rely on the list being on disk.
-		msg.About.Unheard = m.unheard.list(m.now)
+		msg.About.Unheard, msg.About.Fitness = m.unheard.list(m.now), m.host.Fitness
 		if !msg.About.CanLead {
 			msg.About.Obstacle = m.obstacle()
 		}

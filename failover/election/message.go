@@ -80,6 +80,8 @@ type About struct {
 	MirrorAddress string
 	// Forms is the format version that the sender's host has reported.
 	Forms uint32
+	// Fitness is that of the host's report; in heartbeats and presences only.
+	Fitness string
 	// Address is where the sender alone can be reached; empty if nowhere.
 	Address string
 	// Voters is the list on the sender's disk; in heartbeats and presences only.

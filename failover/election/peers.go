@@ -117,13 +117,13 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	}
 	presence, _ := msg.Body.(Presence)
 	p.left = presence.Leaves
-	hears, obstacle := p.about.Hears, p.about.Obstacle
+	hears, obstacle, fitness := p.about.Hears, p.about.Obstacle, p.about.Fitness
 	p.sequence, p.about = msg.Sequence, msg.About
 	p.patience = max(m.cfg.Suspicion(), p.about.Delay*time.Duration(p.about.Retries))
 	switch msg.Body.(type) {
 	case Heartbeat, Presence:
 	default:
-		p.about.Hears = hears
+		p.about.Hears, p.about.Fitness = hears, fitness
 		if !p.about.CanLead {
 			p.about.Obstacle = obstacle
 		}

@@ -13,6 +13,7 @@ type Standing struct {
 	// advance at different moments, and no commit depends on the difference.
 	InSync   bool
 	Mirror   cluster.Position
+	Handicap uint32
 	Priority int
 }
 
@@ -29,7 +30,7 @@ func (s Standing) Compare(other Standing) int {
 	if !s.InSync {
 		mirror = s.Mirror.Compare(other.Mirror)
 	}
-	return cmp.Or(mirror, cmp.Compare(s.Priority, other.Priority))
+	return cmp.Or(mirror, cmp.Compare(other.Handicap, s.Handicap), cmp.Compare(s.Priority, other.Priority))
 }
 
 // outranks is the total order of candidates.

@@ -38,7 +38,14 @@ type HostReport struct {
 	// Forms is the newest format version that the host supports, which the election passes on to the other nodes. 0 stands for version
 	// 0.1.0, which does not report one.
 	Forms uint32
+	// Handicap ranks nodes whose mirrors are equally complete: the lowest leads, whatever the priorities are. It excludes no node.
+	Handicap uint32
+	// Fitness has at most MaxFitness bytes, which the election passes to the other hosts unread. A change is sent at once.
+	Fitness string
 }
+
+// MaxFitness is the greatest length of HostReport.Fitness.
+const MaxFitness = 1024
 
 // Handover is the election's request that the master hand its role to another node.
 type Handover struct {

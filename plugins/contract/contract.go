@@ -279,6 +279,8 @@ type ElectionPeer struct {
 	Replaced bool
 	// ElectableIn is how long a handover to it has to wait, because voters were restarted just now. Only a master reports it.
 	ElectableIn time.Duration
+	// Fitness is the last HostReport.Fitness of its host. Without it, the role does not move to a fitter node or a fresher copy.
+	Fitness string
 }
 
 // The types that the host and the mirror exchange about messages in flight.

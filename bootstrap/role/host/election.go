@@ -87,9 +87,9 @@ type health struct {
 	digest string
 	// checkFault is why the health check fails; empty if it passes.
 	checkFault string
-	// unready is why the warm program cannot be promoted; empty if it can, or if there is none.
-	unready  string
-	setbacks setbacks
+	// excluded and avoided are the reasons of Node.Exclude and Node.Avoid.
+	excluded, avoided objections
+	setbacks          setbacks
 	// unseen is a master that the mirror sees but the election does not.
 	unseen unseenMaster
 }
@@ -147,8 +147,8 @@ func (e *election) standLocked(now time.Duration) (bool, string) {
 		return false, h.mirror.fault
 	case h.mirror.state().Stalled:
 		return false, mirrorStalled
-	case h.unready != "":
-		return false, h.unready
+	case len(h.excluded) > 0:
+		return false, h.excluded.String()
 	case h.checkFault != "":
 		return false, h.checkFault
 	case setback != "":
@@ -164,7 +164,7 @@ func newElection(log *slog.Logger, clock gate.Clock, every time.Duration) *elect
 		log: log, clock: clock, every: every,
 		link: newLink[contract.Failover](), kick: make(chan struct{}, 1),
 		wished: make(chan struct{}, 1), recorded: make(chan struct{}, 1), changed: make(chan struct{}),
-		health: health{reason: "starting"}, mirrors: mirrorAddresses{changed: make(chan struct{})},
+		health: health{reason: "starting", excluded: objections{}, avoided: objections{}}, mirrors: mirrorAddresses{changed: make(chan struct{})},
 	}
 }
 
@@ -418,6 +418,7 @@ func (e *election) report() contract.HostReport {
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
 		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
+		Handicap: uint32(len(e.health.avoided)),
 		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(component.FormatNewest),
 	}
 }

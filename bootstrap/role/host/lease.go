@@ -25,11 +25,6 @@ type Cooling interface {
 	CoolDown() time.Duration
 }
 
-// SetUnready keeps this node from standing for election for a reason, until it is called with "". It may be called at any time.
-func (n *Node) SetUnready(reason string) {
-	n.election.set(func(h *health) { h.unready = reason })
-}
-
 // failures returns the channel on which a workload reports its failure; nil if it does not implement Failing.
 func failures(w Workload) <-chan error {
 	if f, ok := w.(Failing); ok {

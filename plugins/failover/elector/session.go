@@ -145,7 +145,7 @@ func toPeer(peer failover.Peer) contract.ElectionPeer {
 		Mirror:  a.Standing.Mirror,
 		CanLead: a.CanLead, Obstacle: a.Obstacle, MasterID: a.Heard.Term.Node, AdapterDigest: a.AdapterDigest,
 		Hears: toHears(a.Hears), InSync: a.Standing.InSync, Observer: a.Observer, Witness: a.Witness, Left: peer.Left, Replaced: peer.Replaced,
-		Differences: peer.Differences, ElectableIn: peer.ElectableIn,
+		Differences: peer.Differences, ElectableIn: peer.ElectableIn, Fitness: a.Fitness,
 	}
 	if a.Role == election.Master {
 		converted.Term = a.Heard.Term

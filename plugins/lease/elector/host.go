@@ -44,7 +44,8 @@ func (c *campaign) takeReport(r contract.HostReport) {
 	c.updateHostLocked()
 	c.publishLocked()
 	wake(c.wakeLease)
-	if r.CanLead != last.CanLead || r.Set.Stamp() != last.Set.Stamp() || r.MirrorInSync != last.MirrorInSync || r.MirrorAddress != last.MirrorAddress {
+	if r.CanLead != last.CanLead || r.Set.Stamp() != last.Set.Stamp() || r.MirrorInSync != last.MirrorInSync || r.MirrorAddress != last.MirrorAddress ||
+		r.Handicap != last.Handicap || r.Fitness != last.Fitness {
 		wake(c.wakeAnnounce)
 	}
 }

@@ -161,6 +161,6 @@ func (c *campaign) memberLocked() member {
 		Node: c.node, Session: c.session, Priority: c.priority, Role: roleOf(s), Term: s.Term, Master: s.Holder, LatestTerm: c.machine.LatestTerm(),
 		Started: c.started, Rules: rules, Holds: mirror.Holds, Lacks: mirror.Lacks,
 		CanLead: c.host.canLead(), Obstacle: c.host.obstacle(), InSync: r.MirrorInSync || r.NoMirror, Mirror: r.Mirror,
-		MirrorAddress: r.MirrorAddress, AdapterDigest: c.host.digest, Forms: r.Forms, Settings: c.shared,
+		MirrorAddress: r.MirrorAddress, AdapterDigest: c.host.digest, Forms: r.Forms, Settings: c.shared, Handicap: r.Handicap, Fitness: r.Fitness,
 	}
 }

@@ -43,6 +43,9 @@ type member struct {
 	AdapterDigest string `json:"adapter_digest,omitempty"`
 	// Forms is the newest format version that the node supports: see contract.HostReport.
 	Forms uint32 `json:"forms,omitempty"`
+	// Handicap and Fitness are those of contract.HostReport.
+	Handicap uint32 `json:"handicap,omitempty"`
+	Fitness  string `json:"fitness,omitempty"`
 	// Settings are the values of the properties that should be the same on all nodes.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Hears holds, for each other node, the milliseconds since this node last saw a write to that node's key.
@@ -54,7 +57,7 @@ func (m member) outranks(other member) bool {
 	if m.InSync != other.InSync {
 		return m.InSync
 	}
-	return cmp.Or(cmp.Compare(m.Priority, other.Priority), strings.Compare(m.Node, other.Node)) > 0
+	return cmp.Or(cmp.Compare(other.Handicap, m.Handicap), cmp.Compare(m.Priority, other.Priority), strings.Compare(m.Node, other.Node)) > 0
 }
 
 // differences lists the settings that both nodes have, with other values. A node of an earlier version announces none.

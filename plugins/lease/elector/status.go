@@ -41,7 +41,7 @@ func (c *campaign) status() contract.ElectionStatus {
 func (p peer) status(now time.Duration, own map[string]string) contract.ElectionPeer {
 	listed := contract.ElectionPeer{
 		NodeID: p.Node, Role: p.Role, Age: now - p.updated, Priority: p.Priority, Mirror: p.Mirror, CanLead: p.CanLead, Obstacle: p.Obstacle,
-		MasterID: p.Master, AdapterDigest: p.AdapterDigest, InSync: p.InSync, Differences: p.differences(own),
+		MasterID: p.Master, AdapterDigest: p.AdapterDigest, InSync: p.InSync, Differences: p.differences(own), Fitness: p.Fitness,
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.Hears)) {
 		listed.Hears = append(listed.Hears, contract.HeardAge{NodeID: id, Age: time.Duration(p.Hears[id]) * time.Millisecond})

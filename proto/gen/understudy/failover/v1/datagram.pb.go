@@ -334,12 +334,13 @@ func (x *NodeAddress) GetAddress() string {
 }
 
 // Standing is what decides who leads next: a mirror in sync before one that is not, then (if neither is) the
-// further one, then the higher priority, then the greater node id.
+// further one, then the lower handicap, then the higher priority, then the greater node id.
 type Standing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	InSync        bool                   `protobuf:"varint,1,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
 	Mirror        *v1.Position           `protobuf:"bytes,2,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	Priority      int32                  `protobuf:"zigzag32,3,opt,name=priority,proto3" json:"priority,omitempty"`
+	Handicap      uint32                 `protobuf:"varint,4,opt,name=handicap,proto3" json:"handicap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -391,6 +392,13 @@ func (x *Standing) GetMirror() *v1.Position {
 func (x *Standing) GetPriority() int32 {
 	if x != nil {
 		return x.Priority
+	}
+	return 0
+}
+
+func (x *Standing) GetHandicap() uint32 {
+	if x != nil {
+		return x.Handicap
 	}
 	return 0
 }
@@ -523,7 +531,9 @@ type About struct {
 	// Identifies the sender's data folder on the running kernel: a restarted process has the same value, a clone has another. 0 if unknown.
 	Site uint64 `protobuf:"fixed64,36,opt,name=site,proto3" json:"site,omitempty"`
 	// For how much longer the sender grants no claim, because its previous process may have promised that.
-	BoundNanos    int64 `protobuf:"varint,37,opt,name=bound_nanos,json=boundNanos,proto3" json:"bound_nanos,omitempty"`
+	BoundNanos int64 `protobuf:"varint,37,opt,name=bound_nanos,json=boundNanos,proto3" json:"bound_nanos,omitempty"`
+	// SessionRequest.fitness of the sender's host; in heartbeats and presences only.
+	Fitness       []byte `protobuf:"bytes,38,opt,name=fitness,proto3" json:"fitness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -808,6 +818,13 @@ func (x *About) GetBoundNanos() int64 {
 		return x.BoundNanos
 	}
 	return 0
+}
+
+func (x *About) GetFitness() []byte {
+	if x != nil {
+		return x.Fitness
+	}
+	return nil
 }
 
 // Unheard tells a node that it speaks in vain: a life of it with a greater number is known.
@@ -1626,15 +1643,16 @@ const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\x04body\"@\n" +
 	"\vNodeAddress\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\tR\aaddress\"x\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"\x94\x01\n" +
 	"\bStanding\x12\x17\n" +
 	"\ain_sync\x18\x01 \x01(\bR\x06inSync\x127\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\x06mirror\x12\x1a\n" +
-	"\bpriority\x18\x03 \x01(\x11R\bpriority\"q\n" +
+	"\bpriority\x18\x03 \x01(\x11R\bpriority\x12\x1a\n" +
+	"\bhandicap\x18\x04 \x01(\rR\bhandicap\"q\n" +
 	"\x05Heard\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1b\n" +
-	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xc6\n" +
+	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xe0\n" +
 	"\n" +
 	"\x05About\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.understudy.failover.v1.RoleR\x04role\x12<\n" +
@@ -1677,7 +1695,8 @@ const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\fuptime_nanos\x18# \x01(\x03R\vuptimeNanos\x12\x12\n" +
 	"\x04site\x18$ \x01(\x06R\x04site\x12\x1f\n" +
 	"\vbound_nanos\x18% \x01(\x03R\n" +
-	"boundNanosJ\x04\b\x1c\x10\x1d\"{\n" +
+	"boundNanos\x12\x18\n" +
+	"\afitness\x18& \x01(\fR\afitnessJ\x04\b\x1c\x10\x1d\"{\n" +
 	"\aUnheard\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\x04R\x06bootId\x12\x1b\n" +

@@ -348,6 +348,11 @@ func (m *Standing) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Handicap != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Handicap))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.Priority != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint32(m.Priority)<<1)^uint32((m.Priority>>31))))
 		i--
@@ -482,6 +487,15 @@ func (m *About) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Fitness) > 0 {
+		i -= len(m.Fitness)
+		copy(dAtA[i:], m.Fitness)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Fitness)))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xb2
 	}
 	if m.BoundNanos != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BoundNanos))
@@ -1859,6 +1873,9 @@ func (m *Standing) SizeVT() (n int) {
 	if m.Priority != 0 {
 		n += 1 + protohelpers.SizeOfZigzag(uint64(m.Priority))
 	}
+	if m.Handicap != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Handicap))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2038,6 +2055,10 @@ func (m *About) SizeVT() (n int) {
 	}
 	if m.BoundNanos != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.BoundNanos))
+	}
+	l = len(m.Fitness)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3074,6 +3095,25 @@ func (m *Standing) UnmarshalVT(dAtA []byte) error {
 			}
 			v = int32((uint32(v) >> 1) ^ uint32(((v&1)<<31)>>31))
 			m.Priority = v
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Handicap", wireType)
+			}
+			m.Handicap = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Handicap |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4225,6 +4265,40 @@ func (m *About) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 38:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Fitness", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Fitness = append(m.Fitness[:0], dAtA[iNdEx:postIndex]...)
+			if m.Fitness == nil {
+				m.Fitness = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -113,7 +113,11 @@ type SessionRequest struct {
 	// crossed that word, and the work may have begun since. Absent: the host does not say.
 	HeardTerm *v1.Term `protobuf:"bytes,16,opt,name=heard_term,json=heardTerm,proto3" json:"heard_term,omitempty"`
 	// The newest forms of data that the host understands (bootstrap/adapter/ports/forms.go). Version 0.1.0 says nothing.
-	Forms         uint32 `protobuf:"varint,17,opt,name=forms,proto3" json:"forms,omitempty"`
+	Forms uint32 `protobuf:"varint,17,opt,name=forms,proto3" json:"forms,omitempty"`
+	// Among nodes with equally complete mirrors, the lowest handicap leads, whatever the priorities are.
+	Handicap uint32 `protobuf:"varint,18,opt,name=handicap,proto3" json:"handicap,omitempty"`
+	// At most 1024 bytes that the election passes to the other hosts unread, as PeerStatus.fitness. A change is sent at once.
+	Fitness       []byte `protobuf:"bytes,19,opt,name=fitness,proto3" json:"fitness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +269,20 @@ func (x *SessionRequest) GetForms() uint32 {
 		return x.Forms
 	}
 	return 0
+}
+
+func (x *SessionRequest) GetHandicap() uint32 {
+	if x != nil {
+		return x.Handicap
+	}
+	return 0
+}
+
+func (x *SessionRequest) GetFitness() []byte {
+	if x != nil {
+		return x.Fitness
+	}
+	return nil
 }
 
 // SessionResponse is the plugin's report of the role.
@@ -959,8 +977,10 @@ type PeerStatus struct {
 	Replaced bool `protobuf:"varint,18,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	// Only in the status of a master with a quorum: how long until the peer could be elected, because voters were restarted just now.
 	ElectableInNanos int64 `protobuf:"varint,19,opt,name=electable_in_nanos,json=electableInNanos,proto3" json:"electable_in_nanos,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The last SessionRequest.fitness of its host.
+	Fitness       []byte `protobuf:"bytes,20,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PeerStatus) Reset() {
@@ -1124,6 +1144,13 @@ func (x *PeerStatus) GetElectableInNanos() int64 {
 		return x.ElectableInNanos
 	}
 	return 0
+}
+
+func (x *PeerStatus) GetFitness() []byte {
+	if x != nil {
+		return x.Fitness
+	}
+	return nil
 }
 
 // Difference is a setting of a peer that the node which answers has otherwise.
@@ -1720,7 +1747,7 @@ var File_understudy_failover_v1_failover_proto protoreflect.FileDescriptor
 
 const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\n" +
-	"%understudy/failover/v1/failover.proto\x12\x16understudy.failover.v1\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/liveness.proto\"\xc6\x05\n" +
+	"%understudy/failover/v1/failover.proto\x12\x16understudy.failover.v1\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/liveness.proto\"\xfc\x05\n" +
 	"\x0eSessionRequest\x12\x1f\n" +
 	"\vclock_nanos\x18\x01 \x01(\x03R\n" +
 	"clockNanos\x12\x1b\n" +
@@ -1742,7 +1769,9 @@ const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\x0emirror_address\x18\x0f \x01(\tR\rmirrorAddress\x12:\n" +
 	"\n" +
 	"heard_term\x18\x10 \x01(\v2\x1b.understudy.cluster.v1.TermR\theardTerm\x12\x14\n" +
-	"\x05forms\x18\x11 \x01(\rR\x05forms\"\xd9\x04\n" +
+	"\x05forms\x18\x11 \x01(\rR\x05forms\x12\x1a\n" +
+	"\bhandicap\x18\x12 \x01(\rR\bhandicap\x12\x18\n" +
+	"\afitness\x18\x13 \x01(\fR\afitness\"\xd9\x04\n" +
 	"\x0fSessionResponse\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.understudy.failover.v1.RoleR\x04role\x12/\n" +
 	"\x04term\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
@@ -1788,7 +1817,7 @@ const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\x15ChangeMembersResponse\x12\x16\n" +
 	"\x06voters\x18\x01 \x03(\tR\x06voters\"\x10\n" +
 	"\x0eResignResponse\"\x0f\n" +
-	"\rStatusRequest\"\xf8\x05\n" +
+	"\rStatusRequest\"\x92\x06\n" +
 	"\n" +
 	"PeerStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x120\n" +
@@ -1810,7 +1839,8 @@ const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\vdifferences\x18\x10 \x03(\v2\".understudy.failover.v1.DifferenceR\vdifferences\x12\x12\n" +
 	"\x04left\x18\x11 \x01(\bR\x04left\x12\x1a\n" +
 	"\breplaced\x18\x12 \x01(\bR\breplaced\x12,\n" +
-	"\x12electable_in_nanos\x18\x13 \x01(\x03R\x10electableInNanosB\x15\n" +
+	"\x12electable_in_nanos\x18\x13 \x01(\x03R\x10electableInNanos\x12\x18\n" +
+	"\afitness\x18\x14 \x01(\fR\afitnessB\x15\n" +
 	"\x13_acknowledged_nanos\"P\n" +
 	"\n" +
 	"Difference\x12\x18\n" +

@@ -1,0 +1,37 @@
+package host
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// objections are reasons against this node as master, by the part of the node that has raised each.
+type objections map[string]string
+
+// set replaces the reason of a source, and reports whether it has changed. An empty reason removes it.
+func (o objections) set(source, reason string) (changed bool) {
+	changed = o[source] != reason
+	if o[source] = reason; reason == "" {
+		delete(o, source)
+	}
+	return changed
+}
+
+func (o objections) String() string { return strings.Join(slices.Sorted(maps.Values(o)), "; ") }
+
+// Exclude keeps this node from being elected, until the same source calls it with an empty reason. It does not end a term whose workload
+// has started. It may be called at any time.
+func (n *Node) Exclude(source, reason string) {
+	n.election.set(func(h *health) { h.excluded.set(source, reason) })
+}
+
+// Avoid makes the election prefer the nodes with fewer such reasons, until the same source calls it with an empty reason. This node
+// still leads if no other can, or if a handover names it. It may be called at any time.
+func (n *Node) Avoid(source, reason string) {
+	var changed bool
+	n.election.set(func(h *health) { changed = h.avoided.set(source, reason) })
+	if changed && reason != "" {
+		n.log.Info("an election would prefer another node", "reason", reason)
+	}
+}
