@@ -14,7 +14,7 @@ BUF_VERSION                := v1.66.0
 PROTOC_GEN_GO_VERSION      := v1.36.12
 PROTOC_GEN_GO_GRPC_VERSION := v1.6.2
 PROTOC_GEN_VTPROTO_VERSION := v0.6.1-0.20240319094008-0393e58bdf10
-GOLANGCI_LINT_VERSION      := v2.15.0
+GOLANGCI_LINT_VERSION      := v2.12.2
 NFPM_VERSION               := v2.48.0
 GOTESTSUM_VERSION          := v1.13.0
 ACTIONLINT_VERSION         := v1.7.12
@@ -27,11 +27,19 @@ KUBERNETES_VERSION         := 1.34.3
 # serves all, and a fresh clone compiles everything once.
 export CGO_ENABLED ?= 0
 export GOFLAGS     := $(GOFLAGS) -trimpath -buildvcs=false -gcflags=all=-dwarf=false
-GO_BUILD  := CGO_ENABLED=0 go build -ldflags '-s -w -X main.version=$(VERSION)'
+# With GOGC=400 the compiler and the linker take more memory and less time.
+BUILD_ENV := CGO_ENABLED=0 GOGC=400
+GO_BUILD  := $(BUILD_ENV) go build -ldflags '-s -w -X main.version=$(VERSION)'
 EXE       := $(shell go env GOEXE)
 SHA256SUM := $(if $(shell command -v sha256sum),sha256sum,shasum -a 256)
-PLUGINS   := failover cachesync metrics trace nats etcd kubernetes
 EXAMPLE   := $(shell find bootstrap/example -type f)
+
+ALL_PLUGINS := failover cachesync metrics trace nats etcd kubernetes
+ifeq ($(MAKECMDGOALS),demo)
+PLUGINS := failover cachesync
+else
+PLUGINS := $(ALL_PLUGINS)
+endif
 
 # The folder of a tool has its version in its name, so a new version is installed and an old one not used.
 TOOLS              := $(CURDIR)/.tools
@@ -78,10 +86,12 @@ DIST ?= dist
 .PHONY: dist
 dist: $(EXAMPLE:bootstrap/example/%=$(DIST)/config/%) ## build bin, lib with its checksums, and an example config into dist/, or DIST=elsewhere
 	@mkdir -p $(DIST)/bin $(DIST)/lib
-	$(GO_BUILD) -o $(DIST)/bin/bootstrap$(EXE) ./bootstrap
-	for plugin in $(PLUGINS); do $(GO_BUILD) -o $(DIST)/lib/$$plugin$(EXE) ./plugins/$$plugin; done
-# In one step, because nodes that run may start a plugin anew at any time.
-	@cd $(DIST)/lib && sums=$$(mktemp .sums-XXXXXX) && $(SHA256SUM) $(PLUGINS:%=%$(EXE)) > $$sums \
+	@$(BUILD_ENV) packaging/compile ./bootstrap $(PLUGINS:%=./plugins/%)
+	$(GO_BUILD) -o $(DIST)/bin/ ./bootstrap
+	$(GO_BUILD) -o $(DIST)/lib/ $(PLUGINS:%=./plugins/%)
+# In one step, because a running node may restart a plugin at any time. The plugins of an earlier build stay listed.
+	@cd $(DIST)/lib && sums=$$(mktemp .sums-XXXXXX) \
+		&& for plugin in $(ALL_PLUGINS:%=%$(EXE)); do [ ! -e $$plugin ] || $(SHA256SUM) $$plugin; done > $$sums \
 		&& chmod 644 $$sums && mv $$sums SHA256SUMS
 
 # What has been changed in its config since stays as it is.
@@ -103,7 +113,7 @@ packages: $(NFPM) ## deb, rpm and tar.gz for amd64 and arm64, a container image,
 
 .PHONY: demo
 demo: dist ## three nodes, one killed and one stopped while 2000 files flow; KEEP=1 keeps the folder
-	@go build -buildvcs=false -o dist/e2e/demo$(EXE) ./test/e2e/demo
+	@$(GO_BUILD) -o dist/e2e/demo$(EXE) ./test/e2e/demo
 	@dist/e2e/demo$(EXE) -dist dist -dir dist/demo $(if $(KEEP),-keep)
 
 NODE ?= 1
@@ -245,10 +255,11 @@ check: ## everything that CI runs
 clean: ## remove dist/ and .tools/
 	rm -rf dist .tools
 
-# buf takes minutes to compile, so it comes from conda-forge if micromamba is there and has it.
+# $(call prebuilt,VERSION,PACKAGE) installs a tool from conda-forge if micromamba is there and has it. Otherwise it compiles the tool, which takes minutes.
+prebuilt = if command -v micromamba >/dev/null && micromamba create -y -q --override-channels -c conda-forge -p $(@D) $(@F)=$(1:v%=%); \
+	then ln -s bin/$(@F) $@; else GOBIN=$(@D) go install $(2)@$(1); fi
 $(BUF):
-	if command -v micromamba >/dev/null && micromamba create -y -q --override-channels -c conda-forge -p $(@D) buf=$(BUF_VERSION:v%=%); \
-	then ln -s bin/buf $@; else GOBIN=$(@D) go install github.com/bufbuild/buf/cmd/buf@$(BUF_VERSION); fi
+	$(call prebuilt,$(BUF_VERSION),github.com/bufbuild/buf/cmd/buf)
 $(PROTOC_GEN_GO):
 	GOBIN=$(@D) go install google.golang.org/protobuf/cmd/protoc-gen-go@$(PROTOC_GEN_GO_VERSION)
 $(PROTOC_GEN_VTPROTO):
@@ -260,7 +271,7 @@ $(NFPM):
 $(GOTESTSUM):
 	GOBIN=$(@D) go install gotest.tools/gotestsum@$(GOTESTSUM_VERSION)
 $(ACTIONLINT):
-	GOBIN=$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT_VERSION)
+	$(call prebuilt,$(ACTIONLINT_VERSION),github.com/rhysd/actionlint/cmd/actionlint)
 $(GOVULNCHECK):
 	GOBIN=$(@D) go install golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION)
 $(RUNTESTS): $(wildcard internal/ci/runtests/*.go)
@@ -273,4 +284,4 @@ $(ETCD):
 $(KUBE_APISERVER):
 	$(call conda,kubernetes,$(KUBERNETES_VERSION),kubernetes-server=$(KUBERNETES_VERSION) kubernetes-client=$(KUBERNETES_VERSION))
 $(GOLANGCI_LINT):
-	GOBIN=$(@D) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION)
+	$(call prebuilt,$(GOLANGCI_LINT_VERSION),github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
