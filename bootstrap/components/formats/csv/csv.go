@@ -4,7 +4,7 @@
 //   - reader.go splits a text into rows and cells for all of the below.
 //   - The service csv (service.go, table.go) reads files as people and spreadsheets save them. file.go, separator.go, header.go and
 //     footer.go find the table in the file, and leftout.go reports the rest.
-//   - stream.go gives the same objects row by row, for the option records of the consumers of files.
+//   - rows.go returns the data rows of that table: to the service, and through stream.go to the option records of the consumers of files.
 //   - parse_csv (methods.go), unarchive (records.go), the scanner and the input replace those of Benthos, and detect nothing.
 //   - format_csv is a service (format.go) and a method (methods.go) around writer.go.
 package csv

@@ -2,7 +2,6 @@ package csv
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -82,18 +81,7 @@ func (f file) each(d dialect, visit func(row) error) error {
 	}
 	rows := newReader(source, d)
 	rows.line = f.line
-	for {
-		r, err := rows.read()
-		if err == nil {
-			err = visit(r)
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
+	return forEach(rows.read, visit)
 }
 
 // A sample ends after sampleRows rows, or earlier if they have sampleSize cells and bytes.

@@ -15,49 +15,70 @@ var totalLabel = regexp.MustCompile(`(?i)^(grand |sub-?)?(totals?|totale|totaal|
 // plainLabel matches a label without further words. "Total Fitness" may be a customer.
 var plainLabel = regexp.MustCompile(`(?i)^(grand |sub-?)?\pL+\s*($|[:(])`)
 
-// likeness is how much a row looks like a total.
-type likeness uint8
+// compoundLabel matches more words for a total. They count only with if-ambiguous: guess.
+var compoundLabel = regexp.MustCompile(`(?i)^(gesamt\pL+|summen|sums|summary|totales|totalt)($|[\s:(])`)
 
-const (
-	noTotal likeness = iota
-	// partialRow has a label and a number that is no sum, and lacks a cell that all other rows have.
-	partialRow
-	// doubtfulTotal has a label and a sum, which may be a coincidence.
-	doubtfulTotal
-	clearTotal
-)
+// totalSigns are the signs that a row is a total. The zero value is a row without the label of one.
+type totalSigns struct {
+	// plain is set for a label without further words.
+	plain bool
+	// These are set if a cell is a sum other than 0, is the sum 0, is another number, or is missing although all other rows have it.
+	sum, zero, other, gap bool
+}
 
-// isFooter decides about the last row if the option footer is not a number of rows. regular is set if all rows above are complete.
-func (t *table) isFooter(last row, regular bool) (bool, error) {
-	total, err := t.totalLikeness(last, regular)
+// isFooter decides about the last row if the option footer is not a number of rows. above counts the data rows above it, and regular is
+// set if they are all complete.
+func (t *table) isFooter(last row, above int, regular bool) (bool, error) {
+	s, err := t.totalSigns(last, regular)
+	likely := s.plain && (s.sum || s.zero && !s.other) || s.sum && !s.other && above > 1
 	switch {
 	case err != nil:
 		return false, err
-	case t.footer == footerTotal && total == doubtfulTotal:
+	case t.footer == footerTotal && !likely && (s.sum || s.zero):
 		return false, fmt.Errorf("line %d could be a total or data (%q): set footer: 1 to leave out the last row of every file, or "+
 			"footer: none if it is data", last.line, excerpt(last.String()))
 	case t.footer == footerTotal:
-		return total == clearTotal, nil
-	case total != noTotal:
+		return likely, nil
+	case t.guess:
+		return likely && !s.other, nil
+	case s.plain && s.sum && !s.other:
+		return true, nil
+	case s.sum || s.zero || s.other && s.gap:
 		return false, fmt.Errorf("line %d looks like a total (%q): set footer: 1 to leave out the last row of every file, footer: total to "+
 			"leave it out if it looks like this, or footer: none if it is data", last.line, excerpt(last.String()))
-	case regular && len(last.cells) == 1 && len(t.names) > 1:
+	case regular && len(last.cells) == 1 && len(t.names) > 1 && !t.continuesFirstColumn(last.cells[0], above):
 		return false, fmt.Errorf("line %d, the last row, has one column instead of %d (%q): set footer: 1 if it is a footer, or footer: none "+
 			"if it is data", last.line, len(t.names), excerpt(last.String()))
 	}
 	return false, nil
 }
 
-// totalLikeness compares the last row with the sums of the rows above it.
-func (t *table) totalLikeness(last row, regular bool) (likeness, error) {
+// continuesFirstColumn reports whether a cell is a number, a date or a code like that of the first data row, and not a count of the rows.
+func (t *table) continuesFirstColumn(c cell, rows int) bool {
+	at := slices.IndexFunc(t.sample, func(r sampleRow) bool { return r.line > t.header.line })
+	if at < 0 || at+t.unitRows >= len(t.sample) {
+		return false
+	}
+	first := t.sample[at+t.unitRows].at(0).trimmed()
+	n, err := strconv.Atoi(string(c.trimmed()))
+	if err == nil && n >= rows && n <= rows+2 { // a count may include the header and itself
+		start, err := strconv.Atoi(string(first))
+		return err == nil && n == start+rows
+	}
+	return isSameCode(c.trimmed(), first) || isSimilarCode(c.trimmed(), first) && len(first) == len(c.trimmed())
+}
+
+// totalSigns compares the last row with the sums of the rows above it.
+func (t *table) totalSigns(last row, regular bool) (s totalSigns, err error) {
 	label := slices.IndexFunc(last.cells, func(c cell) bool { return !c.blank() })
-	if label < 0 || !totalLabel.Match(last.cells[label].trimmed()) {
-		return noTotal, nil
+	text := last.cells[label].trimmed()
+	if !totalLabel.Match(text) && (!t.guess || !compoundLabel.Match(text)) {
+		return s, nil
 	}
 	// The sums are computed with both decimal marks, since the option is often not set if no column is converted.
 	formats := [2]numberFormat{{decimal: '.'}, {decimal: ','}}
 	sums, filled, rows := make([][2]float64, len(t.names)), make([]int, len(t.names)), 0
-	err := t.eachBodyRow(func(r row) error {
+	err = t.eachBodyRow(func(r row) error {
 		if r.line == last.line {
 			return io.EOF
 		}
@@ -80,30 +101,22 @@ func (t *table) totalLikeness(last row, regular bool) (likeness, error) {
 		return nil
 	})
 	if err != nil || rows == 0 {
-		return noTotal, err
+		return s, err
 	}
-	var sum, zero, other, gap bool // what the cells of the row are: a sum other than 0, the sum 0, another number, missing
+	s.plain = plainLabel.Match(text)
 	for i := range sums {
-		gap = gap || regular && filled[i] == rows && last.at(i).blank()
+		s.gap = s.gap || regular && filled[i] == rows && last.at(i).blank()
 		number, matches := false, false
 		for k, format := range formats {
 			value, ok := format.float(last.at(i))
 			if ok && math.Abs(value-sums[i][k]) <= 0.011+math.Abs(value)*1e-9 { // a total may be rounded
-				matches, sum, zero = true, sum || value != 0, zero || value == 0
+				matches, s.sum, s.zero = true, s.sum || value != 0, s.zero || value == 0
 			}
 			number = number || ok
 		}
-		other = other || number && !matches
+		s.other = s.other || number && !matches
 	}
-	switch plain := plainLabel.Match(last.cells[label].trimmed()); {
-	case plain && (sum || zero && !other), sum && !other && rows > 1:
-		return clearTotal, nil
-	case sum || zero:
-		return doubtfulTotal, nil
-	case other && gap:
-		return partialRow, nil
-	}
-	return noTotal, nil
+	return s, nil
 }
 
 func (f numberFormat) float(c cell) (value float64, ok bool) {

@@ -27,15 +27,40 @@ func (o *options) findHeader(rows []sampleRow) (int, error) {
 		return 0, err
 	}
 	head, below := rows[at], rows[at+1:]
+	if o.guess {
+		return at, nil
+	}
 	if column := dataColumn(head.row, below); column >= 0 && !o.namesNumbers(head.row) {
 		return 0, fmt.Errorf("line %d looks like data, not like a header (%q): set columns if the file has no header, or header-row to the "+
 			"line of the header (header-row: %[1]d if it is this one)", head.line, excerpt(head.cells[column].text))
 	}
-	if !o.unitsRow && len(below) > 1 && continuesHeader(head.row, below[0], below[1:]) {
+	if !o.unitsRow && len(below) > 1 && continuesHeader(head.row, below[0], below[1:]) && !o.hasUnits(head.row, below) {
 		return 0, fmt.Errorf("line %d has text where the rows below it have numbers: set header-row: %d if it is data, header-row: %[1]d if it "+
 			"is the header, or units-row: true to leave it out", below[0].line, head.line)
 	}
 	return at, nil
+}
+
+// hasUnits detects a row of units below the header: it has nothing but units, each above a column of figures.
+func (o *options) hasUnits(head row, below []sampleRow) bool {
+	if !o.detectUnits || o.headerRow > 0 || len(below) < 2 || !continuesHeader(head, below[0], below[1:]) {
+		return false
+	}
+	known, gap := true, false
+	for i := range max(len(below[0].cells), head.filled()) {
+		switch c, column := below[0].at(i), columnKind(below[1:], i); {
+		case c.blank():
+			gap = gap || column != kindBlank
+		case column < kindNumber:
+			return false
+		default:
+			known = known && unitWord.Match(c.trimmed())
+		}
+	}
+	if o.guess {
+		return gap
+	}
+	return known
 }
 
 // checkHeaderRow returns an error if header-row points at data: the file has fewer lines above its header than expected.
@@ -57,8 +82,13 @@ func (o *options) skipTitle(rows []sampleRow) (int, error) {
 		head := rows[at]
 		narrower := !slices.ContainsFunc(rows[:at], func(r sampleRow) bool { return r.filled() >= head.filled() })
 		header := o.namesNumbers(head.row) || o.isClearHeader(head, rows[at+1:]) && !mayBeOneColumn(rows[:at], head, rows[at+1:])
+		header = header || rows[0].filled() == 1 && isNamedTable(rows[0], head, rows[at+1:])
 		switch {
 		case header && (narrower || isSetApart(head, rows[at+1:])):
+			return at, nil
+		case o.guess && rows[0].filled() > 1:
+			return 0, nil
+		case o.guess && at+1 < len(rows) && len(rows[at+1].cells) > 1 && kindOf(head.cells[0]) < kindNumber:
 			return at, nil
 		case rows[0].filled() == 1:
 			return 0, fmt.Errorf("line %d has %d columns, but line %d has one: set header-row: %[1]d if the lines above it are a title, or "+
@@ -67,7 +97,7 @@ func (o *options) skipTitle(rows []sampleRow) (int, error) {
 			return 0, fmt.Errorf("line %d or line %d could be the header: set header-row", rows[0].line, head.line)
 		}
 	}
-	if len(rows) > 1 && isLabel(rows[0].row) && isLabel(rows[1].row) {
+	if !o.guess && len(rows) > 1 && isLabel(rows[0].row) && isLabel(rows[1].row) {
 		return 0, fmt.Errorf("line %d looks like a label with a value, not like a header: set header-row to the line of the header, or "+
 			"columns if the file has none", rows[0].line)
 	}
@@ -84,6 +114,12 @@ func (o *options) isClearHeader(head sampleRow, below []sampleRow) bool {
 		return false // only a footer may have one cell
 	}
 	return dataColumn(head.row, below) < 0 && (isSetApart(head, below) || len(textOverFigures(head.row, below)) > 0)
+}
+
+// isNamedTable reports whether a row begins a regular table and has a usual name of a column, which the first row of the file has not.
+func isNamedTable(first, head sampleRow, below []sampleRow) bool {
+	regular := !slices.ContainsFunc(below, func(r sampleRow) bool { return len(r.cells) != len(head.cells) })
+	return regular && !columnWord.Match(first.at(0).trimmed()) && namesAnyColumn(head.row, below) && dataColumn(head.row, below) < 0
 }
 
 // isSetApart reports whether a row follows a blank one, in a file that does not have one after each row.
@@ -161,7 +197,7 @@ func columnKind(rows []sampleRow, column int) kind {
 
 // dataColumn returns a column in which a supposed header has a figure or a code like the rows below it, or -1.
 func dataColumn(head row, below []sampleRow) int {
-	if namesSeries(head) {
+	if namesSeries(head) || namesScale(head, below) {
 		return -1
 	}
 	for i, c := range head.cells {
@@ -200,6 +236,22 @@ func namesSeries(head row) bool {
 	return years || len(series) > 0 && series[0] == 0 && head.cells[0].blank() && len(series) == head.filled()-1
 }
 
+// namesScale reports whether the numbers in a row are names, as in "article,36,38": they stand beside a usual name of a column, and
+// they ascend, or are one year, or that name is above figures.
+func namesScale(head row, below []sampleRow) bool {
+	var scale []float64
+	for i, c := range head.cells {
+		if columnKind(below, i) >= kindNumber && namesColumn(head, below, i) {
+			return true
+		}
+		if n, is := (numberFormat{decimal: '.'}).float(c); is {
+			scale = append(scale, n)
+		}
+	}
+	year := len(scale) == 1 && scale[0] >= 1900 && scale[0] <= 2100
+	return (year || slices.IsSorted(scale) && len(slices.Compact(scale)) > 1) && len(below) > 0 && namesColumn(head, below, 0)
+}
+
 // textOverFigures returns the different texts that a row has in columns of figures.
 func textOverFigures(r row, below []sampleRow) map[string]bool {
 	texts := map[string]bool{}
@@ -222,6 +274,11 @@ func continuesHeader(head row, first sampleRow, below []sampleRow) bool {
 		}
 		ordinary = ordinary || k == kindText && columnKind(below, i) < kindNumber
 	}
-	texts := len(textOverFigures(first.row, below))
+	texts := 0
+	for text := range textOverFigures(first.row, below) {
+		if !noValue.MatchString(text) {
+			texts++
+		}
+	}
 	return head.filled() > 1 && (texts > 1 || texts == 1 && (!ordinary || isSetApart(first, below)))
 }

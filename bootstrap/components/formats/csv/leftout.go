@@ -1,15 +1,18 @@
 package csv
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // maxEmptyRanges bounds the log line about empty rows.
 const maxEmptyRanges = 100
 
-// leftOut records the rows of a file that are not in the result, for the log and the metadata.
+// leftOut records the rows of a file that are not in the result, for the log, the history and the metadata.
 type leftOut struct {
 	rows []leftOutRow
 	// empty counts the empty rows. emptyRanges has the first and last line of each run of them.
@@ -21,6 +24,17 @@ type leftOutRow struct {
 	line int
 	// kind is what the row is, for the log. meta is the key of the metadata that gets its text, or "".
 	kind, meta, text string
+}
+
+func (r leftOutRow) String() string {
+	return fmt.Sprintf("left out line %d (%s): %q", r.line, r.kind, excerpt(r.text))
+}
+
+// record adds the rows with content to the history of the message.
+func (l *leftOut) record(ctx context.Context) {
+	for _, r := range l.rows {
+		ports.CallOf(ctx).Answer(r.String())
+	}
 }
 
 func (l *leftOut) add(line int, kind, meta, text string) {
@@ -49,7 +63,7 @@ func (l *leftOut) texts(meta string) (texts []string) {
 // log writes a line for each row with content, and one line for all empty rows.
 func (l *leftOut) log(log *slog.Logger) {
 	for _, r := range l.rows {
-		log.Info(fmt.Sprintf("CSV: left out line %d (%s): %q", r.line, r.kind, excerpt(r.text)))
+		log.Info("CSV: " + r.String())
 	}
 	if l.empty == 0 {
 		return

@@ -29,6 +29,8 @@ const (
 	quotesStandard quoting = iota
 	// quotesLoose also takes a quote inside a quoted cell as text, unless it ends the cell. Such a cell must be on one line.
 	quotesLoose
+	// quotesBackslash is quotesStandard in which \" is a quote and \\ a backslash. Any other backslash is text.
+	quotesBackslash
 	// quotesNone takes every quote as text.
 	quotesNone
 )
@@ -177,12 +179,12 @@ func (r *reader) readCell() (last bool, err error) {
 			r.cells = append(r.cells, cell{text: r.text[start:]})
 			return last, nil
 		}
-		if c == '"' && mayOpen {
+		if c == '"' && mayOpen && (atStart || r.quotes != quotesLoose || r.quotedCellFollows()) {
 			r.text = r.text[:start]
 			return r.readQuoted()
 		}
 		atStart, mayOpen = false, mayOpen && r.isPadding(c)
-		r.text = append(r.text, c)
+		r.text = append(r.text, r.unescape(c))
 	}
 }
 
@@ -195,7 +197,7 @@ func (r *reader) readQuoted() (last bool, err error) {
 			return true, rowErrorf(opened, "has a quote that is never closed: %s", r.quoteAdvice)
 		}
 		if c != '"' {
-			if r.text = append(r.text, c); c == '\n' || c == '\r' && r.ending == '\r' && !r.follows("\n") {
+			if r.text = append(r.text, r.unescape(c)); c == '\n' || c == '\r' && r.ending == '\r' && !r.follows("\n") {
 				r.line++
 			}
 			if stray && r.line != opened {
@@ -207,7 +209,7 @@ func (r *reader) readQuoted() (last bool, err error) {
 			r.text = append(r.text, c)
 			continue
 		}
-		for r.isPadding(c) {
+		for padded := r.isPadding(c) && (r.quotes != quotesLoose || r.cellEndsAt(0)); padded; padded = r.isPadding(c) {
 			c, ok = r.next()
 		}
 		if last = !ok || r.endsRow(c); last || r.endsCell(c) {
@@ -222,9 +224,44 @@ func (r *reader) readQuoted() (last bool, err error) {
 	}
 }
 
+// unescape returns c, or consumes and returns the character that c escapes.
+func (r *reader) unescape(c byte) byte {
+	if c == '\\' && r.quotes == quotesBackslash && (r.follows(`"`) || r.follows(`\`)) {
+		c, _ = r.next()
+	}
+	return c
+}
+
+// quotedCellFollows reports whether the quote that was just read opens a cell without stray quotes, as far as the buffer shows.
+func (r *reader) quotedCellFollows() bool {
+	for i := 0; ; i++ {
+		switch _, err := r.source.Peek(i + 1); {
+		case err != nil:
+			return errors.Is(err, bufio.ErrBufferFull)
+		case r.followsAt(i, `""`):
+			i++
+		case r.followsAt(i, `"`):
+			return r.cellEndsAt(i + 1)
+		}
+	}
+}
+
+// cellEndsAt reports whether there is only padding between the i-th next byte and the end of a cell.
+func (r *reader) cellEndsAt(i int) bool {
+	for ; ; i++ {
+		ahead, err := r.source.Peek(i + 1)
+		if err != nil {
+			return true
+		}
+		if c := ahead[i]; !r.isPadding(c) {
+			return c == '\n' || c == '\r' || r.separator != "" && r.followsAt(i, r.separator)
+		}
+	}
+}
+
 // isPadding reports whether c is a space that may stand outside the quotes of a cell.
 func (r *reader) isPadding(c byte) bool {
-	return r.quotes == quotesStandard && (c == ' ' || c == '\t') && r.separator != string(rune(c))
+	return (c == ' ' || c == '\t') && r.separator != string(rune(c))
 }
 
 // endsCell reports whether c begins the separator, and then consumes the rest of it.
@@ -283,9 +320,11 @@ func (r *reader) next() (c byte, ok bool) {
 }
 
 // follows reports whether the next bytes are text. It looks ahead no further than necessary, since the source may be a connection.
-func (r *reader) follows(text string) bool {
+func (r *reader) follows(text string) bool { return r.followsAt(0, text) }
+
+func (r *reader) followsAt(skip int, text string) bool {
 	for i := range len(text) {
-		if ahead, err := r.source.Peek(i + 1); err != nil || ahead[i] != text[i] {
+		if ahead, err := r.source.Peek(skip + i + 1); err != nil || ahead[skip+i] != text[i] {
 			return false
 		}
 	}

@@ -123,18 +123,8 @@ func (f recordFormat) each(ctx context.Context, content []byte, admit func(rows,
 		return false, err
 	}
 	pass := func(visit func(*records, row) error) (*records, error) {
-		for r := f.open(bytes.NewReader(text)); ; {
-			next, err := r.next()
-			if err == nil {
-				err = visit(r, next)
-			}
-			if errors.Is(err, io.EOF) {
-				return r, nil
-			}
-			if err != nil {
-				return r, err
-			}
-		}
+		r := f.open(bytes.NewReader(text))
+		return r, forEach(r.next, func(next row) error { return visit(r, next) })
 	}
 	rows, widest := 0, 0
 	r, err := pass(func(_ *records, next row) error { rows, widest = rows+1, max(widest, len(next.cells)); return nil })

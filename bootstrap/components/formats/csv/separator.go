@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // candidate is a separator that splits the rows of a file.
@@ -21,7 +22,7 @@ func (o *options) dialectFor(separator string) dialect {
 	d := dialect{separator: separator, quotes: o.quotes, aligned: separator == " " && o.trim}
 	d.quoteAdvice = "correct the file, or set quotes: none if no cell is quoted"
 	if o.quotes == quotesStandard {
-		d.quoteAdvice += ", or quotes: loose if quotes inside quoted cells are not doubled"
+		d.quoteAdvice += ", or quotes: loose if quotes inside quoted cells are not doubled, or quotes: backslash if they follow a backslash"
 	}
 	return d
 }
@@ -40,7 +41,7 @@ func (o *options) findDialect(f file) (dialect, error) {
 	for _, separator := range []string{",", ";", "\t", "|"} {
 		d := o.dialectFor(separator)
 		rows, err := f.sample(d)
-		if len(o.columns) == 0 && len(o.numbers) == 1 && len(rows) > 0 && len(rows[0].cells) == 1 && rows[0].String() == o.numbers[0] {
+		if len(o.columns) == 0 && len(o.numbers) == 1 && len(rows) > 0 && len(rows[0].cells) == 1 && strings.EqualFold(rows[0].String(), o.numbers[0]) {
 			return o.dialectFor(""), nil // one column of numbers, which may have commas
 		}
 		if c, splits := o.rate(d, rows, err != nil); splits {
@@ -56,7 +57,7 @@ func (o *options) findDialect(f file) (dialect, error) {
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.share, a.share) })
 	best := candidates[0]
 	for _, other := range candidates[1:] {
-		if other.share == best.share || best.share < 1 && other.share > 0.5 && other.plausible {
+		if other.share == best.share || !o.guess && best.share < 1 && other.share > 0.5 && other.plausible {
 			return dialect{}, fmt.Errorf("both %q and %q could separate the columns: set separator", best.separator, other.separator)
 		}
 	}

@@ -22,7 +22,8 @@ const (
 	auto = "auto"
 	none = "none"
 
-	// footerAuto refuses a last row that looks like a footer. footerTotal leaves out a last row that looks like a total.
+	// footerAuto leaves out a last row that is certainly a total, and refuses one that may be a footer.
+	// footerTotal leaves out a last row that looks like a total.
 	footerAuto, footerTotal = -1, -2
 )
 
@@ -33,14 +34,17 @@ type options struct {
 	quotes    quoting
 	// headerRow is the line of the header, or 0 if it is detected. With columns, 0 means that there is no header.
 	headerRow int
-	unitsRow  bool
+	// detectUnits is set if units-row is not.
+	unitsRow, detectUnits bool
+	// guess takes the more likely reading of an ambiguous file.
+	guess bool
 	// footer is a number of rows, footerAuto or footerTotal.
 	footer           int
 	columns, numbers []string
 	// decimal is "" if it is not set.
-	decimal                              string
-	trim, keepEmptyRows, failShortRows   bool
-	skipEmptyLines, nullCells, fileOrder bool
+	decimal                                        string
+	trim, trimQuoted, keepEmptyRows, failShortRows bool
+	skipEmptyLines, nullCells, fileOrder           bool
 }
 
 var serviceSpec = component.Spec{
@@ -50,19 +54,22 @@ var serviceSpec = component.Spec{
 		{Name: "separator", Type: component.TypeString, Default: auto,
 			Doc: "`auto` detects a comma, semicolon, tab or `|`, or follows Excel's `sep=;`. Otherwise `tab`, any character, or " +
 				"`none` for a file with one column."},
-		{Name: "quotes", Type: component.TypeString, Default: "standard", Choices: []string{"standard", "loose", none},
-			Doc: "`loose` and `none` are for files with [stray quotes](#quotes)."},
+		{Name: "quotes", Type: component.TypeString, Default: "standard", Choices: []string{"standard", "loose", "backslash", none},
+			Doc: "How [quotes inside cells](#quotes) are written."},
 		{Name: "header-row", Type: component.TypeString, Default: auto,
 			Doc: "The line of the header, counted from 1 with empty lines included. The lines above it may contain any text."},
-		{Name: "units-row", Type: component.TypeBool, Default: "false", Doc: "`true` leaves out the first row below the header."},
+		{Name: "units-row", Type: component.TypeBool, Doc: "`true` leaves out the first row below the header. By default that happens if it has only units."},
 		{Name: "footer", Type: component.TypeString, Default: auto,
 			Doc: "How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last " +
 				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total " +
 				"Fitness,0`, the file fails."},
+		{Name: "if-ambiguous", Type: component.TypeString, Default: "fail", Choices: []string{"fail", "guess"},
+			Doc: "`guess` takes the more likely reading of an [ambiguous file](#ambiguous-files), and can take data for a title or a header."},
 		{Name: "columns", Type: component.TypeStrings, Doc: "The names for a file without a header. Together with `header-row`, they replace the header."},
-		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers). All other cells are strings."},
+		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers), in any letter case. All other cells are strings."},
 		{Name: "decimal", Type: component.TypeString, Doc: "The decimal mark, `.` or `,`; by default `.`."},
-		{Name: "trim", Type: component.TypeBool, Default: "true", Doc: "Removes white space around names and unquoted cells. A quoted cell is always kept exactly."},
+		{Name: "trim", Type: component.TypeBool, Default: "true", Doc: "Removes white space around names and unquoted cells."},
+		{Name: "trim-quoted", Type: component.TypeBool, Default: "false", Doc: "Removes white space around the text of quoted cells, and turns CR LF in them into LF."},
 		{Name: "empty-rows", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "keep", "separated"},
 			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines; `separated` never does."},
 		{Name: "short-rows", Type: component.TypeString, Default: "fill", Choices: []string{"fill", "fail"},
@@ -77,8 +84,11 @@ func readOptions(config *component.Config) (*options, error) {
 	var errs errorList
 	o := &options{
 		separator:      config.String("separator"),
-		quotes:         map[string]quoting{"loose": quotesLoose, none: quotesNone}[config.String("quotes")],
+		quotes:         map[string]quoting{"loose": quotesLoose, "backslash": quotesBackslash, none: quotesNone}[config.String("quotes")],
 		unitsRow:       config.Bool("units-row"),
+		detectUnits:    !config.Has("units-row"),
+		guess:          config.String("if-ambiguous") == "guess",
+		trimQuoted:     config.Bool("trim-quoted"),
 		columns:        config.Strings("columns"),
 		numbers:        config.Strings("numbers"),
 		decimal:        config.String("decimal"),
@@ -114,7 +124,7 @@ func readOptions(config *component.Config) (*options, error) {
 	}
 	if len(o.columns) > 0 {
 		o.columns = uniqueNames(o.columns)
-		if missing, found := o.missingNumber(o.columns); found {
+		if missing, found := o.missingNumber(o.columns); found && !o.guess {
 			errs.add(fmt.Errorf("numbers: %q is not one of columns", missing))
 		}
 	}
@@ -131,11 +141,20 @@ func checkDecimal(value string) error {
 // missingNumber returns a column of the option numbers that is not among the names.
 func (o *options) missingNumber(names []string) (name string, found bool) {
 	for _, name := range o.numbers {
-		if !slices.Contains(names, name) {
+		if findName(names, name) < 0 {
 			return name, true
 		}
 	}
 	return "", false
+}
+
+// findName returns the index of a name, or else of the only one that differs from it in letter case, or -1.
+func findName(names []string, name string) int {
+	similar := func(other string) bool { return strings.EqualFold(other, name) }
+	if i := slices.IndexFunc(names, similar); !slices.ContainsFunc(names[i+1:], similar) {
+		return i
+	}
+	return slices.Index(names, name)
 }
 
 // readService is the service csv. It turns a file into a JSON array with an object for each row.
@@ -169,5 +188,6 @@ func (s *readService) read(ctx context.Context, m *service.Message) (service.Mes
 		log = log.With("file", name)
 	}
 	left.log(log)
+	left.record(ctx)
 	return service.MessageBatch{m}, nil
 }

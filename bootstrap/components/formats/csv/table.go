@@ -1,6 +1,7 @@
 package csv
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -17,7 +18,9 @@ type table struct {
 	// header has no cells if the file has no header.
 	header row
 	names  []string
-	left   leftOut
+	// unitRows is 1 if the first row below the header has units, and else 0.
+	unitRows int
+	left     leftOut
 }
 
 // readTable returns the rows of a file as a JSON array of objects.
@@ -58,6 +61,9 @@ func (t *table) detect(text []byte) (err error) {
 		return err
 	}
 	at, err := t.findHeader(t.sample)
+	if t.unitsRow || err == nil && at >= 0 && t.hasUnits(t.sample[at].row, t.sample[at+1:]) {
+		t.unitRows = 1
+	}
 	if err != nil || at < 0 {
 		return err
 	}
@@ -124,14 +130,6 @@ func (t *table) write(ctx context.Context, size extent) ([]byte, error) {
 	if len(t.names) == 0 {
 		return []byte("[]"), nil
 	}
-	units := 0
-	if t.unitsRow {
-		units = min(1, size.rows)
-	}
-	end := size.rows - max(t.footer, 0)
-	if end < units {
-		return nil, fmt.Errorf("footer is %d, but the table has only %d rows", t.footer, size.rows-units)
-	}
 	objects := t.newObjectWriter()
 	// Each row repeats the names, so the result can be far larger than the file.
 	estimate := int64(size.rows+size.blanks)*int64(objects.format.overhead+len(",")) + int64(size.bytes)
@@ -139,39 +137,15 @@ func (t *table) write(ctx context.Context, size extent) ([]byte, error) {
 		return nil, err
 	}
 	out := append(make([]byte, 0, estimate+estimate/64+2), '[')
-	seen, regular := 0, true // seen counts the rows that are not blank
-	err := t.file.each(t.dialect, func(r row) (err error) {
-		blank := r.filled() == 0
-		if !blank && r.line > t.header.line {
-			seen++
+	rows := t.dataRows(bytes.NewReader(t.file.text), Position{Line: t.file.line}, size.rows)
+	err := forEach(rows.next, func(r placedRow) (err error) {
+		if len(out) > 1 {
+			out = append(out, ',')
 		}
-		footer := seen > end
-		if !blank && seen == size.rows && seen > units+1 && t.footer < 0 {
-			if footer, err = t.isFooter(r, regular); err != nil {
-				return err
-			}
+		if out, err = objects.append(out, r.row); err != nil {
+			return err
 		}
-		switch {
-		case r.line == t.header.line:
-			return nil
-		case blank && (r.line < t.header.line || footer || !t.isEmptyRecord(r)):
-			t.left.addEmpty(r.line)
-		case r.line < t.header.line:
-			t.left.add(r.line, "above the header", metaTitle, r.String())
-		case !blank && seen <= units:
-			t.left.add(r.line, "units", metaNotes, r.String())
-		case footer:
-			t.left.add(r.line, "footer", metaNotes, r.String())
-		default:
-			if len(out) > 1 {
-				out = append(out, ',')
-			}
-			regular = regular && len(r.cells) >= len(t.names)
-			if out, err = objects.append(out, r); err == nil {
-				err = budget.CheckSize(int64(len(out))) // escapes are not in the estimate
-			}
-		}
-		return err
+		return budget.CheckSize(int64(len(out))) // escapes are not in the estimate
 	})
 	return append(out, ']'), err
 }
@@ -202,8 +176,16 @@ func (t *table) newObjectWriter() *objectWriter {
 	if t.decimal != "" {
 		w.number = numberFormat{decimal: t.decimal[0]}
 	}
-	for i, name := range t.names {
-		w.numeric = append(w.numeric, slices.Contains(t.numbers, name))
+	w.numeric = make([]bool, len(t.names))
+	for _, name := range t.numbers {
+		if i := findName(t.names, name); i >= 0 {
+			w.numeric[i] = true
+			w.number.assumed = w.number.assumed && !slices.ContainsFunc(t.sample, func(r sampleRow) bool {
+				return r.line > t.header.line && needsDecimalPoint(r.at(i).trimmed())
+			})
+		}
+	}
+	for i := range t.names {
 		// The first column often has no name, because it numbers the rows. Elsewhere that is a sign of a title or of grouped columns.
 		if i > 0 && len(t.columns) == 0 && t.headerRow == 0 && t.header.cells[i].blank() {
 			w.unnamed = append(w.unnamed, i)
@@ -227,6 +209,8 @@ func (w *objectWriter) append(out []byte, r row) ([]byte, error) {
 			return append(out, "null"...), nil
 		case w.table.trim && !c.quoted:
 			return appendString(out, c.trimmed()), nil
+		case w.table.trimQuoted && c.quoted:
+			return appendString(out, bytes.ReplaceAll(c.trimmed(), []byte("\r\n"), []byte("\n"))), nil
 		default:
 			return appendString(out, c.text), nil
 		}

@@ -120,7 +120,7 @@ func TestHeader(t *testing.T) {
 		"no name, by line":         {"header-row: 1", "a,,b,\n1,2,3,4\n", `[{"a":"1","b":"3","column_2":"2","column_4":"4"}]`},
 		"a title with commas":      {"", "Report,March,Leeds\nid,name,price\n1,a,2\n", "error: header-row: 2 if it is the header"},
 		"a title above numbers":    {"numbers: [price]", "Details,Values\nname,price\nBolt,1\n", `error: there is no column "price"`},
-		"units":                    {"", "name,price\n,EUR\nBolt,1\nNut,2\n", "error: units-row: true"},
+		"units":                    {"", "name,price\n,EUR\nBolt,1\nNut,2\n", boltAndNut},
 		"units left out":           {"units-row: true", "name,price\n,EUR\nBolt,1\nNut,2\n", boltAndNut},
 		"units as data":            {"header-row: 1", "n,p\n,EUR\nBolt,1\n", `[{"n":"","p":"EUR"},{"n":"Bolt","p":"1"}]`},
 		"freight":                  {"", "s,q\nFREIGHT,\nA100,5\nB200,6\n", `[{"q":"","s":"FREIGHT"},{"q":"5","s":"A100"},{"q":"6","s":"B200"}]`},
@@ -134,10 +134,10 @@ func TestFooter(t *testing.T) {
 		return fmt.Sprintf(`%s,{"name":%q,"price":%q}]`, strings.TrimSuffix(boltAndNut, "]"), name, price)
 	}
 	tableCases{
-		"a total":                {"", table + "Total,3\n\n", "error: footer: 1"},
-		"with decimal commas":    {"", "n;p\na;1,5\nb;1.000,25\nSumme:;1.001,75\n", "error: line 4 looks like a total"},
+		"a total":                {"", table + "Total,3\n\n", boltAndNut},
+		"with decimal commas":    {"", "n;p\na;1,5\nb;1.000,25\nSumme:;1.001,75\n", `[{"n":"a","p":"1,5"},{"n":"b","p":"1.000,25"}]`},
 		"a total that is no sum": {"", "n,city,p\na,York,1\nb,Bath,2\nTotal,,1.5\n", "error: looks like a total"},
-		"with a currency":        {"", "n,p\na,$1\nb,$2\nTotal,$3\n", "error: looks like a total"},
+		"with a currency":        {"", "n,p\na,$1\nb,$2\nTotal,$3\n", `[{"n":"a","p":"$1"},{"n":"b","p":"$2"}]`},
 		"a closing line":         {"", table + "End of report\n", "error: footer: 1"},
 		"one row":                {"footer: 1", table + "Total,3\n\n", boltAndNut},
 		"two rows":               {"footer: 2", table + "\nTotal,3\nprinted,by,Ada\n", boltAndNut},
@@ -253,7 +253,7 @@ func checkNoRowIsLost(t *testing.T, content string, flags uint8) {
 	bit := func(n int) int { return int(flags >> n & 1) }
 	o := &options{
 		separator: auto, quotes: quoting(bit(0)), headerRow: 2 * bit(1), unitsRow: bit(2) == 1, footer: []int{footerAuto, footerTotal, 0, 1}[flags>>3&3],
-		trim: bit(5) == 0, keepEmptyRows: bit(6) == 1, numbers: []string{"b"}[:bit(7)],
+		detectUnits: true, trim: bit(5) == 0, keepEmptyRows: bit(6) == 1, numbers: []string{"b"}[:bit(7)],
 	}
 	out, left, err := readTable(t.Context(), o, []byte(content))
 	if err != nil {

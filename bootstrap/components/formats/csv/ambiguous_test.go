@@ -1,0 +1,52 @@
+package csv
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func TestFilesWithOneReading(t *testing.T) {
+	tableCases{
+		"a title above text": {"", "Order list\ncity,name\nUlm,Bolt\n", `[{"city":"Ulm","name":"Bolt"}]`},
+		"a short last row":   {"", "id,n\n1,x\n2\n", `[{"id":"1","n":"x"},{"id":"2","n":""}]`},
+		"sizes":              {"", "article,36,38\nShirt,1,2\n", `[{"36":"1","38":"2","article":"Shirt"}]`},
+		"missing figures":    {"", "n,a,b\nx,n/a,-\ny,1,2\n", `[{"a":"n/a","b":"-","n":"x"},{"a":"1","b":"2","n":"y"}]`},
+		"thousands":          {"numbers: [p]", "n\tp\na\t1,234\nb\t2.5\n", `[{"n":"a","p":1234},{"n":"b","p":2.5}]`},
+		"letter case":        {"numbers: [price]", "n,PRICE\na,1\n", `[{"PRICE":1,"n":"a"}]`},
+		"the exact name":     {"numbers: [p]", "P,p\n1,2\n", `[{"P":"1","p":2}]`},
+		"two other cases":    {"numbers: [ab]", "Ab,AB\n1,2\n", "error: there is no column"},
+		"backslashes":        {"quotes: backslash", "a,b\n" + `"5\", C:\x\\",6\"`, `[{"a":"5\", C:\\x\\","b":"6\""}]`},
+		"a quoted word":      {"quotes: loose", "a,b\nx, \"Best\" bolt\n", `[{"a":"x","b":"\"Best\" bolt"}]`},
+		"trim-quoted":        {"trim-quoted: true", "a,b\n\" x \",\"p\r\nq\"\n", `[{"a":"x","b":"p\nq"}]`},
+	}.run(t)
+}
+
+func TestAmbiguousFilesFailUnlessGuessed(t *testing.T) {
+	for content, guessed := range map[string]string{
+		"name,price\nBolt,1\nNut,2\nTotal Fitness,3\n": boltAndNut,
+		"name,price\n,net\nBolt,1\nNut,2\n":            boltAndNut,
+		"n,p\na,1\nb,2\nTotal,3,\nEnd\n":               `[{"n":"a","p":"1"},{"n":"b","p":"2"},{"n":"Total","p":"3"},{"n":"End","p":""}]`,
+		"id,n\n70,x\n1\n":                              `[{"id":"70","n":"x"},{"id":"1","n":""}]`,
+		"Shirt,36,38\nCoat,1,2\n":                      `[{"36":"1","38":"2","Shirt":"Coat"}]`,
+		"Our guests\nSmith,John\nDoe,Jane\n":           `[{"John":"Jane","Smith":"Doe"}]`,
+		"amount\n1,50\n2,75\n":                         "error: separator: none",
+	} {
+		expect(t, content, read(t, "", content), "error: set ")
+		expect(t, content, read(t, "if-ambiguous: guess", content), guessed)
+	}
+}
+
+func TestLooseQuotesReadWhatStandardQuotesRead(t *testing.T) {
+	const options = "separator: ',', columns: [a, b, c], footer: none"
+	random := rand.New(rand.NewPCG(5, 2))
+	for range 1000 {
+		var content string
+		for range random.IntN(10) {
+			content += pick(random, "a", `"`, `"b"`, " ", " ", ",", "\n")
+		}
+		if want := read(t, options, content); !strings.HasPrefix(want, failed) {
+			expect(t, content, read(t, options+", quotes: loose", content), want)
+		}
+	}
+}
