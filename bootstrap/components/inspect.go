@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -59,6 +60,8 @@ func (f *Factory) namesInNode(node *yaml.Node, names map[string]bool) {
 	for i, child := range node.Content {
 		switch {
 		case node.Kind == yaml.MappingNode && i%2 == 0:
+		case node.Kind == yaml.MappingNode && node.Content[i-1].Value == credential.ForwardOption && strings.EqualFold(child.Value, "true"):
+			names[credential.AllNames] = true
 		case child.Kind != yaml.ScalarNode:
 			f.namesInNode(child, names)
 		case node.Kind == yaml.MappingNode && (node.Content[i-1].Value == "file" || node.Content[i-1].Value == "stylesheet"):

@@ -17,6 +17,8 @@ const (
 	Consumer Kind = 1 << iota
 	Service
 	Producer
+	// OuterService limits a default to the services that are not inside another component.
+	OuterService
 	// Workflow stands for the settings of a workflow, without its components.
 	Workflow
 	// Resources is the mapping adapter.resources.
@@ -52,6 +54,8 @@ func apply(defaults []Default, kind Kind, node *yaml.Node) []string {
 		a.set(Workflow, "", node)
 	case kind == Resources:
 		a.search(node)
+	case kind == Service:
+		a.components(Service|OuterService, node)
 	default:
 		a.components(kind, node)
 	}

@@ -17,3 +17,15 @@ func is(option string, values ...string) func(*yaml.Node) bool {
 		return value.Value != "" && slices.Contains(values, value.Value) || strings.HasPrefix(value.Value, "${")
 	}
 }
+
+// contains accepts options in which one is set, and has a text in its value.
+func contains(option, text string) func(*yaml.Node) bool {
+	return func(options *yaml.Node) bool {
+		value := valueOf(options, option)
+		return value != nil && strings.Contains(value.Value, text)
+	}
+}
+
+func both(first, second func(*yaml.Node) bool) func(*yaml.Node) bool {
+	return func(options *yaml.Node) bool { return first(options) && second(options) }
+}

@@ -17,9 +17,25 @@ type Default struct {
 // table has all defaults that depend on the level. docs/compatibility.md explains each row. The rows of a released level never change.
 var table = []Default{
 	// The results of 0.1.0 and 0.2.0.
-	{V02, Service, "command", "temporary_exit_codes", "all", nil},
+	{V02, Service, "csv", "if-ambiguous", "guess", nil},
+	{V02, Service, "csv", "trim-quoted", "true", is("trim", "", "true")},
+	{V02, Service, "csv", "decimal", "'.'", contains("numbers", "")},
 	{V02, Service, "xml", "form", "lossy", is("operator", "", "to_json")},
-	{V02, Service, "xml", "if-none", "filter", is("operator", "split")},
+	{V02, Service, "xml", "key-order", "sorted", is("operator", "", "to_json", "from_json")},
+	{V02, Service, "xml", "numbers", "all", contains("cast", "")},
+	{V02, Service, "xml", "if-none", "warn", is("operator", "split")},
+	{V02, Method, "parse_xml", "form", "lossy", nil},
+	{V02, Method, "parse_xml", "numbers", "all", nil},
+	{V02, Method, "xpath xpath_all", "nan", "keep", nil},
+	{V02, Consumer | Service | Producer, "sql", "binary", "text", nil},
+	{V02, Consumer | Service | Producer, "sql", "times", "local", nil},
+	{V02, Consumer | Service | Producer, "http http_client", "escape_url", "false", contains("url", "${!")},
+	{V02, Service | Producer, "http http_client", "forward_credentials", "true", contains("metadata", "")},
+	{V02, Consumer | Service, "http http_client", "gzip_only", "true", nil},
+	{V02, Consumer, "http_server", "gzip_only", "true", is("decompress", "true")},
+	{V02, Producer, "fs", "if-exists", "wait", both(contains("name", ""), is("collect", ""))},
+	{V02, OuterService, "command", "temporary_exit_codes", "all", nil},
+	{V02, OuterService, "subprocess", "retry_rejected", "true", nil},
 
 	// Better defaults for new files.
 }

@@ -11,6 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
@@ -69,6 +70,19 @@ func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, e
 		p.collectIDs()
 	}
 	return p, nil
+}
+
+// level returns the compatibility level of the file.
+func (p *pipeline) level() (compatibility.Level, error) {
+	node := valueOf(valueOf(p.root, "adapter"), "compatibility")
+	if node == nil {
+		return compatibility.Base, nil
+	}
+	level, _ := adapterfile.ReplaceVariables(node.Value, os.LookupEnv) // an unset variable gives no level
+	if !slices.Contains(compatibility.Levels(), level) {
+		return "", fmt.Errorf("%s:%d: adapter.compatibility: want one of %q", p.file, node.Line, compatibility.Levels())
+	}
+	return compatibility.Level(level), nil
 }
 
 func isAdapterFile(document *yaml.Node) bool {

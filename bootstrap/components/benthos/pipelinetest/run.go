@@ -16,6 +16,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
@@ -225,7 +226,15 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	if err != nil {
 		return nil, err
 	}
-	made, err := components.New(components.Options{File: file, Resources: p.resources(others), Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry})
+	level, err := p.level()
+	if err != nil {
+		return nil, err
+	}
+	resources := p.resources(others)
+	level.UseForMethods()
+	level.Apply(compatibility.Resources, resources)
+	level.Apply(compatibility.Service, at)
+	made, err := components.New(components.Options{File: file, Resources: resources, Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry})
 	s := &steps{made: made}
 	for _, spec := range specs {
 		if err != nil {

@@ -32,6 +32,7 @@ type connectionConfig struct {
 	// connections is how many may be open at a time.
 	connections int
 	timeout     time.Duration
+	style       style
 }
 
 // WriterConfig says how what is written is protected.
@@ -81,6 +82,7 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 		caFile: options.Path("ca-file"), certFile: options.Path("cert-file"), keyFile: options.Path("key-file"),
 		connections: options.Int("connections"),
 		timeout:     options.Duration("timeout"),
+		style:       style{binaryAsText: options.String("binary") == "text", localTimes: options.String("times") == "local"},
 	}
 	if (c.certFile == "") != (c.keyFile == "") {
 		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")

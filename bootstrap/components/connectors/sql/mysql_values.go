@@ -37,6 +37,7 @@ func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp
 		case strings.HasSuffix(typ, "INT"), typ == "YEAR":
 			c.form, c.parameter = numberForm, func(cell []byte) any { return integer(string(cell)) }
 		case typ == "BIT":
+			c.bits = true
 			number := func(cell []byte) string { return new(big.Int).SetBytes(cell).String() }
 			c.form = func(cell []byte) (any, error) { return json.Number(number(cell)), nil }
 			c.parameter = func(cell []byte) any { return integer(number(cell)) }

@@ -29,6 +29,10 @@ var connectionOptions = []component.Option{
 	{Name: "connections", Type: component.TypeInt, Default: "16", Min: "1", Max: maxNumber, Doc: "The most connections that are open at a time, 1 or more."},
 	{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms",
 		Doc: "How long to wait for a connection, and for each answer of the server. A large message may take longer in total."},
+	{Name: "binary", Type: component.TypeString, Default: "bytes", Choices: []string{"bytes", "text"},
+		Doc: "`text` reads a binary or `BIT` column as text if it is UTF-8, and lets PostgreSQL interpret escapes in a string for `bytea`."},
+	{Name: "times", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "local"},
+		Doc: "For PostgreSQL. `local` reads `timestamptz` in the node's zone, and drops the offset of a time for `timestamp`."},
 }
 
 var writerOptions = []component.Option{

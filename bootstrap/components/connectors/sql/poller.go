@@ -161,9 +161,13 @@ func (p *poller) take(r *row, columns []column, cells [][]byte) int {
 		state = &rowState{}
 		p.rows[r.key] = state
 	}
-	fields, err := readObject(columns, cells)
+	fields, err := readObject(columns, cells, style{}) // the id of the message must not depend on the style
+	content := fields
+	if err == nil && p.config.style != (style{}) {
+		content, err = readObject(columns, cells, p.config.style)
+	}
 	if err == nil {
-		r.content, err = json.Marshal(fields)
+		r.content, err = json.Marshal(content)
 	}
 	if err != nil {
 		state.postpone(fmt.Errorf("the row with %s %.100q cannot be read: %w", p.config.key, r.key, err))
@@ -232,7 +236,7 @@ func (p *poller) mark(ctx context.Context, l *link, r *row) error {
 				return nil
 			}
 			last, changed := len(cells)-1, 0
-			if fields, err := readObject(columns[:last], cells); !p.namer.byKey &&
+			if fields, err := readObject(columns[:last], cells, style{}); !p.namer.byKey &&
 				(err != nil || !r.identity.within(identityOf(fields, columns, c.compare))) {
 				changed = 1
 			}

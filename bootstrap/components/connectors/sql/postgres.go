@@ -49,7 +49,7 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 		if err != nil {
 			return nil, postgresError(err)
 		}
-		return &postgresSession{conn: conn, types: map[uint32]*postgresType{}}, nil
+		return &postgresSession{conn: conn, style: c.style, types: map[uint32]*postgresType{}}, nil
 	}, nil
 }
 
@@ -74,6 +74,7 @@ func encrypted(config *pgx.ConnConfig, files *tls.Config) (others []*pgconn.Fall
 // so it works through a pooler in transaction mode.
 type postgresSession struct {
 	conn         *pgconn.PgConn
+	style        style
 	rowsAffected int64
 	// described is the statement of this transaction whose parameter types are in parameters.
 	described  string

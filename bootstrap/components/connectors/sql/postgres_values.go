@@ -103,6 +103,9 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 			encoded[i], formats[i] = data, pgtype.BinaryFormatCode
 			continue
 		}
+		if typ.oid == pgtype.ByteaOID && s.style.binaryAsText || typ.oid == pgtype.TimestampOID && s.style.localTimes {
+			typ = &postgresType{} // the server interprets the text
+		}
 		written, err := typ.text(value)
 		if err != nil {
 			return nil, nil, fmt.Errorf("value %d: %w", i+1, err)

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -66,9 +65,7 @@ func (id identity) within(later identity) bool {
 func keyText(value any) string {
 	switch value := value.(type) {
 	case instant:
-		if at, err := time.Parse(time.RFC3339Nano, string(value)); err == nil {
-			return at.Local().Format(time.RFC3339Nano)
-		}
+		return value.local()
 	case []byte:
 		return string(value)
 	case json.RawMessage:

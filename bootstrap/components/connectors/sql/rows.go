@@ -19,6 +19,8 @@ import (
 type column struct {
 	name string
 	form form
+	// bits is set for BIT in MySQL.
+	bits bool
 	// parameter returns a value that the server compares as equal to the cell.
 	parameter func(cell []byte) any
 }
@@ -69,7 +71,7 @@ func floatForm(cell []byte) (any, error) {
 type object map[string]json.RawMessage
 
 // readObject converts a row. All of its errors are content faults.
-func readObject(columns []column, cells [][]byte) (object, error) {
+func readObject(columns []column, cells [][]byte, style style) (object, error) {
 	row := make(object, len(columns))
 	size := 0
 	for i, c := range columns {
@@ -77,7 +79,7 @@ func readObject(columns []column, cells [][]byte) (object, error) {
 		var text []byte
 		var err error
 		if cells[i] != nil {
-			value, err = c.form(cells[i])
+			value, err = style.value(c, cells[i])
 		}
 		if err == nil {
 			text, err = json.Marshal(value)
@@ -103,6 +105,7 @@ type results struct {
 	first bool
 	// inOrder says that the keys have the order of the columns, and are not sorted.
 	inOrder bool
+	style   style
 	size    int64
 }
 
@@ -117,7 +120,7 @@ func (r *results) visit(i int, columns []column, cells [][]byte) error {
 	if p.err != nil || r.first && !isFirst {
 		return nil //nolint:nilerr // the part keeps its failure
 	}
-	row, err := readObject(columns, cells)
+	row, err := readObject(columns, cells, r.style)
 	if p.err = err; err != nil {
 		return nil //nolint:nilerr // it is the failure of this part only
 	}

@@ -115,7 +115,7 @@ func (s *Service) beginToWrite(ctx context.Context) *writer {
 // lookUp runs the statement in read-only transactions, and leaves its result or failure in each part. It returns an error if the statement
 // writes, or the results are too large.
 func (s *Service) lookUp(ctx context.Context, parts []*part) error {
-	found := results{first: s.config.one, inOrder: s.config.inOrder}
+	found := results{first: s.config.one, inOrder: s.config.inOrder, style: s.config.style}
 	values := valuesOf(parts)
 	for retried := false; len(parts) > 0; {
 		done := 0

@@ -164,7 +164,7 @@ func (w *writer) execute(ctx context.Context, l *link, parts []*part) (int, erro
 	if w.keeps == keepNothing {
 		return l.runAll(ctx, w.statement, valuesOf(parts), nil)
 	}
-	found := results{parts: parts, first: w.keeps == keepFirstRow, inOrder: w.inOrder}
+	found := results{parts: parts, first: w.keeps == keepFirstRow, inOrder: w.inOrder, style: w.style}
 	if failed, err := l.runAll(ctx, w.statement, valuesOf(parts), found.visit); err != nil {
 		return failed, err
 	}

@@ -28,6 +28,8 @@ type service struct {
 	send      string
 	split     bufio.SplitFunc
 	maxBuffer int
+	// retry makes a rejection a temporary failure.
+	retry bool
 	// turn holds the process while no message is using it. The value is nil if no program runs.
 	turn chan *process
 }
@@ -35,7 +37,7 @@ type service struct {
 func newService(config *component.Config, env component.Env) (*service, error) {
 	s := &service{
 		command: newCommand(config, env), send: config.String("codec_send"), split: splitters[config.String("codec_recv")],
-		maxBuffer: config.Int("max_buffer"), turn: make(chan *process, 1),
+		maxBuffer: config.Int("max_buffer"), retry: config.Bool("retry_rejected"), turn: make(chan *process, 1),
 	}
 	s.turn <- nil
 	if _, err := exec.LookPath(s.job.Name); err != nil {
@@ -93,6 +95,9 @@ func (s *service) ask(ctx context.Context, content []byte) (result []byte, err e
 		_ = running.stop(ctx) // it exits without being waited for
 		running = nil
 		return nil, fmt.Errorf("%s: %w", s.job.Name, cmp.Or(ctx.Err(), err))
+	}
+	if s.retry {
+		return result, err
 	}
 	return result, component.Content(err)
 }

@@ -30,6 +30,7 @@ func Service() component.Definition {
 		maxBufferOption("The longest response in bytes."),
 		codecOption("codec_send", "What separates the requests. With `lines`, each line of a part is a request.", codecPrefixed, codecNetstring),
 		codecOption("codec_recv", "What separates the responses.", codecPrefixed, codecNetstring),
+		component.Option{Name: "retry_rejected", Type: component.TypeBool, Default: "false", Doc: "Retry a message that the program has rejected on standard error."},
 	), newService)
 }
 

@@ -98,7 +98,7 @@ func (t *text) checkDeclared(declared string) error {
 	switch ascii, valid, err := charset.Inspect(t.raw(0)); {
 	case err != nil:
 		return err
-	case ascii:
+	case ascii, valid && dom.IsSingleByte(declared):
 		t.encoding = charset.UTF8
 	case valid:
 		return fmt.Errorf("the document declares the encoding %.40s, but looks like UTF-8; set charset to the right one", declared)

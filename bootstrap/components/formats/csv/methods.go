@@ -9,6 +9,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // init registers the methods in the global Bloblang environment, because interpolations with ${! } use no other.
@@ -28,8 +29,8 @@ func init() {
 		Param(flag("quote_all").Default(false)).
 		Param(flag("escape_formulas").Default(false)).
 		Param(flag("ignore_other_keys").Default(false))
-	err := errors.Join(bloblang.RegisterMethodV2("parse_csv", parse, newParseMethod), bloblang.RegisterMethodV2("format_csv", format, newFormatMethod))
-	if err != nil {
+	message.ReplaceMethod("parse_csv", parse, newParseMethod)
+	if err := bloblang.RegisterMethodV2("format_csv", format, newFormatMethod); err != nil {
 		panic(err) // only the constants above could be wrong
 	}
 }

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
@@ -28,12 +30,12 @@ func init() {
 	}{
 		"parse_xml": {
 			spec().Param(bloblang.NewBoolParam("cast").Default(false)).Param(bloblang.NewAnyParam("lists").Default([]any{})).
-				Param(text("form").Default(string(xmljson.Simple))),
+				Param(text("form").Optional()).Param(text("numbers").Optional()),
 			newParseXML,
 		},
 		"format_xml": {spec().Param(text("indent").Default("")), newFormatXML},
-		"xpath":      {spec().Param(text("path")).Param(namespaces), newXPath(false)},
-		"xpath_all":  {spec().Param(text("path")).Param(namespaces), newXPath(true)},
+		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(text("nan").Optional()), newXPath(false)},
+		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(text("nan").Optional()), newXPath(true)},
 		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
 		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
 	} {
@@ -59,11 +61,24 @@ func parseValue(value any, parse func(string) (*dom.Document, error)) (*dom.Docu
 	return parse(text)
 }
 
+// choice reads an argument that is one of some words, by default the first. The default can change while the mapping is in use.
+func choice[T ~string](args *bloblang.ParsedParams, method, name string, words ...T) (func() T, error) {
+	given, err := args.GetOptionalString(name)
+	if given != nil && slices.Contains(words, T(*given)) {
+		return func() T { return T(*given) }, err
+	}
+	if given != nil {
+		err = fmt.Errorf("%s: unknown value %q; use one of %s", name, *given, words)
+	}
+	return func() T { return T(compatibility.Argument(method, name, string(words[0]))) }, err
+}
+
 func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	cast, castErr := args.GetBool("cast")
-	form, formErr := args.GetString("form")
+	form, formErr := choice(args, "parse_xml", "form", xmljson.Auto, xmljson.Simple, xmljson.Ordered, xmljson.Lossy)
+	numbers, numbersErr := choice(args, "parse_xml", "numbers", numbersExact, numbersAll)
 	lists, listsErr := args.Get("lists")
-	options := xmljson.Options{Form: xmljson.Form(form), Cast: cast}
+	options := xmljson.Options{Form: form(), Cast: cast}
 	names, valid := lists.([]any)
 	for _, name := range names {
 		text, is := name.(string)
@@ -73,7 +88,7 @@ func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	if !valid {
 		return nil, errors.New(`lists must be a list of element names, such as ["item"]`)
 	}
-	if err := errors.Join(castErr, formErr, listsErr, options.Check()); err != nil {
+	if err := errors.Join(castErr, formErr, numbersErr, listsErr, options.Check()); err != nil {
 		return nil, err
 	}
 	return func(value any) (any, error) {
@@ -81,7 +96,7 @@ func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := xmljson.ToJSON(doc, options)
+		text, err := xmljson.ToJSON(doc, xmljson.Options{Form: form(), Cast: cast, CastAll: numbers() == numbersAll, Lists: options.Lists})
 		if err != nil {
 			return nil, err
 		}
@@ -107,8 +122,9 @@ func newFormatXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 // newXPath returns the constructor of xpath, or with all of xpath_all.
 func newXPath(all bool) bloblang.MethodConstructorV2 {
 	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
-		path, err := compileArguments(args)
-		if err != nil {
+		path, pathErr := compileArguments(args)
+		nan, nanErr := choice(args, "xpath", "nan", choiceFail, "keep")
+		if err := errors.Join(pathErr, nanErr); err != nil {
 			return nil, err
 		}
 		return func(value any) (any, error) {
@@ -116,7 +132,7 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 			if err != nil {
 				return nil, err
 			}
-			values, err := evaluate(path, doc, all)
+			values, err := evaluate(path, doc, all, nan() != choiceFail)
 			switch {
 			case err != nil:
 				return nil, err
@@ -151,7 +167,7 @@ func compileArguments(args *bloblang.ParsedParams) (*xpath.Expression, error) {
 
 // evaluate returns the value of an expression, or the text of the first or of all nodes that it selects. Strings are copied, so that they
 // do not keep the whole document in memory.
-func evaluate(path *xpath.Expression, doc *dom.Document, all bool) ([]any, error) {
+func evaluate(path *xpath.Expression, doc *dom.Document, all, keepNaN bool) ([]any, error) {
 	result, err := path.Evaluate(doc)
 	if err != nil {
 		return nil, err
@@ -172,7 +188,7 @@ func evaluate(path *xpath.Expression, doc *dom.Document, all bool) ([]any, error
 		}
 		return values, nil
 	case float64:
-		if math.IsNaN(result) || math.IsInf(result, 0) {
+		if !keepNaN && (math.IsNaN(result) || math.IsInf(result, 0)) {
 			return nil, fmt.Errorf("XPath %.200s returns %s: a value is missing, is not a number, or is divided by zero; append .catch(null) or .catch(0) if that is expected",
 				path, xpath.FormatNumber(result))
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -20,27 +21,35 @@ const (
 	operatorSplit    = "split"
 )
 
+// The values of the option numbers.
+const numbersExact, numbersAll = "exact", "all"
+
 var xmlSpec = component.Spec{
 	Name: "xml", Summary: "Converts XML to JSON and back, or splits a document.",
 	Capabilities: component.Capabilities{Pure: true},
 	Options: []component.Option{
 		{Name: "operator", Type: component.TypeString, Default: operatorToJSON, Choices: []string{operatorToJSON, operatorFromJSON, operatorSplit},
 			Doc: "What the service does."},
-		{Name: "form", Type: component.TypeString, Default: string(xmljson.Simple),
-			Choices: []string{string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)},
+		{Name: "form", Type: component.TypeString, Default: string(xmljson.Auto),
+			Choices: []string{string(xmljson.Auto), string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)},
 			Doc:     "For `to_json`. See [XML in JSON](#xml-in-json)."},
 		{Name: "cast", Type: component.TypeBool, Default: "false", Doc: "For `to_json`. Convert numbers, `true` and `false` from text."},
+		{Name: "numbers", Type: component.TypeString, Default: numbersExact, Choices: []string{numbersExact, numbersAll},
+			Doc: "For `cast`. `all` also converts `1.5E3`, `-0` and numbers that do not fit 64 bits."},
+		{Name: "key-order", Type: component.TypeString, Default: "input", Choices: []string{"input", "sorted"},
+			Doc: "For `to_json` and `from_json`. The order of the keys or elements in the result."},
 		{Name: "lists", Type: component.TypeStrings, Doc: "For `to_json`. Elements that are a list even if there is only one."},
 		{Name: "path", Type: component.TypeString, Doc: "Required for `split`. An XPath expression. Each element that it selects becomes a part."},
 		{Name: "namespaces", Type: component.TypeMap, Doc: "For `split`. The namespaces of the prefixes in `path`: `{o: 'urn:orders'}`."},
-		noResultOption("if-none",
-			"For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message."),
+		{Name: "if-none", Type: component.TypeString, Default: choiceAuto, Choices: []string{choiceAuto, choiceFail, choiceFilter, choiceWarn},
+			Doc: "For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message. " +
+				"`auto` drops an empty list such as `<orders/>`, and else fails. `warn` drops the message with a warning where `auto` fails."},
 		{Name: "indent", Type: component.TypeString,
 			Doc: "For `from_json`. White space for each level, such as two spaces. Elements that contain text are not indented inside."},
 	},
 }
 
-func newXML(config *component.Config, _ component.Env) (native.Each, error) {
+func newXML(config *component.Config, env component.Env) (native.Each, error) {
 	var apply native.Each
 	var err error
 	switch config.String("operator") {
@@ -49,7 +58,7 @@ func newXML(config *component.Config, _ component.Env) (native.Each, error) {
 	case operatorFromJSON:
 		apply, err = newFromJSON(config)
 	case operatorSplit:
-		apply, err = newSplit(config)
+		apply, err = newSplit(config, env.Logger)
 	}
 	if err != nil {
 		return nil, err
@@ -65,6 +74,8 @@ func newXML(config *component.Config, _ component.Env) (native.Each, error) {
 
 func newToJSON(config *component.Config) (native.Each, error) {
 	options := xmljson.Options{Form: xmljson.Form(config.String("form")), Cast: config.Bool("cast"), Lists: config.Strings("lists")}
+	options.CastAll = config.String("numbers") == numbersAll
+	sorted := config.String("key-order") == "sorted"
 	if err := options.Check(); err != nil {
 		return nil, err
 	}
@@ -77,13 +88,19 @@ func newToJSON(config *component.Config) (native.Each, error) {
 		if err != nil {
 			return nil, err
 		}
-		m.SetBytes(text)
+		if m.SetBytes(text); sorted {
+			value, err := message.ParseJSON(text, false)
+			if err != nil {
+				return nil, err
+			}
+			m.SetStructuredMut(value)
+		}
 		return service.MessageBatch{m}, nil
 	}, nil
 }
 
 func newFromJSON(config *component.Config) (native.Each, error) {
-	indent := config.String("indent")
+	indent, sorted := config.String("indent"), config.String("key-order") == "sorted"
 	if err := xmljson.CheckIndent(indent); err != nil {
 		return nil, err
 	}
@@ -91,6 +108,9 @@ func newFromJSON(config *component.Config) (native.Each, error) {
 		value, err := orderedValue(m)
 		if err != nil {
 			return nil, err
+		}
+		if sorted {
+			xmljson.Sort(value)
 		}
 		text, err := xmljson.ToXML(value, indent)
 		if err != nil {

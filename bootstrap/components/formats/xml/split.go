@@ -1,15 +1,19 @@
 package xml
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
@@ -19,14 +23,16 @@ import (
 // splitter makes a part of each element that a path selects.
 type splitter struct {
 	path *xpath.Expression
-	// filter drops a message without a match, instead of failing it.
-	filter bool
+	// list selects the elements in which path looks for its last step. It is nil unless that step is a name.
+	list   *xpath.Expression
+	ifNone string
+	log    *slog.Logger
 	// byPrefix is set if the names in the path match by how an element is written, because no namespaces are given.
 	byPrefix bool
 }
 
-func newSplit(config *component.Config) (native.Each, error) {
-	source, namespaces, filter := config.String("path"), config.Map("namespaces"), config.String("if-none") == choiceFilter
+func newSplit(config *component.Config, log *slog.Logger) (native.Each, error) {
+	source, namespaces := config.String("path"), config.Map("namespaces")
 	if source == "" {
 		return nil, fmt.Errorf("operator %s requires a path, such as /orders/order", operatorSplit)
 	}
@@ -37,7 +43,50 @@ func newSplit(config *component.Config) (native.Each, error) {
 	if !path.SelectsNodes() {
 		return nil, fmt.Errorf("XPath %s returns a value, but %s requires elements", source, operatorSplit)
 	}
-	return splitter{path, filter, len(namespaces) == 0}.split, nil
+	s := splitter{path: path, ifNone: config.String("if-none"), log: log, byPrefix: len(namespaces) == 0}
+	if m := lastStep.FindStringSubmatch(source); m != nil {
+		// For //order the list is a root element such as <orders>. A text that is no path leaves list nil.
+		s.list, _ = xpath.Compile(cmp.Or(m[1], "/*[contains(local-name(), '"+m[2]+"')]"), namespaces)
+	}
+	return s.split, nil
+}
+
+// lastStep splits a path such as /orders/o:order[@id] into /orders and order.
+var lastStep = regexp.MustCompile(`^([^|]*?)//?(?:[\pL\pN_.-]+:)?([\pL\pN_.-]+|\*)(?:\[[^\]]*\])*$`)
+
+// isEmptyList reports whether the document has the list that the path names, and neither elements nor text in it.
+func (s splitter) isEmptyList(doc *dom.Document) bool {
+	if s.list == nil {
+		return false
+	}
+	result, _ := s.list.Evaluate(doc) // without a result the message fails
+	lists, _ := result.([]xpath.Node)
+	for _, list := range lists {
+		element, is := list.Element(doc)
+		if !is || strings.TrimFunc(doc.Value(element), dom.IsSpace) != "" {
+			return false
+		}
+		for child := range doc.Children(element) {
+			if doc.Kind(child) == dom.Element {
+				return false
+			}
+		}
+	}
+	return len(lists) > 0
+}
+
+// noMatch returns nil if a document in which the path selects nothing is dropped.
+func (s splitter) noMatch(ctx context.Context, doc *dom.Document) error {
+	text := fmt.Sprintf("the path %s matches no element: %s", s.path, describe(doc))
+	switch {
+	case s.ifNone == choiceFilter, s.ifNone != choiceFail && s.isEmptyList(doc):
+	case s.ifNone == choiceWarn:
+		s.log.Warn("XML: a message is dropped, because " + text)
+	default:
+		return fmt.Errorf("%s. Correct path and namespaces, or set if-none: %s to drop such messages", text, choiceFilter)
+	}
+	ports.CallOf(ctx).Answer(text)
+	return nil
 }
 
 func (s splitter) split(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
@@ -50,9 +99,8 @@ func (s splitter) split(ctx context.Context, m *service.Message) (service.Messag
 		return nil, err
 	}
 	nodes, _ := result.([]xpath.Node)
-	if len(nodes) == 0 && !s.filter {
-		return nil, fmt.Errorf("the path %s matches no element: %s. Correct path and namespaces, or set if-none: %s to drop such messages",
-			s.path, describe(doc), choiceFilter)
+	if len(nodes) == 0 {
+		return nil, s.noMatch(ctx, doc)
 	}
 	if err := budget.CheckParts(len(nodes)); err != nil {
 		return nil, err

@@ -41,6 +41,8 @@ func parseForXPath(text string) (*dom.Document, error) {
 const (
 	choiceFail   = "fail"
 	choiceFilter = "filter"
+	choiceAuto   = "auto"
+	choiceWarn   = "warn"
 )
 
 func noResultOption(name, doc string) component.Option {

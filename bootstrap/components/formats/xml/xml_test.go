@@ -146,7 +146,7 @@ func TestSplitXML(t *testing.T) {
 		"xml: {operator: split, path: //@id}":             "not an element",
 		"xml: {operator: split, path: '/x:a'}":            "prefix x",
 		"xml: {operator: split, path: 'count(/a)'}":       "requires elements",
-		"xml: {operator: split, path: /a, if-none: skip}": "allowed here: fail, filter",
+		"xml: {operator: split, path: /a, if-none: skip}": "allowed here: fail, auto",
 		"xml: {form: ordered, lists: [a]}":                "lists has no effect",
 		"xml: {form: sorted}":                             "form: unknown",
 		"xml: {operator: from_json, indent: '--'}":        "not white space",
@@ -199,6 +199,19 @@ func TestFunctions(t *testing.T) {
 	for _, wrong := range []string{`root = "".xpath("/a[")`, `root = "".parse_xml(lists: 1)`, `root = "".xpath("/a", {"b": 1})`} {
 		if _, err := bloblang.Parse(wrong); err == nil {
 			t.Errorf("%s is accepted", wrong)
+		}
+	}
+}
+
+func TestSplitDropsOnlyAnEmptyList(t *testing.T) {
+	for source, dropped := range map[string]bool{
+		"<orders/>": true, "<orders n='0'>\n<!-- none --></orders>": true,
+		"<error/>": false, "<orders>denied</orders>": false, "<orders><Order/></orders>": false,
+	} {
+		for _, path := range []string{"/orders/order", "//order", "orders/order[@id]"} {
+			if got := run(t, "xml: {operator: split, path: '"+path+"'}", source); (len(got) == 0) != dropped {
+				t.Errorf("%s in %s: %q", path, source, got)
+			}
 		}
 	}
 }

@@ -15,6 +15,9 @@ import (
 // name with a checksum of its value, so that a value which the workflow has replaced is not taken for the sender's.
 const MetaKey = "http_server_credentials"
 
+// ForwardOption is the option with which a step gets credentials that it does not name. AllNames then stands for their names.
+const ForwardOption, AllNames = "forward_credentials", "ALL"
+
 // credentialEndings end the names of headers and parameters that carry a credential, in lower case and without - and _.
 var credentialEndings = []string{
 	"authorization", "authentication", "auth", "cookie", "password", "passwd", "pwd", "passphrase", "secret", "token", "jwt", "assertion",

@@ -68,7 +68,7 @@ func init() {
 		original := parse("this.index(0)." + r.call)
 		// The probe rejects invalid arguments, so literal ones in the file fail before the first message.
 		probe := parse("this.index(0)." + strings.Replace(r.call, "decrypt", "encrypt", 1))
-		must(0, bloblang.RegisterMethodV2(r.name, r.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+		ReplaceMethod(r.name, r.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			if _, err := r.run(probe(), 0, append([]any{""}, args.AsSlice()...)); err != nil {
 				return nil, err
 			}
@@ -80,7 +80,7 @@ func init() {
 					return r.run(original(), len(content), append([]any{target}, args.AsSlice()...))
 				})(target)
 			}, nil
-		}))
+		})
 	}
 }
 
@@ -117,6 +117,9 @@ func query(original *bloblang.Executor, value any) (any, error) {
 	result, err := original.Query(value)
 	if reason := errors.Unwrap(err); reason != nil {
 		err = reason // without the line, which is not one that the user has written
+	}
+	if reason := errors.Unwrap(err); reason != nil && strings.HasPrefix(err.Error(), "method index: ") {
+		err = reason // and without the target
 	}
 	return result, err
 }

@@ -38,16 +38,7 @@ func init() {
 		{"enumerated key_values", spec(), checkedBy(originals, checkEntries)},
 	} {
 		for name := range strings.FieldsSeq(m.names) {
-			must(0, bloblang.RegisterMethodV2(name, m.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
-				method, err := m.build(name, args.AsSlice())
-				return func(target any) (any, error) {
-					result, err := method(target)
-					if err != nil {
-						return nil, fmt.Errorf("%s: %w", name, err)
-					}
-					return result, nil
-				}, err
-			}))
+			ReplaceMethod(name, m.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) { return m.build(name, args.AsSlice()) })
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 		}
 		marks, _ := url.ParseQuery(marked) // it returns all that it can read
 		for name := range marks {
-			if except[strings.ToLower(name)] {
+			if except[strings.ToLower(name)] || except[credential.AllNames] {
 				continue
 			}
 			b.unshare()

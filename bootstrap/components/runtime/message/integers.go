@@ -94,12 +94,8 @@ func toNumber(value any) (any, error) {
 
 func newNumber(args *bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
 	fallback, err := args.GetOptionalFloat64("default")
-	convert := named("number", toNumber)
 	return func(ctx *bloblang.ExecContext, target *bloblang.ExecFunction) (any, error) {
-		value, failure := ctx.Exec(target)
-		if failure == nil {
-			value, failure = convert(value)
-		}
+		value, failure := call(ctx, target, toNumber)
 		if failure != nil && fallback != nil {
 			value, failure = *fallback, nil
 		}

@@ -32,21 +32,17 @@ func init() {
 	title := func(text string) string { return cases.Title(language.English).String(text) }
 	for name, method := range map[string]bloblang.Method{
 		"uppercase": mapText(strings.ToUpper), "lowercase": mapText(strings.ToLower), "capitalize": mapText(title),
-		"reverse": reverse, "string": toString, "bytes": toBytes, CheckedMethod: checked,
+		"reverse": reverse, "string": toString, "bytes": toBytes, "sum": sum, "max": extreme(true), "min": extreme(false),
 	} {
-		must(0, bloblang.RegisterMethodV2(name, spec().Static(), func(*bloblang.ParsedParams) (bloblang.Method, error) {
-			return named(name, method), nil
-		}))
+		ReplaceMethod(name, spec(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return method, nil })
 	}
-	must(0, bloblang.RegisterMethodV2("parse_json", spec().Param(bloblang.NewBoolParam("use_number").Default(false)), newParseJSON))
+	must(0, bloblang.RegisterMethodV2(CheckedMethod, spec().Static(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return checked, nil }))
+	ReplaceMethod("parse_json", spec().Param(bloblang.NewBoolParam("use_number").Default(false)), newParseJSON)
 	for name, asText := range map[string]bool{"ts_strptime": false, "parse_timestamp_strptime": true} {
 		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newStrptime(asText)))
 	}
 	for name, asText := range map[string]bool{"ts_parse": false, "parse_timestamp": true} {
 		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newParseTime(asText)))
-	}
-	for name, method := range map[string]bloblang.Method{"sum": sum, "max": extreme(true), "min": extreme(false)} {
-		must(0, bloblang.RegisterMethodV2(name, spec(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return named(name, method), nil }))
 	}
 	must(0, bloblang.RegisterAdvancedMethod("number", spec().Param(bloblang.NewFloat64Param("default").Optional()), newNumber))
 	registerWithQuery("unique", "emit", true, unique)
@@ -82,33 +78,15 @@ func init() {
 		original := sync.OnceValue(func() *bloblang.Executor { // lazily, for the start time of each command
 			return must(originals.Parse("root = this.index(0)." + m.name + "(" + m.arguments + ")"))
 		})
-		must(0, bloblang.RegisterMethodV2(m.name, m.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
-			return named(m.name, func(target any) (any, error) {
+		ReplaceMethod(m.name, m.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+			return func(target any) (any, error) {
 				target, err := m.prepare(target, args.AsSlice())
 				if err != nil {
 					return nil, err
 				}
-				result, err := original().Query(append([]any{target}, args.AsSlice()...))
-				if reason := errors.Unwrap(err); reason != nil {
-					err = reason // without the line, which is that of the text above
-				}
-				return result, err
-			}), nil
-		}))
-	}
-}
-
-// named puts the name of a method before its errors.
-func named(name string, method bloblang.Method) bloblang.Method {
-	if name == CheckedMethod { // the user has not written it
-		return method
-	}
-	return func(target any) (any, error) {
-		result, err := method(target)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		return result, nil
+				return query(original(), append([]any{target}, args.AsSlice()...))
+			}, nil
+		})
 	}
 }
 
@@ -126,11 +104,7 @@ func mapText(change func(string) string) bloblang.Method {
 			text, err := charset.Text(target)
 			return []byte(change(string(text))), err
 		}
-		_, err := bloblang.ValueAsBytes(target)
-		if err == nil { // a timestamp
-			err = errors.New("expected string value")
-		}
-		return nil, err
+		return nil, notText(target)
 	}
 }
 
@@ -189,13 +163,13 @@ func checked(target any) (any, error) {
 
 func newParseJSON(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	useNumber, err := args.GetBool("use_number")
-	return named("parse_json", bloblang.BytesMethod(func(content []byte) (any, error) {
+	return bloblang.BytesMethod(func(content []byte) (any, error) {
 		value, err := ParseJSON(content, !useNumber)
 		if err != nil {
 			return nil, fmt.Errorf("failed to parse value as JSON: %w", err)
 		}
 		return value, nil
-	})), err
+	}), err
 }
 
 // checkFormatJSON takes the arguments indent, no_indent and escape_html.

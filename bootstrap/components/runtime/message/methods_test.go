@@ -53,7 +53,7 @@ func TestTextMethods(t *testing.T) {
 		`"aüb".reverse()`:                                            "büa",
 		`"00ff".decode("hex").reverse().encode("hex")`:               "ff00",
 		`"00ff".decode("hex").string().bytes().encode("hex")`:        "00ff",
-		`this.none.uppercase()`:                                      "failed assignment (line 1): uppercase: expected",
+		`this.none.uppercase()`:                                      "failed assignment (line 1): expected string value",
 		`{"a": [1.5, null]}.string()`:                                `{"a":[1.5,null]}`,
 		`"[1.50, 9007199254740993]".parse_json().string()`:           "[1.5,9007199254740993]",
 		`"[1.50]".parse_json(use_number: true).string()`:             "[1.50]",

@@ -22,15 +22,11 @@ func registerWithQuery(name, parameter string, optional bool, method func([]any,
 	must(0, bloblang.RegisterAdvancedMethod(name, bloblang.NewPluginSpec().Param(definition), func(args *bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
 		argument, err := args.GetOptionalQuery(parameter)
 		return func(ctx *bloblang.ExecContext, target *bloblang.ExecFunction) (any, error) {
-			array, err := ctx.Exec(target)
-			if err != nil {
-				return nil, err
-			}
 			var each elementQuery
 			if argument != nil {
 				each = func(value any) (any, error) { return withThis(*ctx, value).Exec(argument) }
 			}
-			return named(name, bloblang.ArrayMethod(func(values []any) (any, error) { return method(values, each) }))(array)
+			return call(ctx, target, bloblang.ArrayMethod(func(values []any) (any, error) { return method(values, each) }))
 		}, err
 	}))
 }

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Supported lists the content codings that Decode removes, as a value of Accept-Encoding.
@@ -42,6 +44,16 @@ func codings(header http.Header) (list []string, err error) {
 		return nil, fmt.Errorf("%w: %d codings, and at most %d are decoded", ErrUnsupportedCoding, len(list), maxCodings)
 	}
 	return list, nil
+}
+
+// GzipOnlyOption describes the option with which a component calls Decode only if IsGzip.
+func GzipOnlyOption() component.Option {
+	return component.Option{Name: "gzip_only", Type: component.TypeBool, Default: "false", Doc: "Pass on a received body as it is if its Content-Encoding is not gzip."}
+}
+
+// IsGzip reports whether gzip is the only content coding.
+func IsGzip(header http.Header) bool {
+	return strings.EqualFold(header.Get("Content-Encoding"), "gzip")
 }
 
 // Decode returns a reader of the body without its content codings, and the length of that, or -1. It reads nothing yet. If the body is

@@ -33,6 +33,7 @@ type config struct {
 	proxy    *url.URL
 	http1    bool
 	gzip     bool
+	gzipOnly bool
 
 	timeout time.Duration
 	// retries is how often a request is repeated, after pauses that grow from retryPeriod to maxPause.
@@ -70,7 +71,7 @@ func readConfig(options *component.Config, env component.Env) config {
 		url: options.String("url"), verb: options.String("verb"), bodyVerbs: options.Strings("body_verbs"), headers: options.Map("headers"),
 		metadata: httpmeta.Read(options.Object("metadata")), extract: httpmeta.Read(options.Object("extract_headers")),
 		security: readSecurity(options, env.Dir), bearer: options.String("bearer_token"), oauth2: readOAuth2(options.Object("oauth2")),
-		http1: options.Bool("disable_http2"), gzip: options.String("compression") == "gzip",
+		http1: options.Bool("disable_http2"), gzip: options.String("compression") == "gzip", gzipOnly: options.Bool("gzip_only"),
 		timeout: options.Duration("timeout"), retries: options.Int("retries"),
 		retryPeriod: options.Duration("retry_period"), maxPause: options.Duration("max_retry_backoff"),
 		followRedirects: options.Bool("follow_redirects"),
@@ -82,6 +83,9 @@ func readConfig(options *component.Config, env component.Env) config {
 		options.Errorf("url", "an expression cannot be parsed")
 	} else if _, err := parseURL(c.url); err != nil && !strings.Contains(c.url, "${!") {
 		options.Errorf("url", wantURL)
+	}
+	if !options.Bool("escape_url") {
+		c.address.trustValues()
 	}
 	if _, err := parseURL(c.oauth2.tokenURL); c.oauth2.enabled && err != nil {
 		options.Errorf("oauth2", "token_url: want the address that gives out tokens, such as https://login.example.com/token")

@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -32,10 +34,13 @@ func toggledOption(name, doc string, options ...component.Option) component.Opti
 func optionsWith(verb string, more ...component.Option) []component.Option {
 	return slices.Concat([]component.Option{
 		{Name: "url", Type: component.TypeTemplate, Required: true, Example: "https://example.com/orders", Doc: "The address. Values of expressions are escaped."},
+		{Name: "escape_url", Type: component.TypeBool, Default: "true", Doc: "With `false` values are inserted as they are, and can add segments and parameters."},
 		{Name: "verb", Type: component.TypeTemplate, Default: verb, Doc: "The HTTP method."},
 		{Name: "body_verbs", Type: component.TypeStrings, Doc: "The methods with which a body is sent. The default is all."},
 		{Name: "headers", Type: component.TypeTemplates, Doc: "Request headers."},
 		httpmeta.Option("metadata", "The metadata to send as headers."),
+		flagOption(credential.ForwardOption, "Let prefixes and patterns in `metadata` select the credentials of the sender, too."),
+		httpbody.GzipOnlyOption(),
 		httpmeta.Option("extract_headers", "The headers of the response that become metadata, in lower case."),
 		textOption("proxy_url", "The proxy. The default is that of HTTPS_PROXY, HTTP_PROXY and NO_PROXY."),
 		flagOption("disable_http2", "Use only HTTP/1.1."),

@@ -49,8 +49,10 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 	if used && c.streams {
 		limit = math.MaxInt64
 	}
-	body, length, err := io.Reader(http.NoBody), int64(0), error(nil)
-	if response.Body != http.NoBody { // the headers of an answer to HEAD describe a body that is not there
+	body, length, err := io.Reader(response.Body), response.ContentLength, error(nil)
+	if response.Body == http.NoBody { // the headers of an answer to HEAD describe a body that is not there
+		length = 0
+	} else if !c.gzipOnly || httpbody.IsGzip(response.Header) {
 		body, length, err = httpbody.Decode(response.Body, response.ContentLength, response.Header, limit)
 	}
 	if err == nil && used && c.streams {

@@ -24,8 +24,8 @@ type urlPiece struct {
 	text string
 	// expression is false for a literal.
 	expression bool
-	// escaped is set if the expression escapes its value by itself.
-	escaped bool
+	// escaped is set if the expression escapes its value by itself. trusted also allows an empty segment, and a host with its path.
+	escaped, trusted bool
 	// parameters are the literals such as "&page=" in the expression, by which it adds an optional parameter.
 	parameters []string
 	// literals are the texts in quotes in the expression.
@@ -62,6 +62,13 @@ func parseURLTemplate(text string) (template urlTemplate, err error) {
 		template, text = append(template, piece), text[len(piece.text):]
 	}
 	return template, nil
+}
+
+// trustValues turns escaping off. A value still cannot change a host that the template names, or have a segment "..".
+func (t urlTemplate) trustValues() {
+	for i := range t {
+		t[i].escaped, t[i].trusted = true, true
+	}
 }
 
 // leadingExpression returns the expression that a text begins with. It ends at the first brace up to which it parses.
@@ -141,7 +148,7 @@ func (t urlTemplate) literals() (text string) {
 // fit escapes or validates an expression's value for its position between before and after.
 func (p *urlPiece) fit(value, before, after string) (string, error) {
 	_, rest, hasScheme := strings.Cut(before, "://")
-	if !hasScheme {
+	if !hasScheme || p.trusted && rest == "" && upTo(after, "/?#") == "" {
 		return value, nil
 	}
 	for _, literal := range p.parameters {
@@ -207,7 +214,7 @@ func upTo(text, characters string) string {
 func (p *urlPiece) fitPath(value, before, after string, escape func(string) string) (string, error) {
 	escaped := p.escape(value, escape)
 	around := before[strings.LastIndex(before, "/")+1:] + upTo(escaped, "?#") + upTo(after, "/?#")
-	if around == "" && strings.HasPrefix(after, "/") {
+	if around == "" && strings.HasPrefix(after, "/") && !p.trusted {
 		return "", errors.New("is empty, and would remove a segment of the path")
 	}
 	if decoded, err := url.PathUnescape(around); err == nil {

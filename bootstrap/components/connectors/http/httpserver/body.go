@@ -37,7 +37,7 @@ func (e *Endpoint) readBody(w http.ResponseWriter, request *http.Request, memory
 	if length == 0 {
 		return nil, e.closing.Err()
 	}
-	if e.unpack {
+	if e.unpack && (!e.gzipOnly || httpbody.IsGzip(request.Header)) {
 		if reader, length, err = httpbody.Decode(raw, length, request.Header, e.maxSize); err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -23,14 +24,14 @@ const (
 
 // endpointConfig is what an Endpoint is made from.
 type endpointConfig struct {
-	path, wsPath                        string
-	wsWelcome, wsRateLimited            string
-	verbs                               []string
-	timeout, readTimeout                time.Duration
-	maxSize                             int64
-	unpack, splitsParts, answersOptions bool
-	selection                           selection
-	username, password, bearer          string
+	path, wsPath                                  string
+	wsWelcome, wsRateLimited                      string
+	verbs                                         []string
+	timeout, readTimeout                          time.Duration
+	maxSize                                       int64
+	unpack, gzipOnly, splitsParts, answersOptions bool
+	selection                                     selection
+	username, password, bearer                    string
 	// access asks the rate limit, and returns how long to wait; nil without one.
 	access                      func(ctx context.Context) (time.Duration, error)
 	corsOrigins                 []string
@@ -58,6 +59,7 @@ func consumerOptions(decompress bool) []component.Option {
 		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a message."},
 		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
 		{Name: "decompress", Type: component.TypeBool, Default: strconv.FormatBool(decompress), Doc: "Decode a body that has a Content-Encoding."},
+		httpbody.GzipOnlyOption(),
 		{Name: "cert_file", Type: file, Doc: "The certificate of a dedicated server."},
 		{Name: "key_file", Type: file, Doc: "The key of the certificate."},
 		{Name: "client_ca_file", Type: file, Doc: "Require a client certificate of these authorities."},
@@ -84,7 +86,7 @@ func readEndpoint(options *component.Config) endpointConfig {
 		path: options.String("path"), wsPath: options.String("ws_path"),
 		wsWelcome: options.String("ws_welcome_message"), wsRateLimited: options.String("ws_rate_limit_message"),
 		verbs: options.Strings("allowed_verbs"), timeout: options.Duration("timeout"), readTimeout: options.Duration("read_timeout"),
-		maxSize: int64(options.Int("max_size")), unpack: options.Bool("decompress"), address: options.String("address"),
+		maxSize: int64(options.Int("max_size")), unpack: options.Bool("decompress"), gzipOnly: options.Bool("gzip_only"), address: options.String("address"),
 		splitsParts: options.Bool("multipart"), answersOptions: options.Bool("answer_options"), selection: readSelection(options.Object("metadata")),
 		certFile: options.Path("cert_file"), keyFile: options.Path("key_file"), clientCA: options.Path("client_ca_file"),
 		username: login.String("username"), password: login.String("password"), bearer: login.String("bearer_token"),

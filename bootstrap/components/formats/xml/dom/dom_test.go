@@ -77,7 +77,7 @@ func TestRefusals(t *testing.T) {
 		"<a>\x01</a>":                         `"\x01"`,
 		"<a>\xfc</a>":                         "windows-1252",
 		declared("UTF-8") + "<a>\xfc</a>":     "cannot be decoded",
-		declared("ISO-8859-1") + "<a>ü</a>":   "charset: {from: utf-8}",
+		declared("Shift_JIS") + "<a>ü</a>":    "charset: {from: utf-8}",
 		declared("klingon") + "<a>\xfc</a>":   "unknown encoding",
 		`<?xml version="1.1"?><a/>`:           "only 1.0",
 		strings.Repeat("<a>", dom.MaxDepth+1): "nested",

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -50,9 +51,18 @@ func isLegacyEncoding(name string) bool {
 	return true
 }
 
+var singleByte = regexp.MustCompile(`(?i)8859|latin|125\d|ascii`)
+
+// IsSingleByte reports whether an encoding is one like Latin-1. Real text in it is not valid UTF-8, which would need pairs such as "Ã¶" in
+// place of all its special characters. So a document that declares it and is valid UTF-8 has a wrong declaration.
+func IsSingleByte(encoding string) bool { return singleByte.MatchString(encoding) }
+
 func decodeAs(encoding string, content []byte) (string, error) {
 	ascii := !bytes.ContainsFunc(content, func(r rune) bool { return r >= utf8.RuneSelf })
 	if !ascii && utf8.Valid(content) {
+		if IsSingleByte(encoding) {
+			return string(content), nil
+		}
 		return "", fmt.Errorf("the document declares the encoding %.40s, but looks like UTF-8; put charset: {from: utf-8} or charset: {from: %.40[1]s} before this step",
 			encoding)
 	}

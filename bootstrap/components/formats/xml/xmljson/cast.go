@@ -1,6 +1,7 @@
 package xmljson
 
 import (
+	"encoding/json"
 	"strconv"
 	"strings"
 )
@@ -25,4 +26,8 @@ func isLiteral(text string) bool {
 
 func isDigits(text string) bool {
 	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
+}
+
+func isJSONNumber(text string) bool {
+	return strings.IndexAny(text, "-0123456789") == 0 && isDigits(text[len(text)-1:]) && json.Valid([]byte(text))
 }

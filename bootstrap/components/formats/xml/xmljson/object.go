@@ -42,6 +42,21 @@ func ParseJSON(text []byte) (value any, sorted bool, err error) {
 	return value, p.sorted, p.err
 }
 
+// Sort orders the members of all objects in a result of ParseJSON by their keys.
+func Sort(value any) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			Sort(item)
+		}
+	case object:
+		slices.SortStableFunc(value, func(a, b member) int { return strings.Compare(a.key, b.key) })
+		for _, m := range value {
+			Sort(m.value)
+		}
+	}
+}
+
 // jsonParser reads JSON that is known to be valid. json.Decoder.Token would take several times as long, and copy every string.
 type jsonParser struct {
 	rest   string

@@ -65,7 +65,7 @@ func (e *encoder) value(text string) {
 		if e.Form != Ordered {
 			literal = strings.TrimFunc(text, dom.IsSpace)
 		}
-		if isLiteral(literal) {
+		if isLiteral(literal) || e.CastAll && isJSONNumber(literal) {
 			e.out = append(e.out, literal...)
 			return
 		}
@@ -214,7 +214,7 @@ func (e *encoder) groupChildren(element dom.Node) (children []dom.Node, err erro
 		switch first, known := e.first[name]; {
 		case !known || e.doc.Parent(first) != element:
 			e.first[name] = child
-		case name != previous && e.Form != Lossy:
+		case name != previous && !alternate && e.Form != Lossy && (e.Form != Auto || !e.alternateRegularly(element)):
 			return nil, e.doc.Errorf(child, "<%.80s> occurs again after <%.80s>, and the simple form would lose that order; set form: %s to keep it, or form: %s to group them",
 				name, previous, Ordered, Lossy)
 		case name != previous:
@@ -228,6 +228,22 @@ func (e *encoder) groupChildren(element dom.Node) (children []dom.Node, err erro
 		})
 	}
 	return children, nil
+}
+
+// alternateRegularly reports whether the names that repeat among the children do so in complete rounds, as in a, b, a, b or a, x, a. The
+// items of their lists then belong together by index.
+func (e *encoder) alternateRegularly(element dom.Node) bool {
+	var names []string
+	counts := map[string]int{}
+	for child := range e.doc.Children(element) {
+		if name := e.doc.Name(child).Qualified; e.doc.Kind(child) == dom.Element {
+			names = append(names, name)
+			counts[name]++
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return counts[name] == 1 })
+	round := 1 + slices.Index(names[1:], names[0])
+	return len(names)%round == 0 && slices.Equal(names[round:], names[:len(names)-round])
 }
 
 // textBesideChildren returns the text of an element that has child elements, without the indentation. The simple form can hold only text

@@ -26,6 +26,8 @@ type Form string
 const (
 	// Simple makes a key of each element name, with a list if it repeats. It refuses content whose meaning that would change.
 	Simple Form = "simple"
+	// Auto is Simple, except that it groups elements that alternate regularly.
+	Auto Form = "auto"
 	// Ordered lists all child nodes in document order. Converting it back gives the same canonical XML.
 	Ordered Form = "ordered"
 	// Lossy is Simple without the refusals: it joins the pieces of mixed content, and groups elements that alternate.
@@ -37,6 +39,8 @@ type Options struct {
 	Form Form
 	// Cast makes numbers and booleans of the texts that keep their value that way.
 	Cast bool
+	// CastAll extends Cast to every JSON number, such as 1.5E3.
+	CastAll bool
 	// Lists are the names of elements that are a list even if there is only one.
 	Lists []string
 }
@@ -44,8 +48,8 @@ type Options struct {
 // Check returns an error for options that cannot work.
 func (o Options) Check() error {
 	switch {
-	case o.Form != Simple && o.Form != Ordered && o.Form != Lossy:
-		return fmt.Errorf("form: unknown value %q; use %s, %s or %s", o.Form, Simple, Ordered, Lossy)
+	case o.Form != Auto && o.Form != Simple && o.Form != Ordered && o.Form != Lossy:
+		return fmt.Errorf("form: unknown value %q; use %s, %s, %s or %s", o.Form, Auto, Simple, Ordered, Lossy)
 	case o.Form == Ordered && len(o.Lists) > 0:
 		return fmt.Errorf("lists has no effect with form: %s, where all children are in a list; remove it", Ordered)
 	}

@@ -1,0 +1,50 @@
+package message
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+)
+
+// ReplaceMethod registers a method in place of one of Benthos. Its errors name the target, such as "field `this.amount`", like those of the
+// original. It panics if the definition is wrong.
+func ReplaceMethod(name string, spec *bloblang.PluginSpec, construct bloblang.MethodConstructorV2) {
+	must(0, bloblang.RegisterAdvancedMethod(name, spec, func(args *bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
+		method, err := construct(args)
+		return func(ctx *bloblang.ExecContext, target *bloblang.ExecFunction) (any, error) {
+			return call(ctx, target, method)
+		}, err
+	}))
+}
+
+// call runs a method on its target.
+func call(ctx *bloblang.ExecContext, target *bloblang.ExecFunction, method bloblang.Method) (any, error) {
+	value, err := ctx.Exec(target)
+	if err != nil {
+		return nil, err
+	}
+	switch value.(type) {
+	case bloblang.ExecResultDelete, bloblang.ExecResultNothing: // Exec has replaced the values that the rest of Bloblang recognizes
+		value = wrappedBy(*target).MethodByName("Exec").Call([]reflect.Value{wrappedBy(*ctx)})[0].Interface()
+	}
+	if value, err = method(value); err == nil {
+		return value, nil
+	}
+	from := wrappedBy(*target).MethodByName("Annotation").Call(nil)[0].String()
+	if reflect.TypeOf(err) == typeError {
+		reflect.ValueOf(err).Elem().FieldByName("From").SetString(from)
+		return nil, err
+	}
+	return nil, fmt.Errorf("%s: %w", from, err)
+}
+
+// typeError is the type of Benthos's "expected string value, got null".
+var typeError = reflect.TypeOf(notText(nil))
+
+// wrappedBy returns the internal value in a type of Benthos's public API, which cannot describe a target.
+// TestErrorsNameTheField fails if an update of Benthos changes that.
+func wrappedBy[T any](public T) reflect.Value {
+	field := reflect.ValueOf(&public).Elem().Field(0)
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
+}
