@@ -35,7 +35,8 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*checker, 
 	faults = append(faults, s.checkLeased(), s.checkChannels(), s.checkWorker())
 	s.warnOfClusterWithoutElection()
 	if cfg.AdapterFile != "" {
-		s.adapter, err = s.loadAdapter()
+		faults = append(faults, s.level.load(s.cfg.DataDir))
+		s.adapter, err = s.level.apply(s.loadAdapter())
 		faults = append(faults, err)
 		if s.adapter != nil {
 			faults = append(faults, s.withComponents(ctx, func() error { return s.checkComponents(ctx) }))

@@ -99,6 +99,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
+	w.beforeStart = e.followMirror
 	e.first.Store(w.factory)
 	e.workload = w
 	e.adapter.Store(w.Adapter)
@@ -126,6 +127,8 @@ func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profi
 // workload is an adapter with the factory that its components live on.
 type workload struct {
 	*adapter.Adapter
+	// beforeStart is set for the workload of a term.
+	beforeStart func(context.Context, ports.Run) error
 
 	mu sync.Mutex
 	// factory changes with a reload; guarded by mu.

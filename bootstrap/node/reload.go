@@ -35,6 +35,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 		before = w.current()
 	}
 	cfg, previous, err := e.setup.nextAdapter(old, request.Previous)
+	cfg, err = e.setup.level.apply(cfg, err)
 	var fresh *components.Factory
 	if cfg != nil {
 		fresh, err = e.checkAdapter(ctx, cfg, err, before)
@@ -130,6 +131,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *compone
 // useConfig makes another adapter file the current one, and announces it to the other nodes.
 func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
 	e.assembly.surveySources(cfg, factory)
+	cfg.Compatibility.Level.UseForMethods()
 	e.config.Store(cfg)
 	e.host().Reloaded(e.setup.workloadDigest(cfg))
 }

@@ -46,6 +46,11 @@ func Check(ctx context.Context, options Options) error {
 	for _, warning := range slices.Concat(s.warnings, s.sourceWarnings()) {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
+	if s.adapter != nil {
+		for _, note := range s.adapter.LevelNotes() {
+			fmt.Fprintln(options.Stdout, "note:", note)
+		}
+	}
 	_, err = fmt.Fprintf(options.Stdout, "configuration is sound: %s, cluster %s\n", s.describeWorkload(), s.cluster())
 	return err
 }
@@ -71,6 +76,12 @@ func Run(ctx context.Context, options Options) (err error) {
 		r.log.Warn(warning)
 	}
 	s.limitMemory(r.log)
+	if s.adapter != nil {
+		s.adapter.Compatibility.Level.UseForMethods()
+		if err := s.level.save(); err != nil {
+			return err
+		}
+	}
 	r.engine = &engine{setup: s.setup, assembly: s.assembly, nodeID: nodeID, log: r.log, host: r.Host}
 	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
 	if err := r.connectWorker(); err != nil {
@@ -196,6 +207,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	}
 	defer func() { err = errors.Join(err, closeHTTP()) }()
 	defer r.engine.reloadAt(ctx, hangups)()
+	defer r.engine.watchLevel(ctx)()
 	defer r.watchConnections(ctx)()
 	supervised, over := context.WithCancel(ctx)
 	defer notifySystemd(supervised, func() { node.Role() }, r.log)()

@@ -61,6 +61,8 @@ type setup struct {
 	warnings []string
 	// rolledBack is the kept version that is in use in place of the adapter file; nil if the file is in use.
 	rolledBack atomic.Pointer[versions.Version]
+	// level is for an adapter file that sets no compatibility level.
+	level inheritedLevel
 	// reattach are plugins that run already, under a debugger.
 	reattach map[string]contract.Reattachment
 	memory   memoryPlan

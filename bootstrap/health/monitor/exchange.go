@@ -25,6 +25,16 @@ type envelope struct {
 	State  state         `json:"state"`
 	// Workers are the reports that workers have sent to the master, which passes them on to the standbys.
 	Workers []health.Report `json:"workers,omitempty"`
+	// Compatibility is the value of Options.Compatibility.
+	Compatibility string `json:"compatibility,omitempty"`
+}
+
+// Inherited is a value that a new node takes from the other nodes. It travels with the reports.
+type Inherited interface {
+	// Get returns "" if the node has no value.
+	Get() string
+	// Offer passes the value of another node.
+	Offer(value string)
 }
 
 // received is the report of another node, with the time of its arrival.
@@ -40,6 +50,12 @@ type received struct {
 func (m *Monitor) exchange(ctx context.Context) {
 	m.mu.Lock()
 	peers := slices.DeleteFunc(slices.Clone(m.own.View.Members), func(p health.Member) bool { return !p.Alive || p.Witness })
+	m.mu.Unlock()
+	m.exchangeWith(ctx, peers)
+}
+
+func (m *Monitor) exchangeWith(ctx context.Context, peers []health.Member) {
+	m.mu.Lock()
 	request, err := m.envelopeLocked(true)
 	m.mu.Unlock()
 	if err != nil {
@@ -62,6 +78,11 @@ func (m *Monitor) exchange(ctx context.Context) {
 	asking.Wait()
 }
 
+// ExchangeWith swaps reports with one node at once, if it can be queried.
+func (m *Monitor) ExchangeWith(ctx context.Context, node string) {
+	m.exchangeWith(ctx, []health.Member{{Node: node}})
+}
+
 // Serve answers the exchange of another node.
 func (m *Monitor) Serve(request []byte) ([]byte, error) {
 	fromWorker, err := m.receive(request)
@@ -75,6 +96,9 @@ func (m *Monitor) Serve(request []byte) ([]byte, error) {
 
 func (m *Monitor) envelopeLocked(withWorkers bool) ([]byte, error) {
 	e := envelope{Report: m.own, State: m.stateLocked()}
+	if level := m.options.Compatibility; level != nil {
+		e.Compatibility = level.Get()
+	}
 	for _, r := range m.others {
 		if withWorkers && r.View.Worker && !r.relayed && time.Since(r.at) <= reportLifetime {
 			e.Workers = append(e.Workers, r.Report)
@@ -91,6 +115,9 @@ func (m *Monitor) receive(data []byte) (fromWorker bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mergeLocked(e.State)
+	if level := m.options.Compatibility; level != nil {
+		level.Offer(e.Compatibility)
+	}
 	m.others[e.Report.Node] = received{Report: e.Report, at: time.Now()}
 	for _, worker := range e.Workers {
 		if known, found := m.others[worker.Node]; !found || known.Time.Before(worker.Time) {

@@ -48,6 +48,9 @@ type Channel interface {
 
 // Options configure a Monitor.
 type Options struct {
+	// Compatibility is the level of an upgraded cluster. It may be nil.
+	Compatibility Inherited
+
 	NodeID, Cluster, DataDir string
 	// MinFree is the free space below which the disk is a reason; 0 derives it from the size of the disk.
 	MinFree uint64

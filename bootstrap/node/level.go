@@ -1,0 +1,162 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// An adapter file without a compatibility level has that of the release from which its cluster was upgraded. An upgraded node recognizes
+// that release by its data folder. A new node takes the level from the first node that reports one. The master writes it into the mirror,
+// and a new master follows the mirror, so a takeover does not change results.
+
+// levelName names the level's file in the data folder, and its text in the mirror.
+const levelName = "compatibility"
+
+// inheritedLevel is the level for files that set none. It is empty while nothing shows that the cluster was upgraded.
+type inheritedLevel struct {
+	path string
+
+	mu    sync.Mutex
+	level string // guarded by mu
+	saved bool   // guarded by mu
+}
+
+// load reads the level from a data folder, which it does not change.
+func (l *inheritedLevel) load(dataDir string) error {
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dataDir, name))
+		return err == nil
+	}
+	l.path = filepath.Join(dataDir, levelName)
+	text, err := os.ReadFile(l.path)
+	l.level, l.saved = strings.TrimSpace(string(text)), err == nil
+	switch {
+	case l.level != "" && !slices.Contains(compatibility.Levels(), l.level):
+		return fmt.Errorf("%s: %.20q is no compatibility level; copy the file from another node, or empty it", l.path, l.level)
+	case has(levelName):
+		return err
+	case has("adapter-versions"): // 0.3.0 writes it at each start
+		l.level = string(compatibility.V03)
+	case has("lock") && has(failedFolder) && !has("history"):
+		l.level = string(compatibility.V02)
+	}
+	return nil
+}
+
+// save writes the level, also an empty one: the next start would otherwise take this version's folder for that of an old one.
+func (l *inheritedLevel) save() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.saved {
+		if err := durable.WriteFile(l.path, []byte(l.level+"\n")); err != nil {
+			return fmt.Errorf("record the compatibility level: %w", err)
+		}
+	}
+	l.saved = true
+	return nil
+}
+
+// Get implements monitor.Inherited.
+func (l *inheritedLevel) Get() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.level
+}
+
+// Offer implements monitor.Inherited.
+func (l *inheritedLevel) Offer(level string) { l.set(level, false) }
+
+func (l *inheritedLevel) set(level string, replace bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if (replace || l.level == "") && level != l.level && slices.Contains(compatibility.Levels(), level) {
+		l.level, l.saved = level, false
+	}
+}
+
+// apply takes the results of loading a file, and returns those at the level.
+func (l *inheritedLevel) apply(cfg *spec.Config, err error) (*spec.Config, error) {
+	if level := l.Get(); level != "" && err == nil {
+		return cfg.Assuming(compatibility.Level(level))
+	}
+	return cfg, err
+}
+
+// followLevel rebuilds the workflows if the inherited level has changed since their file was read.
+func (e *engine) followLevel(ctx context.Context) error {
+	if e.host().Role().Forms == uint32(component.FormatParts) { // another node still runs 0.2.0
+		e.setup.level.Offer(string(compatibility.V02))
+	}
+	if own, level := e.Config().Compatibility, e.setup.level.Get(); own.Declared || level == "" || level == string(own.Level) {
+		return nil
+	}
+	e.changing.Lock()
+	defer e.changing.Unlock()
+	cfg, err := e.setup.level.apply(e.Config(), nil)
+	if err != nil || cfg == e.Config() {
+		return err
+	}
+	if w := e.workload; w != nil {
+		fresh, err := e.checkAdapter(ctx, cfg, nil, w.current())
+		if err != nil {
+			return err
+		}
+		if _, _, err := w.changeOver(ctx, cfg, fresh, e.host().Guard); err != nil && !errors.Is(err, ports.ErrStopping) {
+			return err
+		}
+	}
+	cfg.Compatibility.Level.UseForMethods()
+	e.config.Store(cfg)
+	e.log.Info("the adapter file sets no compatibility level, so it gets that of the cluster", "level", cfg.Compatibility.Level)
+	return nil
+}
+
+// followMirror is called before the workflows of a term start.
+func (e *engine) followMirror(ctx context.Context, run ports.Run) error {
+	e.setup.level.set(ports.NewMemory(run.InFlight, nil, nil).Recall(levelName), true)
+	return e.followLevel(ctx)
+}
+
+// mirrorLevel writes the level into the mirror, if this node is the master.
+func (e *engine) mirrorLevel(ctx context.Context) {
+	a, level := e.Adapter(), e.setup.level.Get()
+	if a == nil || e.Config().Compatibility.Declared {
+		return
+	}
+	if memory := a.Memory(); memory != nil && memory.Format() >= component.FormatParts && memory.Recall(levelName) != level {
+		_ = memory.Remember(ctx, levelName, level) // the engine logs a failure, and the next call repeats the write
+	}
+}
+
+// watchLevel applies, saves and mirrors the level until stop is called.
+func (e *engine) watchLevel(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for pause := time.Duration(0); e.Config() != nil && wait.Sleep(ctx, pause); e.mirrorLevel(ctx) {
+			pause = time.Second / 2
+			if err := errors.Join(e.followLevel(ctx), e.setup.level.save()); err != nil && ctx.Err() == nil {
+				e.log.Error("this node cannot keep the compatibility level of its cluster; set adapter.compatibility", "level", e.setup.level.Get(), "error", err)
+				pause = time.Minute
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
