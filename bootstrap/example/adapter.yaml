@@ -2,6 +2,7 @@
 # bootstrap components lists the consumers, services and producers that you can use.
 adapter:
   id: example
+  compatibility: "0.4"
   channels:
     - id: files
       workflows:

@@ -22,6 +22,7 @@ data:
   adapter.yaml: |
     adapter:
       id: orders
+      compatibility: "0.4"
       http: {address: "0.0.0.0:8080"}
       channels:
         - id: web

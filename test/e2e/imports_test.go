@@ -261,7 +261,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/config/interlok/..."},
 		ours: []string{
-			"bootstrap/config/interlok/...", "bootstrap/adapter/spec", "internal/textfile",
+			"bootstrap/config/interlok/...", "bootstrap/adapter/spec", "bootstrap/adapter/compatibility", "internal/textfile",
 			// Their compilers find the patterns, paths and scripts that are gaps.
 			"bootstrap/components/formats/datepattern", "bootstrap/components/formats/formula", "bootstrap/components/steps/javascript", "bootstrap/components/formats/jolt",
 			"bootstrap/components/connectors/cron", "bootstrap/components/formats/jsontree", "bootstrap/components/formats/xml/xpath",
@@ -271,7 +271,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/config/scaffold"},
-		ours:     []string{"plugins/contract/keyring"},
+		ours:     []string{"plugins/contract/keyring", "bootstrap/adapter/compatibility"},
 		why:      "the first configuration is text for people; what reads it is config's",
 	},
 	{

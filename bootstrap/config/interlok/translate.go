@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/internal/textfile"
@@ -21,6 +23,8 @@ type Options struct {
 	Properties map[string]string
 	// Variables are files of variables that replace those of the properties.
 	Variables []string
+	// Level is the compatibility level of the result; by default the newest.
+	Level compatibility.Level
 }
 
 // Result is a translated adapter.
@@ -65,7 +69,7 @@ func Translate(file string, options Options) (*Result, error) {
 	}
 	a := newAdapter(root, p)
 	result := a.translate()
-	if result.YAML, result.lines, err = a.print(result); err != nil {
+	if result.YAML, result.lines, err = a.print(result, cmp.Or(options.Level, compatibility.Newest)); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return result, nil
@@ -121,7 +125,7 @@ func Load(file string, properties map[string]string) (*spec.Config, error) {
 	if !isXML(file) {
 		return spec.Load(file)
 	}
-	result, err := Translate(file, Options{Properties: properties})
+	result, err := Translate(file, Options{Level: compatibility.Base, Properties: properties})
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 // electionPort is the TCP port at which the nodes talk to each other.
@@ -92,6 +94,7 @@ func adapter(state string) string {
 	return `# What the master does. docs/workflows.md of Understudy has every setting.
 adapter:
   id: example
+  compatibility: "` + string(compatibility.Newest) + `"   # the release whose defaults apply
   channels:
     - id: files
       workflows:

@@ -1,5 +1,6 @@
 adapter:
   id: accounts
+  compatibility: "0.4"
   channels:
     - id: bank
       workflows:

@@ -1,6 +1,7 @@
 # Translated from "fs-fs.xml" by bootstrap import. Keep this file in the same folder.
 adapter:
   id: FS-FS-Adapter
+  compatibility: "0.4"
   channels:
     - id: Channel1
       workflows:
