@@ -241,6 +241,10 @@ func cutAtAnyByte(t *testing.T, w *writer, groups int, group func(i int) []ledge
 	names, data := contentsOf(t, disk, ".log")
 	whole := data[names[0]]
 	alive := copyFS(t, disk, "", nil)
+	counters, _ := contentsOf(t, alive, "commits")
+	if err := alive.Remove(counters[0]); err != nil { // a torn write has not been counted
+		t.Fatal(err)
+	}
 	closeStore(t, s)
 	step := 1
 	if testing.Short() {
@@ -263,7 +267,7 @@ func cutAtAnyByte(t *testing.T, w *writer, groups int, group func(i int) []ledge
 	}
 }
 
-// A byte that has changed on the disk is noticed, or the state is one of the past.
+// A byte that has changed on the disk is noticed, or nothing is lost.
 func FuzzRecovery(f *testing.F) {
 	disk := vfs.NewMem()
 	s := open(f, disk)
@@ -301,8 +305,8 @@ func FuzzRecovery(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if h.find(contents(table)) < 0 {
-			t.Errorf("it makes up a state:\n%+v", contents(table))
+		if h.find(contents(table)) != h.find(contents(w.table)) {
+			t.Errorf("the damage is not noticed:\n%+v", contents(table))
 		}
 	})
 }

@@ -4,6 +4,7 @@
 //	m                     StoredTable: position and generation of the valid table
 //	q                     Seals of that table
 //	s                     StoredPromise
+//	c                     the number of commits, see counter
 //	e GENERATION ID       a message in flight, without its payload
 //	p GENERATION ID       its payload
 //	f GENERATION NUMBER   an id of the dedupe window, in the order of finishing
@@ -70,6 +71,7 @@ type Store struct {
 
 	// The fields below are used only by the writing goroutine.
 
+	counter    *counter
 	position   cluster.Position
 	generation uint64
 	entries    int
@@ -114,6 +116,9 @@ func Open(options Options) (*Store, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the mirror's store %s: %w", s.path, err)
+	}
+	if s.counter, err = openCounter(db, s.disk.FS, s.path); err != nil {
+		return nil, fmt.Errorf("open the mirror's store %s: %w", s.path, errors.Join(err, db.Close()))
 	}
 	s.db = db
 	s.disk.opened.Store(true)
@@ -184,7 +189,7 @@ func (s *Store) Close() error {
 		if s.Fault() != nil {
 			return // the next Open recovers
 		}
-		if err = s.db.Close(); err != nil {
+		if err = errors.Join(s.db.Close(), s.counter.file.Close()); err != nil {
 			err = fmt.Errorf("close the mirror's store %s: %w", s.path, err)
 		}
 	})
@@ -196,9 +201,15 @@ func (s *Store) commit(batch *pebble.Batch, durably bool) error {
 	options := pebble.NoSync
 	if durably {
 		options = pebble.Sync
+		if err := s.counter.count(batch); err != nil {
+			return err
+		}
 	}
 	if err := s.db.Apply(batch, options); err != nil {
 		return fmt.Errorf("write the mirror's store %s: %w", s.path, err)
+	}
+	if durably {
+		_ = s.disk.timed(s.counter.confirm) // the file may lag
 	}
 	return nil
 }
@@ -387,6 +398,7 @@ func (s *Store) putFinished(batch *pebble.Batch, generation, n uint64, f ledger.
 
 // The kinds of keys.
 const (
+	keyCommits  = 'c'
 	keyEntry    = 'e'
 	keyFinished = 'f'
 	keyTable    = 'm'
