@@ -39,6 +39,13 @@ type correction struct {
 	inStore int64
 }
 
+func parseCorrection(mark []byte) (correction, error) {
+	header, payload, _ := bytes.Cut(mark, []byte("\n"))
+	edit := correction{payload: payload}
+	err := json.Unmarshal(header, &edit)
+	return edit, err
+}
+
 // corrections are those of one term, by the ids of their messages. It is safe for concurrent use.
 type corrections struct {
 	*run
@@ -70,13 +77,12 @@ func (c *corrections) ids() []string {
 
 // inherit notes a mark that another master has written, unless a later correction is known.
 func (c *corrections) inherit(id string, mark []byte) {
-	var edit correction
-	header, payload, _ := bytes.Cut(mark, []byte("\n"))
-	if err := json.Unmarshal(header, &edit); err != nil {
+	edit, err := parseCorrection(mark)
+	if err != nil {
 		c.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
 		return
 	}
-	if edit.payload = payload; edit.Edited > c.get(id).Edited {
+	if edit.Edited > c.get(id).Edited {
 		c.set(id, edit)
 	}
 }

@@ -82,7 +82,9 @@ func (e *engine) FailedStore() (*failedstore.Store, error) {
 		return e.failed, nil
 	}
 	store, err := failedstore.Open(filepath.Join(e.setup.cfg.DataDir, failedFolder), limits)
-	e.failed = store
+	if e.failed = store; err == nil {
+		store.RepairFrom(e.mirroredCopy, e.log)
+	}
 	return store, err
 }
 

@@ -281,6 +281,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	sharing, endSharing := context.WithCancel(ctx)
 	var shared sync.WaitGroup
 	shared.Go(func() { r.shared.run(sharing) })
+	shared.Go(func() { r.engine.verifyFailed(sharing, &r.problems) })
 	err := node.Run(ctx)
 	endSharing()
 	shared.Wait()

@@ -2,10 +2,7 @@ package failedstore
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,10 +10,9 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
-	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
-// The record of a message is written after its payload and metadata, and keeps its modification time when the message fails again. So a
+// The record of a message has the modification time of its payload and metadata, and keeps it when the message fails again. So a
 // file with a later time has been edited.
 
 // editedAt returns when the payload or the metadata in the folder of a message was last edited; zero if neither was.
@@ -49,17 +45,15 @@ func inspect(dir string) (size int64, edited time.Time) {
 
 // Edits implements ports.FailedStore. It does not delay the other methods.
 func (s *Store) Edits(ctx context.Context) map[string]time.Time {
-	s.mu.Lock()
-	names := slices.Collect(maps.Keys(s.sizes))
-	s.mu.Unlock()
 	edits := map[string]time.Time{}
-	for _, name := range names {
+	for _, name := range s.Names() {
 		if ctx.Err() != nil {
 			break
 		}
 		if at := editedAt(filepath.Join(s.dir, name)); !at.IsZero() {
 			if r, err := s.record(name); err == nil {
 				edits[r.MessageID] = at
+				_ = s.protectEdits(name) // the next call tries again
 			}
 		}
 	}
@@ -105,16 +99,8 @@ func (s *Store) writeEdited(path string, content []byte) error {
 		return err
 	}
 	at := slices.MaxFunc([]time.Time{time.Now(), record.ModTime().Add(coarsestTime), editedAt(dir).Add(coarsestTime)}, time.Time.Compare)
-	temporary := filepath.Join(dir, temporaryPrefix+rand.Text())
-	err = s.write(temporary, content)
-	if err == nil {
-		err = os.Chtimes(temporary, time.Time{}, at)
-	}
-	if err == nil {
-		err = osfile.Rename(temporary, path)
-	}
-	if err != nil {
-		return errors.Join(err, removeFile(temporary))
+	if err := s.replace(dir, file{filepath.Base(path), content, at}); err != nil {
+		return err
 	}
 	return durable.SyncFolder(dir)
 }

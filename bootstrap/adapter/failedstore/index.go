@@ -157,6 +157,7 @@ func (s *Store) noteLocked(name string, size int64) {
 func (s *Store) forgetLocked(name string) {
 	s.total -= s.sizes[name]
 	delete(s.sizes, name)
+	delete(s.damaged, name)
 	s.changedLocked(name)
 }
 

@@ -116,7 +116,7 @@ func (s *Store) writeTemporary(content []file) (string, error) {
 		if err != nil {
 			break
 		}
-		err = s.write(filepath.Join(temporary, c.name), c.content)
+		err = s.write(filepath.Join(temporary, c.name), c)
 	}
 	if err == nil {
 		err = durable.SyncFolder(temporary)
@@ -137,32 +137,34 @@ func (s *Store) updateLocked(name string, f ports.Failed) error {
 	r.Step, r.Batches, r.Parts, r.Received, r.Source, r.Forms = old.Step, old.Batches, old.Parts, old.Received, old.Source, old.Forms
 	r.Receipt = cmp.Or(r.Receipt, old.Receipt)
 	r.PossibleDuplicate = r.PossibleDuplicate || old.PossibleDuplicate
-	status, err := r.status()
-	if err != nil {
+	r.Checksums = old.Checksums
+	if err := s.rewriteLocked(name, &r); err != nil {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
+	return nil
+}
+
+// rewriteLocked replaces the record of a message, unless that would hide damage. The file keeps its time, see editedAt.
+func (s *Store) rewriteLocked(name string, r *record) error {
 	dir := filepath.Join(s.dir, name)
-	stored, err := os.Stat(filepath.Join(dir, recordFile))
+	old, err := r.readChecked(dir, recordFile)
+	if err != nil {
+		return err
+	}
+	status, err := r.status(old.modified)
 	for _, c := range status {
 		if err == nil {
 			err = s.replace(dir, c)
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	_ = os.Chtimes(filepath.Join(dir, recordFile), time.Time{}, stored.ModTime()) // see editedAt; without it only this node has an edit
-	if err := durable.SyncFolder(dir); err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
 	s.noteLocked(name, sizeOf(dir))
-	return nil
+	return cmp.Or(err, durable.SyncFolder(dir))
 }
 
 // replace puts a file into the place of another one, whole.
 func (s *Store) replace(dir string, c file) error {
 	temporary := filepath.Join(dir, temporaryPrefix+rand.Text())
-	err := s.write(temporary, c.content)
+	err := s.write(temporary, c)
 	if err == nil {
 		err = osfile.Rename(temporary, filepath.Join(dir, c.name))
 	}
@@ -179,14 +181,16 @@ func removeFile(path string) error {
 	return nil
 }
 
-func (s *Store) write(path string, content []byte) error {
+func (s *Store) write(path string, c file) error {
 	f, err := s.create(path)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
+	_, err = f.Write(c.content)
 	if err == nil {
 		err = f.Sync()
 	}
-	return errors.Join(err, f.Close())
+	err = errors.Join(err, f.Close())
+	_ = os.Chtimes(path, time.Time{}, c.modified) // if the file system refuses, protectEdits records the time that the file has
+	return err
 }

@@ -60,6 +60,8 @@ type record struct {
 	Forms uint32 `json:"forms,omitempty"`
 	// Parts has the data of each part that the properties file cannot hold.
 	Parts []partRecord `json:"parts"`
+	// Checksums are those of the files, by their names.
+	Checksums map[string]checksum `json:"checksums,omitempty"`
 }
 
 type partRecord struct {
@@ -86,6 +88,8 @@ type metaRecord struct {
 type file struct {
 	name    string
 	content []byte
+	// modified is its modification time; zero for the time of writing.
+	modified time.Time
 }
 
 func newRecord(f ports.Failed) record {
@@ -138,14 +142,11 @@ func (r *record) failed(size int64) ports.Failed {
 }
 
 // status returns the files that change when the message fails again.
-func (r *record) status() ([]file, error) {
-	text, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return nil, err
-	}
+func (r *record) status(modified time.Time) ([]file, error) {
+	own, err := r.file(modified)
 	reason := fmt.Sprintf("%s\n\nfailed at step %s of workflow %s, %s, attempt %d\n",
 		r.Error, r.ErrorStep, r.Workflow, r.Failed.UTC().Format(time.RFC3339), r.Attempts)
-	return []file{{errorFile, []byte(reason)}, {recordFile, append(text, '\n')}}, nil
+	return []file{{name: errorFile, content: []byte(reason)}, own}, err
 }
 
 // files converts a message to the files of its folder.
@@ -156,6 +157,7 @@ func files(f ports.Failed) ([]file, error) {
 	}
 	r := newRecord(f)
 	r.Forms = payload.GetForms()
+	created := creationTime()
 	var out []file
 	for _, batch := range payload.GetBatches() {
 		r.Batches = append(r.Batches, len(batch.GetParts()))
@@ -170,11 +172,15 @@ func files(f ports.Failed) ([]file, error) {
 				Place: part.GetPlace(), Places: part.GetPlaces(),
 			})
 			r.Source = cmp.Or(r.Source, redact.Shorten(sourceOf(part.GetMeta()), redact.MaxError))
-			out = append(out, file{payloadFile + suffix + payloadExt, part.GetContent()},
-				file{metadataFile + suffix + metadataExt, text})
+			out = append(out, file{payloadFile + suffix + payloadExt, part.GetContent(), created},
+				file{metadataFile + suffix + metadataExt, text, created})
 		}
 	}
-	status, err := r.status()
+	r.Checksums = map[string]checksum{}
+	for _, c := range out {
+		r.protect(c)
+	}
+	status, err := r.status(created)
 	return append(out, status...), err
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -37,6 +38,9 @@ type Store struct {
 	dir string
 	// create opens a new file for writing; tests have disks that are full.
 	create func(path string) (writer, error)
+	// copies and log are those of RepairFrom.
+	copies Copies
+	log    *slog.Logger
 
 	mu sync.Mutex
 	// limits may be changed by the owner of the store; sizes has each message folder's. Guarded by mu.
@@ -45,6 +49,8 @@ type Store struct {
 	total  int64
 	// known has the record of each folder that has been read, so that a list reads no file twice.
 	known map[string]*ports.Failed
+	// damaged has the folders whose messages cannot be read.
+	damaged map[string]bool
 	// index is the last list; nil if a message has changed since. scanned is the modification time of dir when its names were last read.
 	index   *ports.FailedIndex
 	scanned time.Time
@@ -84,6 +90,7 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 		return nil, fmt.Errorf("failed-message store: %w", err)
 	}
 	s := &Store{dir: dir, create: create, limits: limits, sizes: map[string]int64{}, known: map[string]*ports.Failed{}, held: readHeld(dir)}
+	s.copies, s.log, s.damaged = noCopies, slog.New(slog.DiscardHandler), map[string]bool{}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("failed-message store: %w", err)
@@ -202,8 +209,22 @@ func (s *Store) record(name string) (record, error) {
 	return parseRecord(data)
 }
 
-// Get implements ports.FailedStore.
-func (s *Store) Get(_ context.Context, id string) (ports.Failed, error) {
+// Get implements ports.FailedStore. It repairs a damaged message, or fails with ErrDamaged.
+func (s *Store) Get(ctx context.Context, id string) (ports.Failed, error) {
+	f, err := s.get(id)
+	if !errors.Is(err, ErrDamaged) {
+		return f, err
+	}
+	if why := s.repair(ctx, id); why != nil {
+		err = fmt.Errorf("%w; it cannot be repaired (%w): correct the file, or drop the message", err, why)
+		folder, _ := s.Folder(id)
+		s.noteDamage(filepath.Base(folder), err)
+		return f, err
+	}
+	return s.get(id)
+}
+
+func (s *Store) get(id string) (ports.Failed, error) {
 	if f, ok := s.getListed(id); ok {
 		return f, nil
 	}
@@ -248,12 +269,15 @@ func (s *Store) getListed(id string) (f ports.Failed, ok bool) {
 func (s *Store) read(name string, r *record) (f ports.Failed, err error) {
 	dir := filepath.Join(s.dir, name)
 	size, edited := inspect(dir) // before the files are read, so that a later edit has a later time
+	if _, err := r.readChecked(dir, recordFile); err != nil {
+		return f, err
+	}
 	payload := mirrorv1.Payload{Forms: r.Forms}
 	i := 0
 	for _, n := range r.Batches {
 		batch := &mirrorv1.PayloadBatch{}
 		for range n {
-			part, err := readPart(dir, i, &r.Parts[i])
+			part, err := r.readPart(dir, i)
 			if err != nil {
 				return ports.Failed{}, err
 			}
@@ -268,17 +292,17 @@ func (s *Store) read(name string, r *record) (f ports.Failed, err error) {
 	return f, err
 }
 
-func readPart(dir string, i int, r *partRecord) (*mirrorv1.PayloadPart, error) {
+func (r *record) readPart(dir string, i int) (*mirrorv1.PayloadPart, error) {
 	suffix := partSuffix(i)
-	content, err := os.ReadFile(filepath.Join(dir, payloadFile+suffix+payloadExt))
+	payload, err := r.readChecked(dir, payloadFile+suffix+payloadExt)
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(filepath.Join(dir, metadataFile+suffix+metadataExt))
+	text, err := r.readChecked(dir, metadataFile+suffix+metadataExt)
 	if err != nil {
 		return nil, err
 	}
-	part, err := r.part(content, text)
+	part, err := r.Parts[i].part(payload.content, text.content)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", metadataFile+suffix+metadataExt, err)
 	}
