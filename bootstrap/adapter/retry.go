@@ -222,6 +222,9 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 			if retry.StoreBehind = r.storeSync.isBehind(&f, &m.Waiting); retry.StoreBehind {
 				f.Payload, f.Step, f.PossibleDuplicate = m.Payload, m.Step, true
 			}
+			if complete := r.adapter.options.WithCredentials; complete != nil {
+				f.Payload = complete(ctx, f.MessageID, f.Payload)
+			}
 			*record = flow.RecordOf(&f)
 			record.Correction = retry.Was.Correction
 			record.Receipt, retry.Order.Stored, retry.Order.Attempts = cmp.Or(m.Receipt, f.Receipt), true, f.Attempts

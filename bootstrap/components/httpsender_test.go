@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -298,6 +299,23 @@ func TestCredentialsOfSenders(t *testing.T) {
 	readStore()
 	if shown += to.answerWith(200) + s.log.String(); strings.Contains(shown, "SECRET") || !strings.Contains(shown, "PLAIN") {
 		t.Error(shown)
+	}
+}
+
+func TestRetryNeedsItsCredential(t *testing.T) {
+	to := newBackend(t, 422, func() {})
+	s := openShop(t, plainServer, "acknowledge: late", "producer: {http: {timeout: 1m, url: '"+to.url+"', headers: {Card: '${! @token }'}}}")
+	s.post("/post?token=c4711", "order")
+	to.answerWith(200)
+	failed, err := s.FailedMessages(t.Context())
+	must(t, err)
+	if outcome, err := s.RetryFailed(within(t), failed[0].MessageID); !strings.Contains(outcome.Error, "reads token") || strings.Contains(to.answerWith(200), "null") {
+		t.Fatalf("%+v, %v", outcome, err)
+	}
+	files, _ := filepath.Glob(filepath.Join(s.dir, "failed", "*", "metadata.properties"))
+	must(t, os.WriteFile(files[0], []byte(readFile(t, files[0])+"token = c4712\n"), 0o600))
+	if s.retryAll(); !strings.Contains(to.answerWith(200), "c4712") {
+		t.Error("the receiver has not got the operator's value")
 	}
 }
 

@@ -96,6 +96,13 @@ func (p produceCall) stamp(b ports.Batch, id string, duplicate bool) {
 }
 
 func (p produceCall) callProducer(ctx context.Context, b ports.Batch) error {
+	read := p.loop.Workflow.Credentials.readBy[p.producer.ID]
+	if p.order.Cause != nil {
+		read = p.loop.Workflow.Credentials.readOnError
+	}
+	if err := p.checkCredentials(read, b); err != nil {
+		return err
+	}
 	if ctx = p.source.response.in(ctx); len(p.producer.Services) > 0 {
 		return p.serveAndProduce(ctx, b)
 	}

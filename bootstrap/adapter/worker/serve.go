@@ -23,6 +23,9 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	if e := t.askAgents(0, first, &s.Step); e.Result != flow.OK {
 		return e
 	}
+	if err := t.checkCredentials(w.Credentials.readBy[s.ID], c.batches...); err != nil {
+		return failed(&flow.Failure{Step: s.ID, Err: err})
+	}
 	t.progress.setStep(&s.ID)
 	start := t.watch.Start(&s.Probe)
 	made, err := process(t.source.response.in(t.worker.ctx), s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)

@@ -12,7 +12,8 @@ import (
 )
 
 // MetaKey is the metadata that lists which other metadata are credentials of the sender. It has the form of a URL's query: each
-// name with a checksum of its value, so that a value which the workflow has replaced is not taken for the sender's.
+// name with a checksum of its value, so that a value which the workflow has replaced is not taken for the sender's. A name without
+// a checksum is that of a credential which was removed when the message was stored.
 const MetaKey = "http_server_credentials"
 
 // ForwardOption is the option with which a step gets credentials that it does not name. AllNames then stands for their names.

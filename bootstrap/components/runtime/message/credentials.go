@@ -3,7 +3,9 @@ package message
 import (
 	"bytes"
 	"net/url"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -17,6 +19,11 @@ func setMarks(part *service.Message, marks url.Values) {
 		return
 	}
 	part.MetaSetMut(credential.MetaKey, marks.Encode())
+}
+
+// isCredential reports whether a marked value is still the sender's, or is one that an operator has put in its place.
+func isCredential(part *service.Message, marks url.Values, name string) bool {
+	return marks.Get(name) == "" || marks.Get(name) == credential.Checksum(MetaText(part, name))
 }
 
 // HasCredential reports whether a metadata value of the first part is marked as a credential of the sender.
@@ -37,7 +44,7 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 				continue
 			}
 			b.unshare()
-			if credential.Checksum(MetaText(b.messages[i], name)) == marks.Get(name) {
+			if isCredential(b.messages[i], marks, name) {
 				b.messages[i].MetaDelete(name)
 			}
 			marks.Del(name)
@@ -48,8 +55,43 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	return dropped
 }
 
-// WithoutCredentials implements ports.Codec.
+// WithoutCredentials implements ports.Codec. Their names stay, so that no step runs without a credential that it reads.
 func (c Codec) WithoutCredentials(payload []byte) ([]byte, error) {
+	return c.editCredentials(payload, func(part *service.Message, marks url.Values, name string) {
+		if isCredential(part, marks, name) {
+			part.MetaDelete(name)
+			marks.Set(name, "")
+		} else {
+			marks.Del(name)
+		}
+	})
+}
+
+// WithCredentials undoes WithoutCredentials for those that have one value in another payload of the message. It calls other only if needed.
+func (c Codec) WithCredentials(payload []byte, other func() []byte) []byte {
+	known := sync.OnceValue(func() url.Values {
+		values := url.Values{}
+		_, _ = c.editCredentials(other(), func(part *service.Message, marks url.Values, name string) { // an unreadable payload has none
+			if value := MetaText(part, name); marks.Get(name) == credential.Checksum(value) && !slices.Contains(values[name], value) {
+				values.Add(name, value)
+			}
+		})
+		return values
+	})
+	complete, err := c.editCredentials(payload, func(part *service.Message, marks url.Values, name string) {
+		if values := known()[name]; len(values) == 1 && MetaText(part, name) == "" {
+			part.MetaSetMut(name, values[0])
+			marks.Set(name, credential.Checksum(values[0]))
+		}
+	})
+	if err != nil {
+		return payload
+	}
+	return complete
+}
+
+// editCredentials calls edit for each marked name of each part, and returns the changed payload.
+func (c Codec) editCredentials(payload []byte, edit func(part *service.Message, marks url.Values, name string)) ([]byte, error) {
 	if !bytes.Contains(payload, []byte(credential.MetaKey)) {
 		return payload, nil
 	}
@@ -58,7 +100,13 @@ func (c Codec) WithoutCredentials(payload []byte) ([]byte, error) {
 		return nil, err
 	}
 	for _, batch := range batches {
-		batch.(*Batch).DropCredentials(nil)
+		for _, part := range batch.(*Batch).messages {
+			marks, _ := url.ParseQuery(MetaText(part, credential.MetaKey))
+			for name := range marks {
+				edit(part, marks, name)
+			}
+			setMarks(part, marks)
+		}
 	}
 	return c.Marshal(batches, c.Format(payload))
 }

@@ -69,3 +69,13 @@ func (e *engine) mirroredCopy(ctx context.Context, id string) (ports.Failed, err
 	}
 	return f, err
 }
+
+// withCredentials completes a stored payload from the mirror. If that fails, so does the step that reads a missing credential.
+func (e *engine) withCredentials(ctx context.Context, id string, payload []byte) []byte {
+	return message.Codec{}.WithCredentials(payload, func() []byte {
+		if list, _ := e.host().Mirror().InFlight(ctx, id); len(list.Entries) > 0 {
+			return list.Entries[0].Payload
+		}
+		return nil
+	})
+}
