@@ -3,6 +3,7 @@ package cachesync
 import (
 	"time"
 
+	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -66,4 +67,11 @@ func (r *Replicator) Receipt(id string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.table.Receipt(id)
+}
+
+// Snapshot returns the whole table. On a master this includes uncommitted changes.
+func (r *Replicator) Snapshot() *ledger.Snapshot {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.table.Snapshot()
 }

@@ -147,10 +147,11 @@ func (p Process) commandTree(args Args) *cobra.Command {
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
 		newStatusCommand(dataDir), newHealthCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
+		newBackupCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
-		newInitCommand(), newImportCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
+		newInitCommand(), newRestoreCommand(dataDir), newImportCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
 		newTestConnectionCommand(node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}),
 		newNotifyCommand(loadOptions(args)), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
 	if commands := p.systemCommands(args); len(commands) > 0 {

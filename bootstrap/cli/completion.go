@@ -119,7 +119,7 @@ func completeArguments(root *cobra.Command, dataDir func() (string, error)) {
 		"handover": successorNames, "members remove": voterNames, "members replace": voterNames, "plugins restart": pluginNames,
 		"workflow start": workflowNames, "workflow stop": workflowNames, "workflow metrics": workflowNames,
 		"failed show": failedNames, "failed retry": failedNames, "failed drop": failedNames,
-		"inflight show": inflightNames, "inflight release": inflightNames, "inflight drop": inflightNames,
+		"inflight show": inflightNames, "inflight release": inflightNames, "inflight fail": inflightNames, "inflight drop": inflightNames,
 	} {
 		cmd, _, err := root.Find(strings.Fields(command))
 		if err != nil {

@@ -30,18 +30,18 @@ const listTimeout = 30 * time.Second
 func newInflightCommand(dataDir func() (string, error)) *cobra.Command {
 	inflight := &cobra.Command{
 		Use:   "inflight",
-		Short: "list, release and drop the messages in flight",
+		Short: "list, release, fail and drop the messages in flight",
 		Long: "Manages messages that have been received and are not yet done. The master shows the progress of each; a standby shows what its\n" +
 			"mirror would resume. Held messages (on-takeover: hold; a source that did not redeliver; a step or workflow that the adapter\n" +
 			"file lacks) wait for release or drop. Only the master releases and drops. In a cluster with a key (failover.key.file), the\n" +
 			"other nodes forward these commands to the master.\n\nID is the id of a message, or a unique prefix of it.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("usage: bootstrap inflight list | show ID | drop ID... | release ID... (or --all)")}
+			return usageError{errors.New("usage: bootstrap inflight list | show ID | fail ID... | drop ID... | release ID... (or --all)")}
 		},
 	}
 	inflight.AddCommand(newInflightListCommand(dataDir), newInflightShowCommand(dataDir), newInflightReleaseCommand(dataDir),
-		newInflightDropCommand(dataDir))
+		newInflightFailCommand(dataDir), newInflightDropCommand(dataDir))
 	return inflight
 }
 

@@ -77,8 +77,9 @@ func (o *Observations) stalled(t *Total, limits Limits) []Reason {
 	}
 	r := Reason{
 		Code: Stalled, Level: Failing, Since: o.since(t.Stalled),
-		Text:   fmt.Sprintf("has made no progress for %s with %s waiting", age(t.Stalled), messages(t.waiting())),
-		Remedy: "`bootstrap inflight list` shows what the messages wait for. They continue automatically when that is corrected.",
+		Text: fmt.Sprintf("has made no progress for %s with %s waiting", age(t.Stalled), messages(t.waiting())),
+		Remedy: "`bootstrap inflight list` shows what the messages wait for. They continue automatically when that is corrected. " +
+			"If one message blocks the others, `bootstrap inflight fail ID` moves it to the failed messages.",
 	}
 	if t.Stalled < limits.StalledAfter {
 		// A node without a message in flight is not stalled: the source may have assigned the backlog to other nodes.
@@ -135,8 +136,9 @@ func (o *Observations) delays(t *Total, limits Limits) (reasons []Reason) {
 	if limits.MaxAge > 0 && t.Oldest > limits.MaxAge {
 		reasons = append(reasons, Reason{
 			Code: OldMessage, Level: Degraded, Since: o.since(t.Oldest - limits.MaxAge),
-			Text:   fmt.Sprintf("has a message that has waited for %s (max-age is %s)", age(t.Oldest), age(limits.MaxAge)),
-			Remedy: "`bootstrap inflight list` shows whether one message is stuck. If none is, the workflow is slower than its source: raise its pool.",
+			Text: fmt.Sprintf("has a message that has waited for %s (max-age is %s)", age(t.Oldest), age(limits.MaxAge)),
+			Remedy: "`bootstrap inflight list` shows whether one message is stuck, and `bootstrap inflight fail ID` moves it to the failed messages. " +
+				"If none is, the workflow is slower than its source: raise its pool.",
 		})
 	}
 	if limits.MaxBacklog > 0 && t.Backlog != nil && *t.Backlog > limits.MaxBacklog {

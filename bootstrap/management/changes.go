@@ -37,6 +37,7 @@ func serveChanges(c changes, source HTTPSource) {
 	post(c, "/workflow/stop", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, true })
 	post(c, "/workflow/start", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, false })
 	post(c, "/inflight/release", source.ReleaseInflight, func(r *controlv1.ReleaseInflightRequest, who string) { r.Who = who })
+	post(c, "/inflight/fail", source.FailInflight, func(r *controlv1.FailInflightRequest, who string) { r.Who = who })
 	post(c, "/inflight/drop", source.DropInflight, func(r *controlv1.DropInflightRequest, who string) { r.Who = who })
 	post(c, "/failed/drop", source.DropFailed, func(r *controlv1.DropFailedRequest, who string) { r.Who = who })
 	post(c, "/failed/retry", source.RetryFailed, func(r *controlv1.RetryFailedRequest, who string) {

@@ -122,3 +122,11 @@ func TestEngine(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func (source) FailInflight(_ context.Context, r *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
+	return &controlv1.FailInflightResponse{MessageId: r.MessageId, Stored: 1}, nil
+}
+
+func (source) Backup(*controlv1.BackupRequest, controlv1.ControlService_BackupServer) error {
+	return nil
+}

@@ -17,6 +17,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
+// In the data folder, components keep the positions of their sources and their OAuth 2 tokens.
+const positionsFolder, tokensFolder = "schedules", "oauth2"
+
 // DataDir is a node's own folder: its id, its control socket and what its plugins keep.
 type DataDir struct {
 	path string

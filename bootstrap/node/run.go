@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/backup"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
@@ -82,6 +83,9 @@ func Run(ctx context.Context, options Options) (err error) {
 			return err
 		}
 	}
+	if r.restore, err = backup.OpenRestore(dir.path, r.log); err != nil {
+		return err
+	}
 	r.engine = &engine{setup: s.setup, assembly: s.assembly, nodeID: nodeID, log: r.log, host: r.Host}
 	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
 	if err := r.connectWorker(); err != nil {
@@ -117,8 +121,9 @@ type runner struct {
 	// engine is the adapter of this term, and the store of failed messages.
 	engine *engine
 	// shared runs the workflows with nodes: all. uplink is nil unless the node is a worker.
-	shared *sharedWork
-	uplink *management.Uplink
+	shared  *sharedWork
+	uplink  *management.Uplink
+	restore *backup.Restore
 	// commands runs the commands of operators and of other nodes.
 	commands *control.Service
 	// monitor judges the health of the cluster. problems has the reasons that other parts of the node report to it.
@@ -282,6 +287,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	var shared sync.WaitGroup
 	shared.Go(func() { r.shared.run(sharing) })
 	shared.Go(func() { r.engine.verifyFailed(sharing, &r.problems) })
+	shared.Go(func() { r.watchRestore(sharing) })
 	err := node.Run(ctx)
 	endSharing()
 	shared.Wait()
@@ -324,7 +330,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 				r.log.Warn("a takeover report could not be written", "error", err)
 			}
 		},
-		Answer: r.commands.ServeNode, Log: r.log, Clock: boottime.Now, Now: time.Now, History: r.history(),
+		Answer: r.commands.ServeNode, Log: r.log, Clock: boottime.Now, Now: time.Now, History: r.history(), Restorer: r.restore,
 	}
 	if id := opt.Workload.ID; id != "" {
 		opt.Election.Hook, opt.Workload.Hook = profiler.Apart(r.weaver.Lifecycle(profiler.KindAdapter, id, "adapter"))

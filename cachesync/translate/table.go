@@ -36,6 +36,16 @@ func FromChunk(from *ledger.Chunk) *mirrorv1.SnapshotChunk {
 	return to
 }
 
+// SendSnapshot passes a snapshot to send, in messages of about limit bytes.
+func SendSnapshot(snapshot *ledger.Snapshot, limit int, send func(*mirrorv1.SnapshotChunk) error) error {
+	for chunk := range snapshot.Chunks(limit) {
+		if err := send(FromChunk(&chunk)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // ToChunk reads a part of a table.
 func ToChunk(from *mirrorv1.SnapshotChunk) *ledger.Chunk {
 	to := &ledger.Chunk{First: from.GetFirst(), Last: from.GetLast(), Position: clusterproto.ToPosition(from.GetPosition())}

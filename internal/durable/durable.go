@@ -15,12 +15,20 @@ import (
 // once it has returned: under another name first, onto the disk, then renamed, and the name onto the disk as well. Only this
 // user may read it.
 func WriteFile(path string, content []byte) error {
+	return Write(path, func(file *os.File) error {
+		_, err := file.Write(content)
+		return err
+	})
+}
+
+// Write is WriteFile for a content that fill writes. If fill fails, the old file stays.
+func Write(path string, fill func(*os.File) error) error {
 	dir := filepath.Dir(path)
 	temp, err := os.CreateTemp(dir, "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return err
 	}
-	_, err = temp.Write(content)
+	err = fill(temp)
 	if err == nil {
 		err = temp.Sync()
 	}
@@ -34,6 +42,21 @@ func WriteFile(path string, content []byte) error {
 		return errors.Join(err, os.Remove(temp.Name()))
 	}
 	return SyncFolder(dir)
+}
+
+// MkdirAll makes a folder and its parents durably, for this user only.
+func MkdirAll(dir string) error {
+	parent := filepath.Dir(dir)
+	if _, err := os.Stat(dir); err == nil || parent == dir {
+		return err
+	}
+	if err := MkdirAll(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	return errors.Join(giveTo(dir, parent), SyncFolder(parent))
 }
 
 // SyncFolder makes what was renamed, made and removed in a folder durable. Windows and some file systems have no way to do

@@ -184,7 +184,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"plugins/nats/..."},
 		// Of failover only the clock, in tests.
-		ours:     []string{"plugins/nats/...", "plugins/lease/elector", "plugins/contract", "internal/property", "internal/freeport", "failover", "cachesync/ledger"},
+		ours:     []string{"plugins/nats/...", "plugins/lease/elector", "plugins/contract", "internal/property", "internal/freeport", "failover", "cachesync/ledger", "cachesync/translate"},
 		anyThird: true,
 		why:      "the plugin of an engine is the shared election, and the servers that it asks",
 	},
@@ -233,6 +233,7 @@ var importRules = []importRule{
 			"bootstrap/node", "bootstrap/config", "bootstrap/management/control", "bootstrap/management", "bootstrap/config/scaffold", "bootstrap/components/benthos/pipelinetest", "bootstrap/role/supervisor",
 			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 			"bootstrap/components", "bootstrap/components/config/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/config/interlok",
+			"bootstrap/backup", "internal/durable",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -245,7 +246,7 @@ var importRules = []importRule{
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
 			"bootstrap/adapter/budget", "bootstrap/config/versions", "bootstrap/components/...", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace",
-			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
+			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property", "bootstrap/backup",
 		},
 		anyThird: true,
 		// Of failover only where the others reach this node; of cachesync only the files that users write, whose faults are named before a
@@ -318,6 +319,11 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/history/...", "bootstrap/adapter/ports", "proto/gen/...", "internal/durable"},
 		third:    []string{"github.com/klauspost/compress/s2", "google.golang.org/protobuf/encoding/protowire"},
 		why:      "the history gets events through a port of the engine, and reaches other nodes through an interface of its own",
+	},
+	{
+		packages: []string{"bootstrap/backup"},
+		ours:     []string{"bootstrap/adapter/flow", "bootstrap/adapter/ports", "plugins/contract", "proto/gen/...", "internal/clusterproto", "internal/durable"},
+		why:      "a backup depends on no election and no kind of mirror",
 	},
 	{
 		packages: []string{"bootstrap/role/gate"},

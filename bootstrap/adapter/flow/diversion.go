@@ -75,6 +75,8 @@ func (d diversion) handlers() []Handler {
 	p := &d.policy.Errors
 	n := len(p.Handlers)
 	switch {
+	case d.facts.Failing && !d.byReference:
+		return []Handler{StoreHandler}
 	case d.byReference, d.policy.Endless() && d.isWaitedFor() && !component.IsContent(d.failure.Err):
 		return nil
 	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && d.isFromStore()):

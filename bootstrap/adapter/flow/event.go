@@ -66,7 +66,9 @@ type Facts struct {
 	Idempotent bool
 	// Dropping says that an operator has ordered the message to be dropped.
 	Dropping bool
-	// SentElsewhere says that another node has turned out to have produced the message.
+	// Failing says that an operator has ordered the message into the failed-message store.
+	Failing bool
+	// SentElsewhere says that another node, or the cluster before a restore, may have produced the message.
 	SentElsewhere bool
 	// Responded says that a step has made a response, which has not been discarded.
 	Responded bool

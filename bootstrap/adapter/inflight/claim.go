@@ -19,6 +19,7 @@ type Claim struct {
 	interrupt func()
 
 	drop          atomic.Pointer[Drop]
+	fail          atomic.Pointer[FailOrder]
 	sentElsewhere atomic.Bool
 }
 
@@ -77,6 +78,9 @@ func (c *Claim) Release() {
 	c.table.editKnown(c.id, func(r *row) {
 		if c.released != nil {
 			close(c.released)
+		}
+		if order := c.fail.Load(); order != nil {
+			close(order.Done)
 		}
 		r.claim = nil
 	})

@@ -25,6 +25,8 @@ const (
 	SplitPrefix = markPrefix + "split/"
 	// MemoryPrefix is followed by the path of a component, see Memory.
 	MemoryPrefix = markPrefix + "memory/"
+	// RestoredMark describes the backup that the mirror was restored from.
+	RestoredMark = markPrefix + "restored"
 	// SurvivedMark lists, one a line, the terms of masters that stopped cleanly with messages in flight. These terms do not count against
 	// the messages.
 	SurvivedMark = markPrefix + "survived"

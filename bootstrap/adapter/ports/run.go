@@ -30,6 +30,9 @@ type Run struct {
 	// Succeeds is set if the previous master was another node. That node may have finished messages of this node's store so long ago that
 	// their ids have left the dedupe window.
 	Succeeds bool
+	// RepeatsUntil is zero unless the cluster was restored from a backup. The lost cluster may have delivered any message that is received
+	// before it.
+	RepeatsUntil time.Time
 	// AtRest is called by Stop when no message is under way any more and Mirror will not be written again, before the components are
 	// stopped. It must not block. It may be nil.
 	AtRest func()

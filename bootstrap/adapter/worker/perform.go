@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// perform carries out a request, and returns its result.
-func (t *task) perform(request flow.Request) flow.Event {
+// dispatch is perform without regard to an order to fail the message.
+func (t *task) dispatch(request flow.Request) flow.Event {
 	l := t.loop
 	switch r := request.(type) {
 	case flow.Load:

@@ -53,6 +53,7 @@ func (t *task) attempt(service int, a ports.Attempt) ports.Attempt {
 		return ports.Attempt{}
 	}
 	a.Term = t.loop.term.name
+	a.Repeated = a.Repeated || t.mayPrecedeRestore()
 	return a
 }
 

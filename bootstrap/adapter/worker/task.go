@@ -205,12 +205,19 @@ func (t *task) facts() flow.Facts {
 		Format: l.term.Understood(), Unmirrored: l.term.Unmirrored,
 		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
 		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
-		Responded: t.source.response.isMade(),
+		Responded: t.source.response.isMade(), Failing: t.failing() != nil,
 	}
+	f.SentElsewhere = f.SentElsewhere || t.mayPrecedeRestore()
 	if l.blocked.Load() {
 		f.Blocked = l.stopping()
 	}
 	return f
+}
+
+// mayPrecedeRestore reports whether the cluster that a restore has replaced may have had the message.
+func (t *task) mayPrecedeRestore() bool {
+	until := t.loop.term.RepeatsUntil
+	return !until.IsZero() && t.progress.since.Load() != 0 && t.progress.received().Before(until)
 }
 
 // interruption asks the gate, and returns the result Halted or DropOrdered if nothing more may be done for the message; else OK.

@@ -164,7 +164,7 @@ func (w *worker) putDown(t *task, detach func()) {
 	detach()
 	w.current.Store(nil)
 	w.scope.Set("", "")
-	if t.claim.Dropping() != nil {
+	if t.claim.Dropping() != nil || t.claim.Failing() != nil {
 		w.cancel()
 		w.renew()
 	}

@@ -17,6 +17,7 @@ const (
 	ActionRetry   = "retry"
 	ActionRelease = "release"
 	ActionDrop    = "drop"
+	ActionFail    = "fail"
 	ActionEdit    = "edit"
 	ActionResend  = "resend"
 )

@@ -399,6 +399,31 @@ func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.D
 	}, nil
 }
 
+// FailInflight implements management.Source.
+func (s *inflightHandler) FailInflight(ctx context.Context, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
+	return runOnMaster(ctx, s.router, "inflight fail "+ShellWord(request.MessageId), request, s.failInflight)
+}
+
+func (s *inflightHandler) failInflight(ctx context.Context, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
+	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
+	if err != nil {
+		return nil, err
+	}
+	s.logCommand(request.Who, "inflight fail "+ShellWord(request.MessageId))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(wait, 10*time.Second))
+	defer cancel()
+	began, reason := time.Now(), "moved to the store by an operator"
+	if request.Reason != "" {
+		reason += ": " + Text(request.Reason)
+	}
+	stored, err := a.Fail(ctx, request.MessageId, reason)
+	if err != nil {
+		return nil, inflightError(err)
+	}
+	s.records.recordAction(began, request.Who, timeline.ActionFail, request.MessageId)
+	return &controlv1.FailInflightResponse{MessageId: request.MessageId, Stored: uint32(stored)}, nil
+}
+
 // changeInflight checks a request to change a message, and returns the adapter that has it.
 func (s *inflightHandler) changeInflight(id string, waitNanos int64) (*adapter.Adapter, time.Duration, error) {
 	if id == "" || waitNanos < 0 {
@@ -419,7 +444,7 @@ func inflightError(err error) error {
 	switch {
 	case errors.Is(err, adapter.ErrNoSuchInFlight):
 		return status.Error(codes.NotFound, err.Error()+"; bootstrap inflight list shows those that there are")
-	case errors.Is(err, adapter.ErrBusy), errors.Is(err, adapter.ErrNotRunning):
+	case errors.Is(err, adapter.ErrBusy), errors.Is(err, adapter.ErrNotMoved), errors.Is(err, adapter.ErrNotRunning):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return grpcError(err)

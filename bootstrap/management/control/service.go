@@ -7,6 +7,7 @@ package control
 
 import (
 	"context"
+	"io"
 	"log/slog"
 
 	"google.golang.org/grpc/codes"
@@ -35,6 +36,8 @@ type Node interface {
 	HasElection() bool
 	// RoleChanges returns the newest reports of changes of role, the oldest of them first.
 	RoleChanges(most int) ([]host.Change, error)
+	// WriteBackup writes a backup of this node's data.
+	WriteBackup(ctx context.Context, to io.Writer) error
 	RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (*controlv1.RestartPluginResponse, error)
 	Aspects(ctx context.Context, request *controlv1.AspectsRequest) (*controlv1.AspectsResponse, error)
 }
@@ -60,6 +63,7 @@ type Service struct {
 	// The node itself serves probes and the commands for plugins.
 	Node
 	*router
+	backupHandler
 	*electionHandler
 	*failedHandler
 	*historyHandler
@@ -76,6 +80,7 @@ var _ management.HTTPSource = (*Service)(nil)
 func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.Logger) *Service {
 	r := &router{nodeID: nodeID, node: node, engine: engine, log: log}
 	s := &Service{Node: node, router: r, statusHandler: &statusHandler{r}, strandedHandler: &strandedHandler{router: r}}
+	s.backupHandler = backupHandler{r}
 	s.electionHandler = &electionHandler{r, cfg.FailoverDelay}
 	s.historyHandler = &historyHandler{router: r, patience: cfg.FailoverPatience()}
 	s.failedHandler = &failedHandler{r, s.historyHandler, s.strandedHandler}

@@ -47,6 +47,10 @@ const orders = {
     title: 'Discard this message permanently?', detail: message(id), label: 'Drop', destructive: true,
     run: () => post('failed/drop', { messageId: id }), said: () => paragraph('good', 'dropped'),
   }),
+  fail: ({ id }) => ({
+    title: 'Move this message to the failed messages?', detail: message(id), label: 'Move',
+    run: () => post('inflight/fail', { messageId: id }), said: () => paragraph('good', 'Moved. The messages behind it continue, and you can correct and retry it.'),
+  }),
   abort: ({ id }) => ({
     title: 'Discard this message permanently?', detail: message(id),
     fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' also if a worker has it; a receiver may still get it'), label: 'Drop', destructive: true,

@@ -17,6 +17,8 @@ import (
 // election maintains the session with the failover plugin. It reports the host's health, stores the latest role that the plugin returned,
 // and renews or closes the gate accordingly.
 type election struct {
+	restorer Restorer // may be nil
+
 	log   *slog.Logger
 	clock gate.Clock
 	gate  *gate.Gate
@@ -405,6 +407,9 @@ func (e *election) report() contract.HostReport {
 	defer e.mu.Unlock()
 	g, now := e.gate.State(), e.clock()
 	later, mirror := e.health.later(), e.health.mirror.state()
+	if mirror.Position.Term.IsZero() && e.restorer != nil {
+		mirror.Position = e.restorer.Position()
+	}
 	if e.terms.reported.Less(later) {
 		e.terms.reported = later
 	}

@@ -49,6 +49,8 @@ type Options struct {
 	Changed func(Change)
 	// Answer answers the questions of other nodes, see MirrorLink.Ask; nil: they are not answered.
 	Answer contract.Answer
+	// Restorer may be nil.
+	Restorer Restorer
 	// History is what the mirror has had before this start.
 	History History
 	Log     *slog.Logger
@@ -190,7 +192,7 @@ func New(opt Options) *Node {
 		hooks:    newHooks(opt.Hook, opt.Log), orders: make(chan departure), unfit: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
 		gateLog: gate.NewEventLog(opt.Log, opt.Clock, opt.Election.Patience),
 	}
-	n.election.leased = opt.Election.Leased
+	n.election.leased, n.election.restorer = opt.Election.Leased, opt.Restorer
 	n.reports = &reporter{opt: &n.opt, election: n.election, changes: make(chan Change, maxWaitingReports)}
 	n.gate = gate.New(gate.Config{
 		Clock: opt.Clock, MaxGap: max(opt.Election.Delay, minReportEvery), Grace: opt.Election.Patience, Ask: n.election.ask, OnEvent: n.gateLog.Add,

@@ -72,6 +72,11 @@ func (m *masterTerm) start(leading, starting context.Context, report *Change) er
 		run.Unmirrored, run.Shared, run.Finished, run.Receipt = false, m.election.mirrorShared, m.mirror.isFinished, m.mirror.receipt
 		run.AtRest = func() { m.releaseMirror(context.WithoutCancel(leading)) }
 	}
+	if m.opt.Restorer != nil {
+		if err := m.opt.Restorer.Apply(starting, m.plugin, m.term, &run); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+	}
 	sealed := m.opt.Clock()
 	if p := report.Promoted; p.After != "" {
 		run.VacantSince = m.opt.Now().Add(-time.Duration(p.Detection+p.Wait+p.Claim+p.Gate) - (sealed - began))

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/understudy-ha/understudy/cachesync"
+	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -42,6 +43,15 @@ func (m *mirror) Finished(_ context.Context, ids []string, before contract.HeldM
 	}
 	finished, held := r.replicator.Finished(ids, before)
 	return finished, held, nil
+}
+
+// Snapshot implements contract.Snapshotter.
+func (m *mirror) Snapshot(_ context.Context, send func(*contract.SnapshotChunk) error) error {
+	r, err := m.current()
+	if err != nil {
+		return err
+	}
+	return translate.SendSnapshot(r.replicator.Snapshot(), contract.SnapshotChunkBytes, send)
 }
 
 // Receipt implements contract.ReceiptKeeper.

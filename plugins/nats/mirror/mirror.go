@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
@@ -204,6 +205,18 @@ func (m *Mirror) Finished(_ context.Context, ids []string, before contract.HeldM
 	defer r.mu.Unlock()
 	finished, held := r.tableLocked().FinishedOf(ids, before, time.Now().UnixMilli())
 	return finished, held, nil
+}
+
+// Snapshot implements contract.Snapshotter.
+func (m *Mirror) Snapshot(_ context.Context, send func(*contract.SnapshotChunk) error) error {
+	r, err := m.configured()
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	snapshot := r.tableLocked().Snapshot()
+	r.mu.Unlock()
+	return translate.SendSnapshot(snapshot, contract.SnapshotChunkBytes, send)
 }
 
 // Receipt implements contract.ReceiptKeeper.

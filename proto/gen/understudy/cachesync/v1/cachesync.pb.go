@@ -607,6 +607,86 @@ func (x *FinishedMessage) GetTimeUnixMillis() int64 {
 	return 0
 }
 
+type SnapshotRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotRequest) Reset() {
+	*x = SnapshotRequest{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotRequest) ProtoMessage() {}
+
+func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
+func (*SnapshotRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{9}
+}
+
+type SnapshotResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Chunk         *v11.SnapshotChunk     `protobuf:"bytes,1,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotResponse) Reset() {
+	*x = SnapshotResponse{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotResponse) ProtoMessage() {}
+
+func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
+func (*SnapshotResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SnapshotResponse) GetChunk() *v11.SnapshotChunk {
+	if x != nil {
+		return x.Chunk
+	}
+	return nil
+}
+
 type EntriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only this message, with its payload. Empty: all of them, without their payloads.
@@ -617,7 +697,7 @@ type EntriesRequest struct {
 
 func (x *EntriesRequest) Reset() {
 	*x = EntriesRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +709,7 @@ func (x *EntriesRequest) String() string {
 func (*EntriesRequest) ProtoMessage() {}
 
 func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +722,7 @@ func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesRequest.ProtoReflect.Descriptor instead.
 func (*EntriesRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{9}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EntriesRequest) GetMessageId() string {
@@ -665,7 +745,7 @@ type EntriesResponse struct {
 
 func (x *EntriesResponse) Reset() {
 	*x = EntriesResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +757,7 @@ func (x *EntriesResponse) String() string {
 func (*EntriesResponse) ProtoMessage() {}
 
 func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +770,7 @@ func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesResponse.ProtoReflect.Descriptor instead.
 func (*EntriesResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{10}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EntriesResponse) GetEntries() []*ListedEntry {
@@ -725,7 +805,7 @@ type ListedEntry struct {
 
 func (x *ListedEntry) Reset() {
 	*x = ListedEntry{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +817,7 @@ func (x *ListedEntry) String() string {
 func (*ListedEntry) ProtoMessage() {}
 
 func (x *ListedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +830,7 @@ func (x *ListedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedEntry.ProtoReflect.Descriptor instead.
 func (*ListedEntry) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{11}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListedEntry) GetEntry() *v11.Entry {
@@ -778,7 +858,7 @@ type HeldMessages struct {
 
 func (x *HeldMessages) Reset() {
 	*x = HeldMessages{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +870,7 @@ func (x *HeldMessages) String() string {
 func (*HeldMessages) ProtoMessage() {}
 
 func (x *HeldMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +883,7 @@ func (x *HeldMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldMessages.ProtoReflect.Descriptor instead.
 func (*HeldMessages) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{12}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HeldMessages) GetPosition() *v1.Position {
@@ -833,7 +913,7 @@ type FinishedRequest struct {
 
 func (x *FinishedRequest) Reset() {
 	*x = FinishedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +925,7 @@ func (x *FinishedRequest) String() string {
 func (*FinishedRequest) ProtoMessage() {}
 
 func (x *FinishedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +938,7 @@ func (x *FinishedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedRequest.ProtoReflect.Descriptor instead.
 func (*FinishedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{13}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FinishedRequest) GetMessageIds() []string {
@@ -886,7 +966,7 @@ type FinishedResponse struct {
 
 func (x *FinishedResponse) Reset() {
 	*x = FinishedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +978,7 @@ func (x *FinishedResponse) String() string {
 func (*FinishedResponse) ProtoMessage() {}
 
 func (x *FinishedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +991,7 @@ func (x *FinishedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedResponse.ProtoReflect.Descriptor instead.
 func (*FinishedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{14}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FinishedResponse) GetFinished() []string {
@@ -937,7 +1017,7 @@ type ReceiptRequest struct {
 
 func (x *ReceiptRequest) Reset() {
 	*x = ReceiptRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -949,7 +1029,7 @@ func (x *ReceiptRequest) String() string {
 func (*ReceiptRequest) ProtoMessage() {}
 
 func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -962,7 +1042,7 @@ func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
 func (*ReceiptRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReceiptRequest) GetMessageId() string {
@@ -982,7 +1062,7 @@ type ReceiptResponse struct {
 
 func (x *ReceiptResponse) Reset() {
 	*x = ReceiptResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1074,7 @@ func (x *ReceiptResponse) String() string {
 func (*ReceiptResponse) ProtoMessage() {}
 
 func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1087,7 @@ func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
 func (*ReceiptResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReceiptResponse) GetReceipt() string {
@@ -1027,7 +1107,7 @@ type RecordedRequest struct {
 
 func (x *RecordedRequest) Reset() {
 	*x = RecordedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1119,7 @@ func (x *RecordedRequest) String() string {
 func (*RecordedRequest) ProtoMessage() {}
 
 func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1132,7 @@ func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedRequest.ProtoReflect.Descriptor instead.
 func (*RecordedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecordedRequest) GetTerm() *v1.Term {
@@ -1077,7 +1157,7 @@ type RecordedResponse struct {
 
 func (x *RecordedResponse) Reset() {
 	*x = RecordedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1169,7 @@ func (x *RecordedResponse) String() string {
 func (*RecordedResponse) ProtoMessage() {}
 
 func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1182,7 @@ func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedResponse.ProtoReflect.Descriptor instead.
 func (*RecordedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
 }
 
 type AskRequest struct {
@@ -1115,7 +1195,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1207,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1220,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AskRequest) GetNodeId() string {
@@ -1166,7 +1246,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1258,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1271,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AskResponse) GetAnswer() []byte {
@@ -1211,7 +1291,7 @@ type QuestionsRequest struct {
 
 func (x *QuestionsRequest) Reset() {
 	*x = QuestionsRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1303,7 @@ func (x *QuestionsRequest) String() string {
 func (*QuestionsRequest) ProtoMessage() {}
 
 func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1316,7 @@ func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsRequest.ProtoReflect.Descriptor instead.
 func (*QuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *QuestionsRequest) GetNumber() uint64 {
@@ -1267,7 +1347,7 @@ type QuestionsResponse struct {
 
 func (x *QuestionsResponse) Reset() {
 	*x = QuestionsResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1359,7 @@ func (x *QuestionsResponse) String() string {
 func (*QuestionsResponse) ProtoMessage() {}
 
 func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1372,7 @@ func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsResponse.ProtoReflect.Descriptor instead.
 func (*QuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *QuestionsResponse) GetNumber() uint64 {
@@ -1333,7 +1413,7 @@ type LearnRequest struct {
 
 func (x *LearnRequest) Reset() {
 	*x = LearnRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1425,7 @@ func (x *LearnRequest) String() string {
 func (*LearnRequest) ProtoMessage() {}
 
 func (x *LearnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1438,7 @@ func (x *LearnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnRequest.ProtoReflect.Descriptor instead.
 func (*LearnRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LearnRequest) GetAddresses() []string {
@@ -1376,7 +1456,7 @@ type LearnResponse struct {
 
 func (x *LearnResponse) Reset() {
 	*x = LearnResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1468,7 @@ func (x *LearnResponse) String() string {
 func (*LearnResponse) ProtoMessage() {}
 
 func (x *LearnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1481,7 @@ func (x *LearnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnResponse.ProtoReflect.Descriptor instead.
 func (*LearnResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
 }
 
 type FollowRequest struct {
@@ -1412,7 +1492,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1504,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1517,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
 }
 
 type FollowResponse struct {
@@ -1450,7 +1530,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1542,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1555,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FollowResponse) GetRefusedBy() *v1.Term {
@@ -1502,7 +1582,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1594,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1607,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CommitRequest) GetSequence() uint64 {
@@ -1576,7 +1656,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1668,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1681,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommitResponse) GetSequence() uint64 {
@@ -1633,7 +1713,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1725,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1738,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
 }
 
 // MirrorState is what the host must know at any time.
@@ -1697,7 +1777,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +1789,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +1802,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MirrorState) GetPosition() *v1.Position {
@@ -1846,7 +1926,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1938,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1951,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WatchResponse) GetState() *MirrorState {
@@ -1889,7 +1969,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +1981,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +1994,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
 }
 
 // PeerStatus is another node, as the master sees it; on a standby as the election has heard of it.
@@ -1938,7 +2018,7 @@ type PeerStatus struct {
 
 func (x *PeerStatus) Reset() {
 	*x = PeerStatus{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2030,7 @@ func (x *PeerStatus) String() string {
 func (*PeerStatus) ProtoMessage() {}
 
 func (x *PeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2043,7 @@ func (x *PeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStatus.ProtoReflect.Descriptor instead.
 func (*PeerStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PeerStatus) GetNodeId() string {
@@ -2056,7 +2136,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2148,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2161,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -2211,7 +2291,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2303,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2316,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
 }
 
 type ShutdownResponse struct {
@@ -2247,7 +2327,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2339,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2352,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
 }
 
 var File_understudy_cachesync_v1_cachesync_proto protoreflect.FileDescriptor
@@ -2319,7 +2399,10 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12;\n" +
 	"\bposition\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x12(\n" +
-	"\x10time_unix_millis\x18\x03 \x01(\x03R\x0etimeUnixMillis\"/\n" +
+	"\x10time_unix_millis\x18\x03 \x01(\x03R\x0etimeUnixMillis\"\x11\n" +
+	"\x0fSnapshotRequest\"M\n" +
+	"\x10SnapshotResponse\x129\n" +
+	"\x05chunk\x18\x01 \x01(\v2#.understudy.mirror.v1.SnapshotChunkR\x05chunk\"/\n" +
 	"\x0eEntriesRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\"\xaa\x01\n" +
@@ -2453,7 +2536,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x19COMMIT_RESULT_DONE_BEFORE\x10\x02\x12\x1d\n" +
 	"\x19COMMIT_RESULT_NOT_LEADING\x10\x03\x12\x19\n" +
 	"\x15COMMIT_RESULT_INVALID\x10\x04\x12\x19\n" +
-	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\x8d\f\n" +
+	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\xf0\f\n" +
 	"\x10CacheSyncService\x12b\n" +
 	"\tConfigure\x12).understudy.cachesync.v1.ConfigureRequest\x1a*.understudy.cachesync.v1.ConfigureResponse\x12U\n" +
 	"\x04Lead\x12$.understudy.cachesync.v1.LeadRequest\x1a%.understudy.cachesync.v1.LeadResponse0\x01\x12Y\n" +
@@ -2463,7 +2546,8 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x06Status\x12&.understudy.cachesync.v1.StatusRequest\x1a'.understudy.cachesync.v1.StatusResponse\x12^\n" +
 	"\aAdopted\x12'.understudy.cachesync.v1.AdoptedRequest\x1a(.understudy.cachesync.v1.AdoptedResponse0\x01\x12|\n" +
 	"\x11FinishedElsewhere\x121.understudy.cachesync.v1.FinishedElsewhereRequest\x1a2.understudy.cachesync.v1.FinishedElsewhereResponse0\x01\x12^\n" +
-	"\aEntries\x12'.understudy.cachesync.v1.EntriesRequest\x1a(.understudy.cachesync.v1.EntriesResponse0\x01\x12_\n" +
+	"\aEntries\x12'.understudy.cachesync.v1.EntriesRequest\x1a(.understudy.cachesync.v1.EntriesResponse0\x01\x12a\n" +
+	"\bSnapshot\x12(.understudy.cachesync.v1.SnapshotRequest\x1a).understudy.cachesync.v1.SnapshotResponse0\x01\x12_\n" +
 	"\bFinished\x12(.understudy.cachesync.v1.FinishedRequest\x1a).understudy.cachesync.v1.FinishedResponse\x12\\\n" +
 	"\aReceipt\x12'.understudy.cachesync.v1.ReceiptRequest\x1a(.understudy.cachesync.v1.ReceiptResponse\x12_\n" +
 	"\bRecorded\x12(.understudy.cachesync.v1.RecordedRequest\x1a).understudy.cachesync.v1.RecordedResponse\x12P\n" +
@@ -2486,7 +2570,7 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
@@ -2498,107 +2582,113 @@ var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(*FinishedElsewhereRequest)(nil),  // 7: understudy.cachesync.v1.FinishedElsewhereRequest
 	(*FinishedElsewhereResponse)(nil), // 8: understudy.cachesync.v1.FinishedElsewhereResponse
 	(*FinishedMessage)(nil),           // 9: understudy.cachesync.v1.FinishedMessage
-	(*EntriesRequest)(nil),            // 10: understudy.cachesync.v1.EntriesRequest
-	(*EntriesResponse)(nil),           // 11: understudy.cachesync.v1.EntriesResponse
-	(*ListedEntry)(nil),               // 12: understudy.cachesync.v1.ListedEntry
-	(*HeldMessages)(nil),              // 13: understudy.cachesync.v1.HeldMessages
-	(*FinishedRequest)(nil),           // 14: understudy.cachesync.v1.FinishedRequest
-	(*FinishedResponse)(nil),          // 15: understudy.cachesync.v1.FinishedResponse
-	(*ReceiptRequest)(nil),            // 16: understudy.cachesync.v1.ReceiptRequest
-	(*ReceiptResponse)(nil),           // 17: understudy.cachesync.v1.ReceiptResponse
-	(*RecordedRequest)(nil),           // 18: understudy.cachesync.v1.RecordedRequest
-	(*RecordedResponse)(nil),          // 19: understudy.cachesync.v1.RecordedResponse
-	(*AskRequest)(nil),                // 20: understudy.cachesync.v1.AskRequest
-	(*AskResponse)(nil),               // 21: understudy.cachesync.v1.AskResponse
-	(*QuestionsRequest)(nil),          // 22: understudy.cachesync.v1.QuestionsRequest
-	(*QuestionsResponse)(nil),         // 23: understudy.cachesync.v1.QuestionsResponse
-	(*LearnRequest)(nil),              // 24: understudy.cachesync.v1.LearnRequest
-	(*LearnResponse)(nil),             // 25: understudy.cachesync.v1.LearnResponse
-	(*FollowRequest)(nil),             // 26: understudy.cachesync.v1.FollowRequest
-	(*FollowResponse)(nil),            // 27: understudy.cachesync.v1.FollowResponse
-	(*CommitRequest)(nil),             // 28: understudy.cachesync.v1.CommitRequest
-	(*CommitResponse)(nil),            // 29: understudy.cachesync.v1.CommitResponse
-	(*WatchRequest)(nil),              // 30: understudy.cachesync.v1.WatchRequest
-	(*MirrorState)(nil),               // 31: understudy.cachesync.v1.MirrorState
-	(*WatchResponse)(nil),             // 32: understudy.cachesync.v1.WatchResponse
-	(*StatusRequest)(nil),             // 33: understudy.cachesync.v1.StatusRequest
-	(*PeerStatus)(nil),                // 34: understudy.cachesync.v1.PeerStatus
-	(*StatusResponse)(nil),            // 35: understudy.cachesync.v1.StatusResponse
-	(*ShutdownRequest)(nil),           // 36: understudy.cachesync.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),          // 37: understudy.cachesync.v1.ShutdownResponse
-	nil,                               // 38: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	nil,                               // 39: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	(*v1.Term)(nil),                   // 40: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 41: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 42: understudy.cluster.v1.Position
-	(*v11.Op)(nil),                    // 43: understudy.mirror.v1.Op
+	(*SnapshotRequest)(nil),           // 10: understudy.cachesync.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),          // 11: understudy.cachesync.v1.SnapshotResponse
+	(*EntriesRequest)(nil),            // 12: understudy.cachesync.v1.EntriesRequest
+	(*EntriesResponse)(nil),           // 13: understudy.cachesync.v1.EntriesResponse
+	(*ListedEntry)(nil),               // 14: understudy.cachesync.v1.ListedEntry
+	(*HeldMessages)(nil),              // 15: understudy.cachesync.v1.HeldMessages
+	(*FinishedRequest)(nil),           // 16: understudy.cachesync.v1.FinishedRequest
+	(*FinishedResponse)(nil),          // 17: understudy.cachesync.v1.FinishedResponse
+	(*ReceiptRequest)(nil),            // 18: understudy.cachesync.v1.ReceiptRequest
+	(*ReceiptResponse)(nil),           // 19: understudy.cachesync.v1.ReceiptResponse
+	(*RecordedRequest)(nil),           // 20: understudy.cachesync.v1.RecordedRequest
+	(*RecordedResponse)(nil),          // 21: understudy.cachesync.v1.RecordedResponse
+	(*AskRequest)(nil),                // 22: understudy.cachesync.v1.AskRequest
+	(*AskResponse)(nil),               // 23: understudy.cachesync.v1.AskResponse
+	(*QuestionsRequest)(nil),          // 24: understudy.cachesync.v1.QuestionsRequest
+	(*QuestionsResponse)(nil),         // 25: understudy.cachesync.v1.QuestionsResponse
+	(*LearnRequest)(nil),              // 26: understudy.cachesync.v1.LearnRequest
+	(*LearnResponse)(nil),             // 27: understudy.cachesync.v1.LearnResponse
+	(*FollowRequest)(nil),             // 28: understudy.cachesync.v1.FollowRequest
+	(*FollowResponse)(nil),            // 29: understudy.cachesync.v1.FollowResponse
+	(*CommitRequest)(nil),             // 30: understudy.cachesync.v1.CommitRequest
+	(*CommitResponse)(nil),            // 31: understudy.cachesync.v1.CommitResponse
+	(*WatchRequest)(nil),              // 32: understudy.cachesync.v1.WatchRequest
+	(*MirrorState)(nil),               // 33: understudy.cachesync.v1.MirrorState
+	(*WatchResponse)(nil),             // 34: understudy.cachesync.v1.WatchResponse
+	(*StatusRequest)(nil),             // 35: understudy.cachesync.v1.StatusRequest
+	(*PeerStatus)(nil),                // 36: understudy.cachesync.v1.PeerStatus
+	(*StatusResponse)(nil),            // 37: understudy.cachesync.v1.StatusResponse
+	(*ShutdownRequest)(nil),           // 38: understudy.cachesync.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),          // 39: understudy.cachesync.v1.ShutdownResponse
+	nil,                               // 40: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	nil,                               // 41: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	(*v1.Term)(nil),                   // 42: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 43: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 44: understudy.cluster.v1.Position
+	(*v11.SnapshotChunk)(nil),         // 45: understudy.mirror.v1.SnapshotChunk
+	(*v11.Op)(nil),                    // 46: understudy.mirror.v1.Op
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
-	38, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	40, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	41, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	42, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	40, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
-	41, // 5: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	40, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	42, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	43, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	44, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	42, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	43, // 5: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
 	9,  // 6: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
 	9,  // 7: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	42, // 8: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
-	12, // 9: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
-	31, // 10: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	41, // 11: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	42, // 12: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
-	13, // 13: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
-	13, // 14: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	40, // 15: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	40, // 16: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	40, // 17: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	43, // 18: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
-	0,  // 19: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
-	42, // 20: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	40, // 21: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	40, // 22: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	31, // 23: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	42, // 24: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	31, // 25: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	34, // 26: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	39, // 27: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
-	1,  // 28: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
-	3,  // 29: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
-	26, // 30: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
-	28, // 31: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	30, // 32: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	33, // 33: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
-	5,  // 34: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
-	7,  // 35: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
-	10, // 36: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
-	14, // 37: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	16, // 38: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
-	18, // 39: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	20, // 40: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	22, // 41: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	24, // 42: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	36, // 43: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 44: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	4,  // 45: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	27, // 46: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	29, // 47: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	32, // 48: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	35, // 49: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	6,  // 50: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	8,  // 51: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	11, // 52: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	15, // 53: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	17, // 54: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
-	19, // 55: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	21, // 56: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	23, // 57: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	25, // 58: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	37, // 59: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	44, // [44:60] is the sub-list for method output_type
-	28, // [28:44] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	44, // 8: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	45, // 9: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
+	14, // 10: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
+	33, // 11: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	43, // 12: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	44, // 13: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	15, // 14: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
+	15, // 15: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
+	42, // 16: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	42, // 17: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	42, // 18: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	46, // 19: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	0,  // 20: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
+	44, // 21: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	42, // 22: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	42, // 23: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	33, // 24: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	44, // 25: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	33, // 26: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	36, // 27: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	41, // 28: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	1,  // 29: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
+	3,  // 30: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
+	28, // 31: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
+	30, // 32: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
+	32, // 33: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	35, // 34: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	5,  // 35: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
+	7,  // 36: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
+	12, // 37: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
+	10, // 38: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
+	16, // 39: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
+	18, // 40: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	20, // 41: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	22, // 42: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	24, // 43: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	26, // 44: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	38, // 45: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 46: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	4,  // 47: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	29, // 48: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	31, // 49: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	34, // 50: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	37, // 51: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	6,  // 52: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	8,  // 53: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	13, // 54: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	11, // 55: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
+	17, // 56: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	19, // 57: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	21, // 58: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	23, // 59: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	25, // 60: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	27, // 61: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	39, // 62: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	46, // [46:63] is the sub-list for method output_type
+	29, // [29:46] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_understudy_cachesync_v1_cachesync_proto_init() }
@@ -2606,14 +2696,14 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 	if File_understudy_cachesync_v1_cachesync_proto != nil {
 		return
 	}
-	file_understudy_cachesync_v1_cachesync_proto_msgTypes[34].OneofWrappers = []any{}
+	file_understudy_cachesync_v1_cachesync_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

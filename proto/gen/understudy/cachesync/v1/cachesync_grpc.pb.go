@@ -30,6 +30,7 @@ const (
 	CacheSyncService_Adopted_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Adopted"
 	CacheSyncService_FinishedElsewhere_FullMethodName = "/understudy.cachesync.v1.CacheSyncService/FinishedElsewhere"
 	CacheSyncService_Entries_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Entries"
+	CacheSyncService_Snapshot_FullMethodName          = "/understudy.cachesync.v1.CacheSyncService/Snapshot"
 	CacheSyncService_Finished_FullMethodName          = "/understudy.cachesync.v1.CacheSyncService/Finished"
 	CacheSyncService_Receipt_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Receipt"
 	CacheSyncService_Recorded_FullMethodName          = "/understudy.cachesync.v1.CacheSyncService/Recorded"
@@ -65,6 +66,8 @@ type CacheSyncServiceClient interface {
 	FinishedElsewhere(ctx context.Context, in *FinishedElsewhereRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FinishedElsewhereResponse], error)
 	// Entries lists the messages in flight as this node's own table has them, whatever its role: one moment of the table.
 	Entries(ctx context.Context, in *EntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EntriesResponse], error)
+	// Snapshot sends this node's whole table as it is at one moment, for a backup.
+	Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SnapshotResponse], error)
 	// Finished says which of the host's failed messages have come to their end, as far as this node's own table knows, whatever its role.
 	Finished(ctx context.Context, in *FinishedRequest, opts ...grpc.CallOption) (*FinishedResponse, error)
 	// Receipt returns the receipt of a finished message from this node's own table.
@@ -227,6 +230,25 @@ func (c *cacheSyncServiceClient) Entries(ctx context.Context, in *EntriesRequest
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CacheSyncService_EntriesClient = grpc.ServerStreamingClient[EntriesResponse]
 
+func (c *cacheSyncServiceClient) Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SnapshotResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[6], CacheSyncService_Snapshot_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[SnapshotRequest, SnapshotResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CacheSyncService_SnapshotClient = grpc.ServerStreamingClient[SnapshotResponse]
+
 func (c *cacheSyncServiceClient) Finished(ctx context.Context, in *FinishedRequest, opts ...grpc.CallOption) (*FinishedResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FinishedResponse)
@@ -269,7 +291,7 @@ func (c *cacheSyncServiceClient) Ask(ctx context.Context, in *AskRequest, opts .
 
 func (c *cacheSyncServiceClient) Questions(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[QuestionsRequest, QuestionsResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[6], CacheSyncService_Questions_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &CacheSyncService_ServiceDesc.Streams[7], CacheSyncService_Questions_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -326,6 +348,8 @@ type CacheSyncServiceServer interface {
 	FinishedElsewhere(*FinishedElsewhereRequest, grpc.ServerStreamingServer[FinishedElsewhereResponse]) error
 	// Entries lists the messages in flight as this node's own table has them, whatever its role: one moment of the table.
 	Entries(*EntriesRequest, grpc.ServerStreamingServer[EntriesResponse]) error
+	// Snapshot sends this node's whole table as it is at one moment, for a backup.
+	Snapshot(*SnapshotRequest, grpc.ServerStreamingServer[SnapshotResponse]) error
 	// Finished says which of the host's failed messages have come to their end, as far as this node's own table knows, whatever its role.
 	Finished(context.Context, *FinishedRequest) (*FinishedResponse, error)
 	// Receipt returns the receipt of a finished message from this node's own table.
@@ -376,6 +400,9 @@ func (UnimplementedCacheSyncServiceServer) FinishedElsewhere(*FinishedElsewhereR
 }
 func (UnimplementedCacheSyncServiceServer) Entries(*EntriesRequest, grpc.ServerStreamingServer[EntriesResponse]) error {
 	return status.Error(codes.Unimplemented, "method Entries not implemented")
+}
+func (UnimplementedCacheSyncServiceServer) Snapshot(*SnapshotRequest, grpc.ServerStreamingServer[SnapshotResponse]) error {
+	return status.Error(codes.Unimplemented, "method Snapshot not implemented")
 }
 func (UnimplementedCacheSyncServiceServer) Finished(context.Context, *FinishedRequest) (*FinishedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Finished not implemented")
@@ -534,6 +561,17 @@ func _CacheSyncService_Entries_Handler(srv interface{}, stream grpc.ServerStream
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CacheSyncService_EntriesServer = grpc.ServerStreamingServer[EntriesResponse]
+
+func _CacheSyncService_Snapshot_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(SnapshotRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(CacheSyncServiceServer).Snapshot(m, &grpc.GenericServerStream[SnapshotRequest, SnapshotResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CacheSyncService_SnapshotServer = grpc.ServerStreamingServer[SnapshotResponse]
 
 func _CacheSyncService_Finished_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FinishedRequest)
@@ -724,6 +762,11 @@ var CacheSyncService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Entries",
 			Handler:       _CacheSyncService_Entries_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Snapshot",
+			Handler:       _CacheSyncService_Snapshot_Handler,
 			ServerStreams: true,
 		},
 		{

@@ -34,6 +34,7 @@ type ForwardedRequest struct {
 	//
 	//	*ForwardedRequest_ReleaseInflight
 	//	*ForwardedRequest_DropInflight
+	//	*ForwardedRequest_FailInflight
 	//	*ForwardedRequest_RetryFailed
 	//	*ForwardedRequest_DropFailed
 	//	*ForwardedRequest_ListFailed
@@ -109,6 +110,15 @@ func (x *ForwardedRequest) GetDropInflight() *DropInflightRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_DropInflight); ok {
 			return x.DropInflight
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetFailInflight() *FailInflightRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_FailInflight); ok {
+			return x.FailInflight
 		}
 	}
 	return nil
@@ -306,6 +316,10 @@ type ForwardedRequest_DropInflight struct {
 	DropInflight *DropInflightRequest `protobuf:"bytes,2,opt,name=drop_inflight,json=dropInflight,proto3,oneof"`
 }
 
+type ForwardedRequest_FailInflight struct {
+	FailInflight *FailInflightRequest `protobuf:"bytes,40,opt,name=fail_inflight,json=failInflight,proto3,oneof"`
+}
+
 type ForwardedRequest_RetryFailed struct {
 	RetryFailed *RetryFailedRequest `protobuf:"bytes,3,opt,name=retry_failed,json=retryFailed,proto3,oneof"`
 }
@@ -390,6 +404,8 @@ func (*ForwardedRequest_ReleaseInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropInflight) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_FailInflight) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_RetryFailed) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropFailed) isForwardedRequest_Request() {}
@@ -439,6 +455,7 @@ type ForwardedResponse struct {
 	//
 	//	*ForwardedResponse_ReleaseInflight
 	//	*ForwardedResponse_DropInflight
+	//	*ForwardedResponse_FailInflight
 	//	*ForwardedResponse_RetryFailed
 	//	*ForwardedResponse_DropFailed
 	//	*ForwardedResponse_ListFailed
@@ -528,6 +545,15 @@ func (x *ForwardedResponse) GetDropInflight() *DropInflightResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_DropInflight); ok {
 			return x.DropInflight
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetFailInflight() *FailInflightResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_FailInflight); ok {
+			return x.FailInflight
 		}
 	}
 	return nil
@@ -725,6 +751,10 @@ type ForwardedResponse_DropInflight struct {
 	DropInflight *DropInflightResponse `protobuf:"bytes,4,opt,name=drop_inflight,json=dropInflight,proto3,oneof"`
 }
 
+type ForwardedResponse_FailInflight struct {
+	FailInflight *FailInflightResponse `protobuf:"bytes,40,opt,name=fail_inflight,json=failInflight,proto3,oneof"`
+}
+
 type ForwardedResponse_RetryFailed struct {
 	RetryFailed *RetryFailedResponse `protobuf:"bytes,5,opt,name=retry_failed,json=retryFailed,proto3,oneof"`
 }
@@ -808,6 +838,8 @@ type ForwardedResponse_ResendHistory struct {
 func (*ForwardedResponse_ReleaseInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_DropInflight) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_FailInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_RetryFailed) isForwardedResponse_Response() {}
 
@@ -3291,6 +3323,218 @@ func (x *DropInflightResponse) GetMessageId() string {
 	return ""
 }
 
+type FailInflightRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// How long the worker is waited for; 0 for ten seconds.
+	WaitNanos int64 `protobuf:"varint,2,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
+	// Who asks, for the log, and why, for the error of the message.
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailInflightRequest) Reset() {
+	*x = FailInflightRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailInflightRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailInflightRequest) ProtoMessage() {}
+
+func (x *FailInflightRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailInflightRequest.ProtoReflect.Descriptor instead.
+func (*FailInflightRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *FailInflightRequest) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *FailInflightRequest) GetWaitNanos() int64 {
+	if x != nil {
+		return x.WaitNanos
+	}
+	return 0
+}
+
+func (x *FailInflightRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *FailInflightRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type FailInflightResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// How many failed messages it has become. If a receiver has some of its parts, each of the others is one.
+	Stored        uint32 `protobuf:"varint,2,opt,name=stored,proto3" json:"stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailInflightResponse) Reset() {
+	*x = FailInflightResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailInflightResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailInflightResponse) ProtoMessage() {}
+
+func (x *FailInflightResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailInflightResponse.ProtoReflect.Descriptor instead.
+func (*FailInflightResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *FailInflightResponse) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *FailInflightResponse) GetStored() uint32 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+type BackupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Who           string                 `protobuf:"bytes,1,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRequest) Reset() {
+	*x = BackupRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRequest) ProtoMessage() {}
+
+func (x *BackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
+func (*BackupRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *BackupRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type BackupResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next bytes of the file.
+	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupResponse) Reset() {
+	*x = BackupResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupResponse) ProtoMessage() {}
+
+func (x *BackupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
+func (*BackupResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *BackupResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 type ControlWorkflowsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of a workflow, or of a channel: all of its workflows.
@@ -3307,7 +3551,7 @@ type ControlWorkflowsRequest struct {
 
 func (x *ControlWorkflowsRequest) Reset() {
 	*x = ControlWorkflowsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3319,7 +3563,7 @@ func (x *ControlWorkflowsRequest) String() string {
 func (*ControlWorkflowsRequest) ProtoMessage() {}
 
 func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3332,7 +3576,7 @@ func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsRequest.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ControlWorkflowsRequest) GetId() string {
@@ -3375,7 +3619,7 @@ type ControlWorkflowsResponse struct {
 
 func (x *ControlWorkflowsResponse) Reset() {
 	*x = ControlWorkflowsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3387,7 +3631,7 @@ func (x *ControlWorkflowsResponse) String() string {
 func (*ControlWorkflowsResponse) ProtoMessage() {}
 
 func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3400,7 +3644,7 @@ func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsResponse.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
@@ -3433,7 +3677,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3689,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3702,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReloadRequest) GetDryRun() bool {
@@ -3501,7 +3745,7 @@ type ReloadClusterRequest struct {
 
 func (x *ReloadClusterRequest) Reset() {
 	*x = ReloadClusterRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3757,7 @@ func (x *ReloadClusterRequest) String() string {
 func (*ReloadClusterRequest) ProtoMessage() {}
 
 func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3770,7 @@ func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterRequest.ProtoReflect.Descriptor instead.
 func (*ReloadClusterRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReloadClusterRequest) GetDryRun() bool {
@@ -3562,7 +3806,7 @@ type ReloadClusterResponse struct {
 
 func (x *ReloadClusterResponse) Reset() {
 	*x = ReloadClusterResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3574,7 +3818,7 @@ func (x *ReloadClusterResponse) String() string {
 func (*ReloadClusterResponse) ProtoMessage() {}
 
 func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3587,7 +3831,7 @@ func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterResponse.ProtoReflect.Descriptor instead.
 func (*ReloadClusterResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReloadClusterResponse) GetNodes() []*NodeReload {
@@ -3623,7 +3867,7 @@ type NodeReload struct {
 
 func (x *NodeReload) Reset() {
 	*x = NodeReload{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3635,7 +3879,7 @@ func (x *NodeReload) String() string {
 func (*NodeReload) ProtoMessage() {}
 
 func (x *NodeReload) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3648,7 +3892,7 @@ func (x *NodeReload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReload.ProtoReflect.Descriptor instead.
 func (*NodeReload) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *NodeReload) GetNodeId() string {
@@ -3716,7 +3960,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3728,7 +3972,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3741,7 +3985,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReloadResponse) GetUnchanged() []string {
@@ -3823,7 +4067,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3835,7 +4079,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3848,7 +4092,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -3898,7 +4142,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +4154,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4167,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HandoverResponse) GetTerm() *v11.Term {
@@ -3993,7 +4237,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4005,7 +4249,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4018,7 +4262,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -4048,7 +4292,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4060,7 +4304,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4073,7 +4317,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -4108,7 +4352,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4364,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4377,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -4159,7 +4403,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4415,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4428,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -4204,7 +4448,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4216,7 +4460,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4229,7 +4473,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -4252,7 +4496,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4508,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4521,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -4314,7 +4558,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4326,7 +4570,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4339,7 +4583,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -4366,7 +4610,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4378,7 +4622,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4391,7 +4635,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -4435,7 +4679,7 @@ type WorkflowStatus struct {
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4447,7 +4691,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4460,7 +4704,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -4609,7 +4853,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4621,7 +4865,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4634,7 +4878,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -4734,7 +4978,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4746,7 +4990,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4759,7 +5003,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -4836,7 +5080,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +5092,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +5105,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -4892,7 +5136,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4904,7 +5148,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4917,7 +5161,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -4957,7 +5201,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4969,7 +5213,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4982,7 +5226,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -5055,7 +5299,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5067,7 +5311,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5080,7 +5324,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -5191,7 +5435,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5203,7 +5447,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5216,7 +5460,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -5245,7 +5489,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5257,7 +5501,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5270,7 +5514,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -5315,7 +5559,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5327,7 +5571,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5340,7 +5584,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -5409,7 +5653,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5665,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5678,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Figure) GetName() string {
@@ -5535,7 +5779,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5547,7 +5791,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5560,7 +5804,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -5844,7 +6088,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5856,7 +6100,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5869,7 +6113,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
 }
 
 type AspectsResponse struct {
@@ -5889,7 +6133,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +6145,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +6158,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -5980,7 +6224,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5992,7 +6236,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6005,7 +6249,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -6079,7 +6323,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6091,7 +6335,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6104,7 +6348,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -6146,10 +6390,11 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xfb\r\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xce\x0e\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
-	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
+	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12Q\n" +
+	"\rfail_inflight\x18( \x01(\v2*.understudy.control.v1.FailInflightRequestH\x00R\ffailInflight\x12N\n" +
 	"\fretry_failed\x18\x03 \x01(\v2).understudy.control.v1.RetryFailedRequestH\x00R\vretryFailed\x12K\n" +
 	"\vdrop_failed\x18\x04 \x01(\v2(.understudy.control.v1.DropFailedRequestH\x00R\n" +
 	"dropFailed\x12K\n" +
@@ -6175,12 +6420,13 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0ereload_cluster\x18H \x01(\v2+.understudy.control.v1.ReloadClusterRequestH\x00R\rreloadCluster\x12S\n" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistoryB\t\n" +
-	"\arequest\"\xbd\x0e\n" +
+	"\arequest\"\x91\x0f\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
 	"\x10release_inflight\x18\x03 \x01(\v2..understudy.control.v1.ReleaseInflightResponseH\x00R\x0freleaseInflight\x12R\n" +
-	"\rdrop_inflight\x18\x04 \x01(\v2+.understudy.control.v1.DropInflightResponseH\x00R\fdropInflight\x12O\n" +
+	"\rdrop_inflight\x18\x04 \x01(\v2+.understudy.control.v1.DropInflightResponseH\x00R\fdropInflight\x12R\n" +
+	"\rfail_inflight\x18( \x01(\v2+.understudy.control.v1.FailInflightResponseH\x00R\ffailInflight\x12O\n" +
 	"\fretry_failed\x18\x05 \x01(\v2*.understudy.control.v1.RetryFailedResponseH\x00R\vretryFailed\x12L\n" +
 	"\vdrop_failed\x18\x06 \x01(\v2).understudy.control.v1.DropFailedResponseH\x00R\n" +
 	"dropFailed\x12L\n" +
@@ -6413,7 +6659,22 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x12possible_duplicate\x18\x02 \x01(\bR\x11possibleDuplicate\x12\x1a\n" +
 	"\bworkflow\x18\x03 \x01(\tR\bworkflow\x12\x1d\n" +
 	"\n" +
-	"message_id\x18\x04 \x01(\tR\tmessageId\"t\n" +
+	"message_id\x18\x04 \x01(\tR\tmessageId\"}\n" +
+	"\x13FailInflightRequest\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1d\n" +
+	"\n" +
+	"wait_nanos\x18\x02 \x01(\x03R\twaitNanos\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"M\n" +
+	"\x14FailInflightResponse\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x16\n" +
+	"\x06stored\x18\x02 \x01(\rR\x06stored\"!\n" +
+	"\rBackupRequest\x12\x10\n" +
+	"\x03who\x18\x01 \x01(\tR\x03who\"$\n" +
+	"\x0eBackupResponse\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"t\n" +
 	"\x17ControlWorkflowsRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04stop\x18\x02 \x01(\bR\x04stop\x12#\n" +
@@ -6674,7 +6935,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xbd\x12\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xff\x13\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -6693,7 +6954,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\fListInflight\x12*.understudy.control.v1.ListInflightRequest\x1a+.understudy.control.v1.ListInflightResponse\x12g\n" +
 	"\fShowInflight\x12*.understudy.control.v1.ShowInflightRequest\x1a+.understudy.control.v1.ShowInflightResponse\x12p\n" +
 	"\x0fReleaseInflight\x12-.understudy.control.v1.ReleaseInflightRequest\x1a..understudy.control.v1.ReleaseInflightResponse\x12g\n" +
-	"\fDropInflight\x12*.understudy.control.v1.DropInflightRequest\x1a+.understudy.control.v1.DropInflightResponse\x12j\n" +
+	"\fDropInflight\x12*.understudy.control.v1.DropInflightRequest\x1a+.understudy.control.v1.DropInflightResponse\x12g\n" +
+	"\fFailInflight\x12*.understudy.control.v1.FailInflightRequest\x1a+.understudy.control.v1.FailInflightResponse\x12W\n" +
+	"\x06Backup\x12$.understudy.control.v1.BackupRequest\x1a%.understudy.control.v1.BackupResponse0\x01\x12j\n" +
 	"\rSearchHistory\x12+.understudy.history.v1.SearchHistoryRequest\x1a,.understudy.history.v1.SearchHistoryResponse\x12d\n" +
 	"\vShowHistory\x12).understudy.history.v1.ShowHistoryRequest\x1a*.understudy.history.v1.ShowHistoryResponse\x12j\n" +
 	"\rResendHistory\x12+.understudy.history.v1.ResendHistoryRequest\x1a,.understudy.history.v1.ResendHistoryResponse\x12g\n" +
@@ -6717,7 +6980,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),         // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),        // 1: understudy.control.v1.ForwardedResponse
@@ -6753,201 +7016,211 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ReleaseInflightResponse)(nil),  // 31: understudy.control.v1.ReleaseInflightResponse
 	(*DropInflightRequest)(nil),      // 32: understudy.control.v1.DropInflightRequest
 	(*DropInflightResponse)(nil),     // 33: understudy.control.v1.DropInflightResponse
-	(*ControlWorkflowsRequest)(nil),  // 34: understudy.control.v1.ControlWorkflowsRequest
-	(*ControlWorkflowsResponse)(nil), // 35: understudy.control.v1.ControlWorkflowsResponse
-	(*ReloadRequest)(nil),            // 36: understudy.control.v1.ReloadRequest
-	(*ReloadClusterRequest)(nil),     // 37: understudy.control.v1.ReloadClusterRequest
-	(*ReloadClusterResponse)(nil),    // 38: understudy.control.v1.ReloadClusterResponse
-	(*NodeReload)(nil),               // 39: understudy.control.v1.NodeReload
-	(*ReloadResponse)(nil),           // 40: understudy.control.v1.ReloadResponse
-	(*HandoverRequest)(nil),          // 41: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),         // 42: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),             // 43: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),            // 44: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),     // 45: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),    // 46: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),            // 47: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),               // 48: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),         // 49: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),        // 50: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),           // 51: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                  // 52: understudy.control.v1.Account
-	(*StepTotals)(nil),               // 53: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),               // 54: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),              // 55: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),            // 56: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),             // 57: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),     // 58: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),    // 59: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),            // 60: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                   // 61: understudy.control.v1.Figure
-	(*StatusResponse)(nil),           // 62: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),           // 63: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),          // 64: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),           // 65: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),              // 66: understudy.control.v1.AgentEvents
-	nil,                              // 67: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                              // 68: understudy.control.v1.Figure.LabelsEntry
-	(*ExchangeHealthRequest)(nil),    // 69: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),       // 70: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),  // 71: understudy.history.v1.ResendHistoryRequest
-	(*ExchangeHealthResponse)(nil),   // 72: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),      // 73: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil), // 74: understudy.history.v1.ResendHistoryResponse
-	(*v1.Key)(nil),                   // 75: understudy.history.v1.Key
-	(*v11.Position)(nil),             // 76: understudy.cluster.v1.Position
-	(*v11.Term)(nil),                 // 77: understudy.cluster.v1.Term
-	(*v12.HeardAge)(nil),             // 78: understudy.failover.v1.HeardAge
-	(v12.Role)(0),                    // 79: understudy.failover.v1.Role
-	(*v12.StatusResponse)(nil),       // 80: understudy.failover.v1.StatusResponse
-	(*v13.StatusResponse)(nil),       // 81: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 82: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),  // 83: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),    // 84: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),   // 85: understudy.history.v1.EraseHistoryRequest
-	(*v1.SearchHistoryResponse)(nil), // 86: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),   // 87: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),  // 88: understudy.history.v1.EraseHistoryResponse
+	(*FailInflightRequest)(nil),      // 34: understudy.control.v1.FailInflightRequest
+	(*FailInflightResponse)(nil),     // 35: understudy.control.v1.FailInflightResponse
+	(*BackupRequest)(nil),            // 36: understudy.control.v1.BackupRequest
+	(*BackupResponse)(nil),           // 37: understudy.control.v1.BackupResponse
+	(*ControlWorkflowsRequest)(nil),  // 38: understudy.control.v1.ControlWorkflowsRequest
+	(*ControlWorkflowsResponse)(nil), // 39: understudy.control.v1.ControlWorkflowsResponse
+	(*ReloadRequest)(nil),            // 40: understudy.control.v1.ReloadRequest
+	(*ReloadClusterRequest)(nil),     // 41: understudy.control.v1.ReloadClusterRequest
+	(*ReloadClusterResponse)(nil),    // 42: understudy.control.v1.ReloadClusterResponse
+	(*NodeReload)(nil),               // 43: understudy.control.v1.NodeReload
+	(*ReloadResponse)(nil),           // 44: understudy.control.v1.ReloadResponse
+	(*HandoverRequest)(nil),          // 45: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),         // 46: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),             // 47: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),            // 48: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),     // 49: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),    // 50: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),            // 51: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),               // 52: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),         // 53: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),        // 54: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),           // 55: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                  // 56: understudy.control.v1.Account
+	(*StepTotals)(nil),               // 57: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),               // 58: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),              // 59: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),            // 60: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),             // 61: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),     // 62: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),    // 63: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),            // 64: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                   // 65: understudy.control.v1.Figure
+	(*StatusResponse)(nil),           // 66: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),           // 67: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),          // 68: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),           // 69: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),              // 70: understudy.control.v1.AgentEvents
+	nil,                              // 71: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                              // 72: understudy.control.v1.Figure.LabelsEntry
+	(*ExchangeHealthRequest)(nil),    // 73: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),       // 74: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),  // 75: understudy.history.v1.ResendHistoryRequest
+	(*ExchangeHealthResponse)(nil),   // 76: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),      // 77: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil), // 78: understudy.history.v1.ResendHistoryResponse
+	(*v1.Key)(nil),                   // 79: understudy.history.v1.Key
+	(*v11.Position)(nil),             // 80: understudy.cluster.v1.Position
+	(*v11.Term)(nil),                 // 81: understudy.cluster.v1.Term
+	(*v12.HeardAge)(nil),             // 82: understudy.failover.v1.HeardAge
+	(v12.Role)(0),                    // 83: understudy.failover.v1.Role
+	(*v12.StatusResponse)(nil),       // 84: understudy.failover.v1.StatusResponse
+	(*v13.StatusResponse)(nil),       // 85: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 86: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),  // 87: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),    // 88: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),   // 89: understudy.history.v1.EraseHistoryRequest
+	(*v1.SearchHistoryResponse)(nil), // 90: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),   // 91: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),  // 92: understudy.history.v1.EraseHistoryResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
 	32,  // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
-	9,   // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
-	16,  // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
-	3,   // 4: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
-	25,  // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	47,  // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	49,  // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
-	6,   // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	27,  // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	41,  // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	34,  // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	18,  // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	11,  // 13: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 14: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	36,  // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	69,  // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 17: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	43,  // 18: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	37,  // 19: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	70,  // 20: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	71,  // 21: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	31,  // 22: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 23: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	10,  // 24: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 25: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 26: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 27: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	62,  // 28: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	50,  // 29: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 30: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 31: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	42,  // 32: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	35,  // 33: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	23,  // 34: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 35: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 36: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	40,  // 37: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	72,  // 38: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 39: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	44,  // 40: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	38,  // 41: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	73,  // 42: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	74,  // 43: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	75,  // 44: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 45: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 46: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	67,  // 47: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 48: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 49: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 50: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 51: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 52: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 53: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	76,  // 54: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 55: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 56: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 57: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 58: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	51,  // 59: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	39,  // 60: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	40,  // 61: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	77,  // 62: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	77,  // 63: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	78,  // 64: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	62,  // 65: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	56,  // 66: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	55,  // 67: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	52,  // 68: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	54,  // 69: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	57,  // 70: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	57,  // 71: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	68,  // 72: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	79,  // 73: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	77,  // 74: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	51,  // 75: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	57,  // 76: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	80,  // 77: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	81,  // 78: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	60,  // 79: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	53,  // 80: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	48,  // 81: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	61,  // 82: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	82,  // 83: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 84: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	65,  // 85: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	66,  // 86: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	47,  // 87: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	41,  // 88: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	43,  // 89: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	45,  // 90: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 91: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 92: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 93: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 94: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 95: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 96: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 97: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 98: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 99: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 100: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	83,  // 101: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	84,  // 102: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	71,  // 103: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	85,  // 104: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	34,  // 105: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	58,  // 106: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	36,  // 107: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	37,  // 108: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	63,  // 109: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	62,  // 110: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	42,  // 111: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	44,  // 112: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	46,  // 113: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 114: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 115: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 116: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 117: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 118: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 119: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 120: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 121: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 122: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 123: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	86,  // 124: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	87,  // 125: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	74,  // 126: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	88,  // 127: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	35,  // 128: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	59,  // 129: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	40,  // 130: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	38,  // 131: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	64,  // 132: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	110, // [110:133] is the sub-list for method output_type
-	87,  // [87:110] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	34,  // 2: understudy.control.v1.ForwardedRequest.fail_inflight:type_name -> understudy.control.v1.FailInflightRequest
+	9,   // 3: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
+	16,  // 4: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
+	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
+	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
+	51,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	53,  // 8: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	6,   // 9: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
+	27,  // 10: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	45,  // 11: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	38,  // 12: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	18,  // 13: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11,  // 14: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 15: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	40,  // 16: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	73,  // 17: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 18: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	47,  // 19: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	41,  // 20: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	74,  // 21: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	75,  // 22: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	31,  // 23: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 24: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 25: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 26: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 27: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 28: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 29: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	66,  // 30: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	54,  // 31: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 32: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 33: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	46,  // 34: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 35: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	23,  // 36: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 37: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 38: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	44,  // 39: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	76,  // 40: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 41: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	48,  // 42: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	42,  // 43: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	77,  // 44: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	78,  // 45: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	79,  // 46: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 47: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 48: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	71,  // 49: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 50: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 51: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 52: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 53: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 54: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 55: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	80,  // 56: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 57: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 58: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 59: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 60: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	55,  // 61: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	43,  // 62: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	44,  // 63: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	81,  // 64: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	81,  // 65: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	82,  // 66: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	66,  // 67: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	60,  // 68: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	59,  // 69: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	56,  // 70: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	58,  // 71: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	61,  // 72: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	61,  // 73: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	72,  // 74: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	83,  // 75: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	81,  // 76: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	55,  // 77: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	61,  // 78: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	84,  // 79: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	85,  // 80: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	64,  // 81: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	57,  // 82: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	52,  // 83: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	65,  // 84: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	86,  // 85: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 86: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	69,  // 87: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	70,  // 88: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	51,  // 89: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	45,  // 90: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	47,  // 91: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	49,  // 92: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 93: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 94: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 95: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 96: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 97: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 98: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 99: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 100: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 101: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 102: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 103: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 104: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	87,  // 105: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	88,  // 106: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	75,  // 107: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	89,  // 108: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	38,  // 109: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	62,  // 110: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	40,  // 111: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	41,  // 112: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	67,  // 113: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	66,  // 114: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	46,  // 115: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	48,  // 116: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	50,  // 117: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 118: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 119: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 120: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 121: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 122: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 123: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 124: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 125: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 126: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 127: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 128: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 129: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	90,  // 130: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	91,  // 131: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	78,  // 132: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	92,  // 133: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	39,  // 134: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	63,  // 135: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	44,  // 136: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	42,  // 137: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	68,  // 138: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	114, // [114:139] is the sub-list for method output_type
+	89,  // [89:114] is the sub-list for method input_type
+	89,  // [89:89] is the sub-list for extension type_name
+	89,  // [89:89] is the sub-list for extension extendee
+	0,   // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -6959,6 +7232,7 @@ func file_understudy_control_v1_control_proto_init() {
 	file_understudy_control_v1_control_proto_msgTypes[0].OneofWrappers = []any{
 		(*ForwardedRequest_ReleaseInflight)(nil),
 		(*ForwardedRequest_DropInflight)(nil),
+		(*ForwardedRequest_FailInflight)(nil),
 		(*ForwardedRequest_RetryFailed)(nil),
 		(*ForwardedRequest_DropFailed)(nil),
 		(*ForwardedRequest_ListFailed)(nil),
@@ -6983,6 +7257,7 @@ func file_understudy_control_v1_control_proto_init() {
 	file_understudy_control_v1_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForwardedResponse_ReleaseInflight)(nil),
 		(*ForwardedResponse_DropInflight)(nil),
+		(*ForwardedResponse_FailInflight)(nil),
 		(*ForwardedResponse_RetryFailed)(nil),
 		(*ForwardedResponse_DropFailed)(nil),
 		(*ForwardedResponse_ListFailed)(nil),
@@ -7011,7 +7286,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   69,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

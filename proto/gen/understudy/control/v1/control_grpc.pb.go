@@ -36,6 +36,8 @@ const (
 	ControlService_ShowInflight_FullMethodName     = "/understudy.control.v1.ControlService/ShowInflight"
 	ControlService_ReleaseInflight_FullMethodName  = "/understudy.control.v1.ControlService/ReleaseInflight"
 	ControlService_DropInflight_FullMethodName     = "/understudy.control.v1.ControlService/DropInflight"
+	ControlService_FailInflight_FullMethodName     = "/understudy.control.v1.ControlService/FailInflight"
+	ControlService_Backup_FullMethodName           = "/understudy.control.v1.ControlService/Backup"
 	ControlService_SearchHistory_FullMethodName    = "/understudy.control.v1.ControlService/SearchHistory"
 	ControlService_ShowHistory_FullMethodName      = "/understudy.control.v1.ControlService/ShowHistory"
 	ControlService_ResendHistory_FullMethodName    = "/understudy.control.v1.ControlService/ResendHistory"
@@ -86,6 +88,10 @@ type ControlServiceClient interface {
 	// DropInflight forgets a message in flight for good. One that is being worked on is refused (FAILED_PRECONDITION) without
 	// force. On the master, as RetryFailed.
 	DropInflight(ctx context.Context, in *DropInflightRequest, opts ...grpc.CallOption) (*DropInflightResponse, error)
+	// FailInflight moves a message that a worker has to the store of failed messages. On the master, as RetryFailed.
+	FailInflight(ctx context.Context, in *FailInflightRequest, opts ...grpc.CallOption) (*FailInflightResponse, error)
+	// Backup sends the file of a backup. The master and each standby that is in sync answer it.
+	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error)
 	// SearchHistory finds messages of the whole cluster. Every node that keeps a history answers it.
 	SearchHistory(ctx context.Context, in *v1.SearchHistoryRequest, opts ...grpc.CallOption) (*v1.SearchHistoryResponse, error)
 	// ShowHistory returns the timeline of one message (NOT_FOUND).
@@ -255,6 +261,35 @@ func (c *controlServiceClient) DropInflight(ctx context.Context, in *DropInfligh
 	return out, nil
 }
 
+func (c *controlServiceClient) FailInflight(ctx context.Context, in *FailInflightRequest, opts ...grpc.CallOption) (*FailInflightResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FailInflightResponse)
+	err := c.cc.Invoke(ctx, ControlService_FailInflight_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ControlService_ServiceDesc.Streams[0], ControlService_Backup_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[BackupRequest, BackupResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ControlService_BackupClient = grpc.ServerStreamingClient[BackupResponse]
+
 func (c *controlServiceClient) SearchHistory(ctx context.Context, in *v1.SearchHistoryRequest, opts ...grpc.CallOption) (*v1.SearchHistoryResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(v1.SearchHistoryResponse)
@@ -384,6 +419,10 @@ type ControlServiceServer interface {
 	// DropInflight forgets a message in flight for good. One that is being worked on is refused (FAILED_PRECONDITION) without
 	// force. On the master, as RetryFailed.
 	DropInflight(context.Context, *DropInflightRequest) (*DropInflightResponse, error)
+	// FailInflight moves a message that a worker has to the store of failed messages. On the master, as RetryFailed.
+	FailInflight(context.Context, *FailInflightRequest) (*FailInflightResponse, error)
+	// Backup sends the file of a backup. The master and each standby that is in sync answer it.
+	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error
 	// SearchHistory finds messages of the whole cluster. Every node that keeps a history answers it.
 	SearchHistory(context.Context, *v1.SearchHistoryRequest) (*v1.SearchHistoryResponse, error)
 	// ShowHistory returns the timeline of one message (NOT_FOUND).
@@ -454,6 +493,12 @@ func (UnimplementedControlServiceServer) ReleaseInflight(context.Context, *Relea
 }
 func (UnimplementedControlServiceServer) DropInflight(context.Context, *DropInflightRequest) (*DropInflightResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropInflight not implemented")
+}
+func (UnimplementedControlServiceServer) FailInflight(context.Context, *FailInflightRequest) (*FailInflightResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FailInflight not implemented")
+}
+func (UnimplementedControlServiceServer) Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error {
+	return status.Error(codes.Unimplemented, "method Backup not implemented")
 }
 func (UnimplementedControlServiceServer) SearchHistory(context.Context, *v1.SearchHistoryRequest) (*v1.SearchHistoryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchHistory not implemented")
@@ -755,6 +800,35 @@ func _ControlService_DropInflight_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_FailInflight_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FailInflightRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).FailInflight(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_FailInflight_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).FailInflight(ctx, req.(*FailInflightRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(BackupRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ControlServiceServer).Backup(m, &grpc.GenericServerStream[BackupRequest, BackupResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ControlService_BackupServer = grpc.ServerStreamingServer[BackupResponse]
+
 func _ControlService_SearchHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(v1.SearchHistoryRequest)
 	if err := dec(in); err != nil {
@@ -981,6 +1055,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ControlService_DropInflight_Handler,
 		},
 		{
+			MethodName: "FailInflight",
+			Handler:    _ControlService_FailInflight_Handler,
+		},
+		{
 			MethodName: "SearchHistory",
 			Handler:    _ControlService_SearchHistory_Handler,
 		},
@@ -1017,6 +1095,12 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ControlService_Aspects_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Backup",
+			Handler:       _ControlService_Backup_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "understudy/control/v1/control.proto",
 }

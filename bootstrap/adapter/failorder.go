@@ -1,0 +1,63 @@
+package adapter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/wait"
+)
+
+// ErrNotMoved is the error of Fail for a message that exists.
+var ErrNotMoved = errors.New("was not moved to the failed-message store")
+
+// Fail looks this often for a message that has returned to its source, and pauses in between.
+const (
+	redeliveryLooks = 200
+	redeliveryPause = 10 * time.Millisecond
+)
+
+// Fail moves a message that a worker has to the failed-message store, with reason as its error. If a receiver has some of its parts, each
+// of the others becomes a failed message; stored counts them. The order stays in effect when ctx ends.
+func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err error) {
+	notMoved := func(why error) error { return fmt.Errorf("message %s %w: %w", id, ErrNotMoved, why) }
+	r := a.current.Load()
+	if r == nil {
+		return 0, ErrNotRunning
+	}
+	if r.Store == nil {
+		return 0, notMoved(errors.New("this node has none"))
+	}
+	f, known := a.Flight(id)
+	if !known {
+		return 0, fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
+	}
+	if last, _, _ := strings.Cut(f.Reason, "; it is "); last != "" { // without the next attempt
+		reason += "; its last error: " + last
+	}
+	order := r.Table.OrderFail(id, reason)
+	if order == nil {
+		return 0, notMoved(fmt.Errorf("no worker has it, so it blocks nothing: %s", f.Activity))
+	}
+	for order != nil {
+		select {
+		case <-order.Done:
+		case <-ctx.Done():
+			return 0, notMoved(errors.New("its step has not stopped yet; it is moved then, unless this node steps down first"))
+		}
+		switch {
+		case order.Stored > 0 && order.Refused == nil:
+			return order.Stored, nil
+		case order.Applied:
+			return order.Stored, notMoved(cmp.Or(order.Refused, r.Halted(), errors.New("the store is full, its workflow stops, or only its source has the content")))
+		}
+		order = nil
+		for looks := 0; order == nil && looks < redeliveryLooks && wait.Sleep(ctx, redeliveryPause); looks++ {
+			order = r.Table.OrderFail(id, reason)
+		}
+	}
+	return 0, notMoved(errors.New("it has just finished, or returned to its source"))
+}

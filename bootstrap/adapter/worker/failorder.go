@@ -1,0 +1,75 @@
+package worker
+
+import (
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// An operator's order to fail a message cancels its current step, and fails every further one without a retry. The message then takes the
+// path of any failed message, on which flow.Facts.Failing leaves out the on-errors.
+
+// whole returns the task of which t is a part, or t itself.
+func (t *task) whole() *task {
+	if t.parent != nil {
+		return t.parent.whole()
+	}
+	return t
+}
+
+// failing returns the order to fail the message; nil if there is none.
+func (t *task) failing() *inflight.FailOrder {
+	if claim := t.whole().claim; claim != nil {
+		return claim.Failing()
+	}
+	return nil
+}
+
+// perform carries out a request, and returns its result.
+func (t *task) perform(request flow.Request) flow.Event {
+	if order := t.failing(); order != nil {
+		if pause, is := request.(flow.Pause); is && pause.Kind != flow.BeforeRetry && order.Applied { // the store has not taken it
+			t.worker.renew()
+			t.whole().claim.RefuseFail(pause.Err, t.worker.cancel)
+		} else if e, replaced := t.failAsOrdered(order, request, flow.Event{Result: flow.Halted}); replaced {
+			return e
+		}
+	}
+	e := t.dispatch(request)
+	if order := t.failing(); order != nil {
+		e, _ = t.failAsOrdered(order, request, e)
+	}
+	return e
+}
+
+// failAsOrdered replaces the result of a request that the order cancels. actual is Halted for a request that has not begun.
+func (t *task) failAsOrdered(order *inflight.FailOrder, request flow.Request, actual flow.Event) (e flow.Event, replaced bool) {
+	reason := &flow.GivenUpError{Err: errors.New(order.Reason)}
+	switch r := request.(type) {
+	case flow.Serve: // also after a success, because the service may have caught its cancellation
+		e = failed(&flow.Failure{Step: t.loop.Workflow.Services[r.Service].ID, Err: reason, Rewind: true})
+	case flow.ServePart, flow.Consult:
+		e = failed(reason)
+	case flow.Produce:
+		if _, partly := errors.AsType[*component.PartErrors](actual.Err); partly || actual.Result != flow.Failed && actual.Result != flow.Halted {
+			return actual, false
+		}
+		e = failed(reason)
+	case flow.Pause:
+		if r.Kind == flow.BeforeReturn {
+			return actual, false
+		}
+	case flow.Store:
+		if actual.Result == flow.OK {
+			order.Stored++
+		}
+		return actual, false
+	default:
+		return actual, false
+	}
+	e = t.interruptionOr(e)
+	e.Attempted, order.Applied = actual.Attempted, true
+	return e, true
+}

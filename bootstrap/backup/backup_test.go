@@ -1,0 +1,176 @@
+package backup_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/backup"
+	"github.com/understudy-ha/understudy/cachesync/ledger"
+	"github.com/understudy-ha/understudy/cachesync/translate"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+var term = contract.Term{Number: 7, Node: "a"}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// mirror is the real table. Its master loses the role after the number of changes in left.
+type mirror struct {
+	contract.CacheSync
+	table *ledger.Table
+	left  int
+}
+
+func newMirror(t *testing.T, ops ...contract.Op) *mirror {
+	m := &mirror{table: ledger.New(ledger.Limits{DedupeCount: 10, DedupeTime: time.Hour}), left: 1000}
+	for _, op := range append([]contract.Op{{Kind: cluster.OpTermBegun}}, ops...) {
+		op.Time = time.Now().Truncate(time.Millisecond)
+		must(t, m.write(op))
+	}
+	return m
+}
+
+func (m *mirror) write(op contract.Op) error {
+	return m.table.Apply(&ledger.LogEntry{Position: contract.Position{Term: term, Index: m.table.Position().Index + 1}, Op: op})
+}
+
+func (m *mirror) Commit(_ context.Context, _ contract.Term, op contract.Op, _ bool, settle func(contract.CommitResult, error)) {
+	m.left--
+	switch verdict, err := m.table.Decide(&op); {
+	case m.left < 0:
+		settle(contract.NotLeading, nil)
+	case verdict == ledger.DoneBefore:
+		settle(contract.DoneBefore, nil)
+	case verdict == ledger.Invalid:
+		settle(contract.Invalid, err)
+	default:
+		settle(contract.Committed, m.write(op))
+	}
+}
+
+func (m *mirror) run() *ports.Run {
+	run := &ports.Run{}
+	for _, e := range m.table.Entries() {
+		run.InFlight = append(run.InFlight, ports.Entry{Entry: e})
+	}
+	return run
+}
+
+func describe(run *ports.Run) (lines []string) {
+	for _, e := range run.InFlight {
+		if e.MessageID != ports.RestoredMark {
+			lines = append(lines, fmt.Sprintf("%s|%s|%s|%s|%t", e.MessageID, e.Step, e.Payload, e.Reason, e.PossibleDuplicate))
+		}
+	}
+	return lines
+}
+
+func sample(t *testing.T) []byte {
+	lost := newMirror(t, []contract.Op{
+		{Kind: contract.OpReceived, MessageID: "done", Receipt: "digest"},
+		{Kind: contract.OpDone, MessageID: "done", Receipt: cluster.KeepReceipt},
+		{Kind: contract.OpReceived, MessageID: "converted", WorkflowID: "w", Payload: []byte("12")},
+		{Kind: contract.OpStepped, MessageID: "converted", Step: "cents", Payload: []byte("1200")},
+		{Kind: contract.OpReceived, MessageID: "failed", WorkflowID: "w", Payload: []byte("x")},
+		{Kind: contract.OpHeld, MessageID: "failed", Reason: "failed: cents: no number"},
+		{Kind: contract.OpReceived, MessageID: ports.MemoryPrefix + "w", Payload: []byte("row 9")},
+	}...)
+	var file bytes.Buffer
+	w := backup.NewWriter(&file, "shop", "a", 0)
+	for chunk := range lost.table.Snapshot().Chunks(200) {
+		must(t, w.AddChunk(translate.FromChunk(&chunk)))
+	}
+	must(t, w.Close())
+	return file.Bytes()
+}
+
+func open(t *testing.T, dir string) *backup.Restore {
+	r, err := backup.OpenRestore(dir, slog.New(slog.DiscardHandler))
+	must(t, err)
+	return r
+}
+
+func unpack(t *testing.T, file []byte) (dir string) {
+	dir = t.TempDir()
+	_, err := backup.Unpack(bytes.NewReader(file), dir, time.Hour)
+	must(t, err)
+	return dir
+}
+
+func TestRestoreIsInterruptedAtEveryChange(t *testing.T) {
+	want := []string{"converted|cents|1200||true", "failed||x|failed: cents: no number|true", ports.MemoryPrefix + "w||row 9||false"}
+	for changes, complete := 1, false; !complete; changes++ {
+		dir, m := unpack(t, sample(t)), newMirror(t)
+		if at := open(t, dir).Position(); at.Term.Number < 1<<20 {
+			t.Fatalf("the election starts from %v", at)
+		}
+		m.left = changes
+		complete = open(t, dir).Apply(t.Context(), m, term, m.run()) == nil
+		m.left = 1000
+		if err := open(t, t.TempDir()).Apply(t.Context(), m, term, m.run()); (err == nil) != complete {
+			t.Fatalf("after %d changes, a node without the backup: %v", changes, err)
+		}
+		run := m.run()
+		must(t, open(t, dir).Apply(t.Context(), m, term, run))
+		if !slices.Equal(describe(run), want) || !slices.Equal(describe(m.run()), want) || m.table.Receipt("done") != "digest" {
+			t.Fatalf("after %d changes the engine gets %q, and the mirror has %q", changes, describe(run), describe(m.run()))
+		}
+		if open(t, dir).Pending() || !run.RepeatsUntil.After(time.Now()) {
+			t.Fatalf("after %d changes it is still pending, or marks only until %s", changes, run.RepeatsUntil)
+		}
+	}
+}
+
+// The mirror on NATS can outlive all nodes, and is newer than any backup.
+func TestExistingMirrorTakesPrecedence(t *testing.T) {
+	dir := unpack(t, sample(t))
+	for _, m := range []*mirror{newMirror(t, contract.Op{Kind: contract.OpReceived, MessageID: "newer"}), newMirror(t)} {
+		before := m.table.Position()
+		must(t, open(t, dir).Apply(t.Context(), m, term, m.run()))
+		if m.table.Position() != before || !open(t, dir).Unused() {
+			t.Errorf("the mirror has %q", describe(m.run()))
+		}
+	}
+}
+
+func TestBadFileChangesNothing(t *testing.T) {
+	var outside bytes.Buffer
+	w := backup.NewWriter(&outside, "shop", "a", 0)
+	must(t, errors.Join(w.AddFile("../outside", nil, time.Now()), w.Close()))
+	file, dir, bad := sample(t), t.TempDir(), [][]byte{outside.Bytes()}
+	for size := range file {
+		bad = append(bad, file[:size])
+	}
+	for _, at := range []int{0, len(file) / 2, len(file) - 8} {
+		bad = append(bad, slices.Concat(file[:at], []byte{^file[at], ^file[at+1], ^file[at+2]}, file[at+3:]))
+	}
+	for i, content := range bad {
+		_, err := backup.Unpack(bytes.NewReader(content), dir, 0)
+		if written, _ := os.ReadDir(dir); err == nil || len(written) > 0 {
+			t.Fatalf("file %d: %v, and the folder has %v", i, err, written)
+		}
+	}
+}
+
+func TestHalfUnpackedFolderIsRefused(t *testing.T) {
+	dir := unpack(t, sample(t))
+	must(t, os.Remove(filepath.Join(dir, "restore", "state.json")))
+	if _, err := backup.OpenRestore(dir, nil); err == nil {
+		t.Error("a node would start")
+	}
+}

@@ -1,0 +1,137 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/plugins/contract"
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
+)
+
+// loader commits the chunks of a backup as ordinary changes, which every mirror supports.
+type loader struct {
+	mirror contract.CacheSync
+	term   contract.Term
+	// entries are those that it has written, and ids their ids.
+	entries []ports.Entry
+	ids     map[string]bool
+}
+
+// load returns the complete mark. left are the entries of an interrupted attempt, which may lack their steps and are therefore replaced.
+func (l *loader) load(ctx context.Context, dataDir string, mark state, left []ports.Entry) (state, error) {
+	ops := []contract.Op{{Kind: contract.OpReceived, MessageID: ports.RestoredMark, Payload: mark.encode(), Time: time.Now()}}
+	for _, e := range left {
+		if e.MessageID != ports.RestoredMark {
+			ops = append(ops, contract.Op{Kind: contract.OpReleased, MessageID: e.MessageID, Time: time.Now()})
+		}
+	}
+	if _, err := l.commit(ctx, ops); err != nil {
+		return mark, err
+	}
+	for number := range mark.Backup.Chunks {
+		path := filepath.Join(dataDir, chunkFile(number))
+		if err := l.loadChunk(ctx, path); err != nil {
+			return mark, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	mark.MarkUntil = time.Now().Add(mark.MarkFor)
+	_, err := l.commit(ctx, []contract.Op{{Kind: contract.OpStepped, MessageID: ports.RestoredMark, Step: "written", Payload: mark.encode(), Time: time.Now()}})
+	return mark, err
+}
+
+func (l *loader) loadChunk(ctx context.Context, path string) error {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	var chunk mirrorv1.SnapshotChunk
+	if err := chunk.UnmarshalVT(content); err != nil {
+		return err
+	}
+	var entries []contract.Entry
+	var ops []contract.Op
+	for _, stored := range chunk.GetEntries() {
+		e := clusterproto.ToEntry(stored)
+		if e.MessageID == ports.RestoredMark || e.MessageID == ports.SurvivedMark {
+			continue
+		}
+		if l.ids[e.MessageID] = true; e.FinishedElsewhere {
+			ops = append(ops, finishedOps(e.MessageID, e.Receipt, e.Changed)...)
+			continue
+		}
+		e.PossibleDuplicate = !ports.IsMark(e.MessageID) // the lost cluster may have delivered it after the backup
+		entries, ops = append(entries, e), append(ops, entryOps(&e)...)
+	}
+	for _, done := range chunk.GetDone() {
+		if !l.ids[done.GetMessageId()] { // otherwise the id has expired, and a later message has it; a snapshot has its entries first
+			ops = append(ops, finishedOps(done.GetMessageId(), done.GetReceipt(), time.UnixMilli(done.GetTimeUnixMillis()))...)
+		}
+	}
+	doneBefore, err := l.commit(ctx, ops)
+	for _, e := range entries {
+		if !doneBefore[e.MessageID] {
+			l.entries = append(l.entries, ports.Entry{Entry: e})
+		}
+	}
+	return err
+}
+
+// entryOps returns the changes that lead to an entry.
+func entryOps(e *contract.Entry) []contract.Op {
+	ops := []contract.Op{{Kind: contract.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Receipt: e.Receipt, Time: e.Received}}
+	add := func(needed bool, op contract.Op) {
+		if op.MessageID, op.Time = e.MessageID, e.Changed; needed {
+			ops = append(ops, op)
+		}
+	}
+	add(e.PossibleDuplicate, contract.Op{Kind: contract.OpProducing})
+	add(e.Step != "", contract.Op{Kind: contract.OpStepped, Step: e.Step})
+	add(e.Released, contract.Op{Kind: contract.OpResumed})
+	add(e.State == cluster.EntryProducing, contract.Op{Kind: contract.OpProducing})
+	add(e.State == cluster.EntryHeld, contract.Op{Kind: contract.OpHeld, Reason: e.Reason})
+	return ops
+}
+
+// finishedOps returns the changes that put an id into the dedupe window.
+func finishedOps(id, receipt string, at time.Time) []contract.Op {
+	return []contract.Op{
+		{Kind: contract.OpReceived, MessageID: id, Receipt: receipt, Time: at},
+		{Kind: contract.OpDone, MessageID: id, Receipt: cluster.KeepReceipt, Time: at},
+	}
+}
+
+// commit sends changes together, and waits for all. It returns the ids that the mirror knows as finished, and whose changes it has refused.
+func (l *loader) commit(ctx context.Context, ops []contract.Op) (doneBefore map[string]bool, _ error) {
+	results, failures, settled := make([]contract.CommitResult, len(ops)), make([]error, len(ops)), make(chan struct{}, len(ops))
+	for i, op := range ops {
+		l.mirror.Commit(ctx, l.term, op, false, func(result contract.CommitResult, err error) {
+			results[i], failures[i] = result, err
+			settled <- struct{}{}
+		})
+	}
+	for range ops {
+		select {
+		case <-settled:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	doneBefore = map[string]bool{}
+	for i, result := range results {
+		switch id := ops[i].MessageID; {
+		case result == contract.DoneBefore, result == contract.Invalid && doneBefore[id]:
+			doneBefore[id] = true
+		case failures[i] != nil:
+			return nil, fmt.Errorf("mirror message %s: %w", id, failures[i])
+		case result != contract.Committed:
+			return nil, fmt.Errorf("mirror message %s: %s", id, result)
+		}
+	}
+	return doneBefore, nil
+}

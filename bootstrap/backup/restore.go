@@ -1,0 +1,155 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+const stateFile = restoreFolder + "/state.json"
+
+// state is the content of stateFile and of ports.RestoredMark. The zero value means that nothing was restored. A restore is pending until
+// either MarkUntil or Unused is set.
+type state struct {
+	Backup Manifest `json:"backup"`
+	// Term is higher than any that a receiver has seen.
+	Term    uint64        `json:"term"`
+	MarkFor time.Duration `json:"markFor"`
+	// MarkUntil is MarkFor after the mirror has committed the whole backup.
+	MarkUntil time.Time `json:"markUntil,omitzero"`
+	// Unused is set if the mirror had other content, which takes precedence.
+	Unused bool `json:"unused,omitempty"`
+}
+
+func (s state) isComplete() bool { return !s.MarkUntil.IsZero() }
+func (s state) isPending() bool  { return s.Term != 0 && !s.isComplete() && !s.Unused }
+
+func (s state) hasBackupOf(other state) bool { return s.Backup.Created.Equal(other.Backup.Created) }
+
+func (s state) encode() []byte {
+	text, _ := json.Marshal(s) // all fields can be encoded
+	return text
+}
+
+func (s state) save(dataDir string) error {
+	return durable.WriteFile(filepath.Join(dataDir, stateFile), s.encode())
+}
+
+func parseMark(text []byte) (s state) {
+	_ = json.Unmarshal(text, &s) // without a mark it stays zero
+	return s
+}
+
+// Restore is a node's part in a restore. The first master commits the backup to its empty mirror, between two writes of
+// ports.RestoredMark, and no master works while only the first of them is there. It is safe for concurrent use.
+type Restore struct {
+	dataDir string
+	log     *slog.Logger
+	// changing serialises the changes of state.
+	changing sync.Mutex
+	state    atomic.Pointer[state]
+}
+
+// OpenRestore reads what Unpack has left in a data folder, if anything.
+func OpenRestore(dataDir string, log *slog.Logger) (*Restore, error) {
+	r, s := &Restore{dataDir: dataDir, log: log}, &state{}
+	if r.state.Store(s); !r.hasFolder() {
+		return r, nil
+	}
+	text, err := os.ReadFile(filepath.Join(dataDir, stateFile))
+	if err == nil {
+		err = json.Unmarshal(text, s)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("data.dir: a restore has not finished (%w); empty %s and run bootstrap restore again", err, dataDir)
+	}
+	return r, nil
+}
+
+func (r *Restore) hasFolder() bool {
+	_, err := os.Stat(filepath.Join(r.dataDir, restoreFolder))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Pending reports whether the backup waits for the first master.
+func (r *Restore) Pending() bool { return r.state.Load().isPending() }
+
+// Unused reports whether the mirror had other content, until the operator deletes the folder of the restore.
+func (r *Restore) Unused() bool { return r.state.Load().Unused && r.hasFolder() }
+
+// Position implements host.Restorer.
+func (r *Restore) Position() contract.Position {
+	if s := r.state.Load(); s.isPending() {
+		return contract.Position{Term: contract.Term{Number: s.Term, Node: s.Backup.Node}, Index: 1}
+	}
+	return contract.Position{}
+}
+
+// Observe ends a pending restore that another node has decided. It is called when the mirror is not empty; mark is the content of
+// ports.RestoredMark in it, or nil.
+func (r *Restore) Observe(mark []byte) error {
+	r.changing.Lock()
+	defer r.changing.Unlock()
+	return r.observeLocked(parseMark(mark))
+}
+
+func (r *Restore) observeLocked(mark state) error {
+	s := *r.state.Load()
+	switch {
+	case !s.isPending(), mark.isPending():
+		return nil
+	case mark.hasBackupOf(s):
+		s.MarkUntil = mark.MarkUntil
+		r.log.Info("the backup has been restored", "backup", s.Backup.String(), "possible_duplicates_until", s.MarkUntil)
+	default:
+		s.Unused = true
+		r.log.Warn("the mirror of the backup is not used, because the cluster already has one", "backup", s.Backup.String())
+	}
+	if err := s.save(r.dataDir); err != nil {
+		return err
+	}
+	r.state.Store(&s)
+	return os.RemoveAll(filepath.Join(r.dataDir, chunkFolder))
+}
+
+// Apply implements host.Restorer.
+func (r *Restore) Apply(ctx context.Context, mirror contract.CacheSync, term contract.Term, run *ports.Run) (err error) {
+	r.changing.Lock()
+	defer r.changing.Unlock()
+	s, mark := *r.state.Load(), state{}
+	if i := slices.IndexFunc(run.InFlight, func(e ports.Entry) bool { return e.MessageID == ports.RestoredMark }); i >= 0 {
+		mark = parseMark(run.InFlight[i].Payload)
+	}
+	switch {
+	case mark.isPending() && (!s.isPending() || !mark.hasBackupOf(s)):
+		return fmt.Errorf("the restore of a backup (%s) was interrupted; only a node on which it was restored can continue", &mark.Backup)
+	case !s.isPending():
+	case mirror == nil && s.Backup.Chunks > 0:
+		return errors.New("the backup has a mirror, and this node has none; configure the election and the mirror, as bootstrap init does")
+	case mirror == nil:
+		mark = s
+		mark.MarkUntil = time.Now().Add(s.MarkFor)
+	case mark.isPending(), len(run.InFlight) == 0:
+		l := loader{mirror: mirror, term: term, ids: map[string]bool{}}
+		if mark, err = l.load(ctx, r.dataDir, s, run.InFlight); err != nil {
+			return err
+		}
+		run.InFlight = l.entries
+	}
+	err = r.observeLocked(mark)
+	run.RepeatsUntil = slices.MaxFunc([]time.Time{mark.MarkUntil, s.MarkUntil}, time.Time.Compare)
+	return err
+}
