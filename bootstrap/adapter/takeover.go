@@ -47,6 +47,11 @@ func newTakeover(r *run, entries []ports.Entry) *takeover {
 		}
 	}
 	t.inheritSplitMarks(split)
+	for id := range r.InheritNotes(entries) {
+		if release := r.ForgetNotes(id); release != nil {
+			t.afterStart(release)
+		}
+	}
 	return t
 }
 

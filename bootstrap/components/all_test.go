@@ -128,7 +128,6 @@ func TestErrorsInSeveralProducers(t *testing.T) {
 		"[{drop: {}, stdout: {}}]":              "adapter.yaml:9: producer all: want one producer here",
 		"[{drop: {}},\n        {fs: {dir: x}}]": `adapter.yaml:10: producer fs: unknown option "dir"`,
 		"[{sqll: {}}]":                          `adapter.yaml:9: producer: unknown type "sqll"; did you mean "sql"?`,
-		"[{all: [{drop: {}}]}]":                 "cannot contain another all",
 		"[{http: {url: 'http://127.0.0.1', batching: {count: 2, period: 1s}}}]": "cannot have batching",
 	} {
 		_, _, err := configure(t, t.TempDir(), workflow("consumer: {cron: {schedule: '@daily'}}", "producer: {all: "+list+"}"), components.Options{})

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -254,15 +255,15 @@ func (*trial) Idempotent() bool            { return false }
 
 // passage is the way of one message through a workflow whose steps fail as planned. It is the source, the factory and the store, too.
 type passage struct {
-	ports.Factory // what is not asked for
-	unmirrored    bool
-	transient     bool
-	settings      string
-	input         service.MessageBatch
-	received      []string
-	services      []*trial
-	producer      *trial
-	onError       *trial
+	bareFactory
+	unmirrored bool
+	transient  bool
+	settings   string
+	input      service.MessageBatch
+	received   []string
+	services   []*trial
+	producer   *trial
+	onError    *trial
 	// produced is how many batches are to be produced before the rest goes to on-error, or the message to the store.
 	produced int
 	diverted bool
@@ -464,6 +465,10 @@ type passageStore struct {
 }
 
 func (passageStore) List(context.Context) ([]ports.Failed, error) { return nil, nil }
+func (passageStore) Edits(context.Context) map[string]time.Time   { return nil }
+func (passageStore) Index(context.Context) (ports.FailedIndex, error) {
+	return ports.FailedIndex{}, nil
+}
 func (s passageStore) Put(_ context.Context, failed ports.Failed) error {
 	s.passage.stored, s.passage.storedAfter = failed.Payload, failed.Step
 	return nil

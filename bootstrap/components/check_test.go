@@ -78,15 +78,15 @@ func TestCheck(t *testing.T) {
 			"adapter.yaml:3: producer: inproc can lose a message|a folder (fs) or a stream (jetstream) between them"}},
 		"no input":   {consumer, "broker:\n  inputs: [{}]", []string{"adapter.yaml:2: consumer: inputs: a component is missing here"}},
 		"no outputs": {producer, "broker:\n  outputs: []", []string{"adapter.yaml:2: producer: outputs: a component is missing here"}},
-		"no output":  {producer, "switch:\n  cases:\n    - output: {}", []string{"adapter.yaml:3: producer: output: a component is missing here"}},
+		"no output":  {producer, "switch:\n  cases:\n    - output: {}", []string{"adapter.yaml:3: producer switch: want one producer here"}},
 		"racing outputs": {producer, "broker:\n  pattern: fan_out_fail_fast\n  outputs: [{drop: {}}, {reject: no}]", []string{
 			"adapter.yaml:2: producer: fan_out_fail_fast can report success although an output failed|use fan_out_sequential_fail_fast"}},
 		"outputs in turn": {producer, "broker: {pattern: fan_out_sequential_fail_fast, outputs: [{drop: {}}, {reject: no}]}", nil},
 		"ours inside of others": {consumer, "broker:\n  inputs:\n  - fs: {directory: in}\n    processors: []\n  - cron: {schedule: '@daily'}\n  - sequence: {inputs: [{type: jetstream}]}\n  - fsx: {}", []string{
-			"adapter.yaml:3: consumer broker: fs can only be a workflow's consumer or producer, and cannot be inside of another component|make a workflow for each; or take file,",
+			"adapter.yaml:3: consumer broker: fs can only be a workflow's consumer or producer, and cannot be inside of this component|make a workflow for each; or take file,",
 			"adapter.yaml:5: consumer broker: cron can only be|or take generate,", "adapter.yaml:6: consumer broker: jetstream can only be|make a workflow for each",
 			"adapter.yaml:7: consumer broker: unable to infer component type: fsx"}},
-		"ours in an output": {producer, "fallback: [{fs: {directory: a}}, {drop: {}}]", []string{"adapter.yaml:1: producer fallback: fs can only be"}},
+		"ours in an output": {producer, "broker: {outputs: [{fs: {directory: a}}, {drop: {}}]}", []string{"adapter.yaml:1: producer broker: fs can only be"}},
 		"aliases":           {consumer, "broker:\n  inputs:\n    - &one\n      generate: {mapping: root = 1, count: 1}\n    - *one\n    - <<: *one\n      processors: []", nil},
 		"alias of itself":   {consumer, "broker: &a\n  inputs: [*a]", []string{"adapter.yaml:2: alias *a contains itself"}},
 	}

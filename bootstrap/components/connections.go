@@ -2,11 +2,12 @@ package components
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -19,51 +20,45 @@ type ConnectionTest struct {
 	Run func(ctx context.Context) error
 }
 
-// ConnectionTests returns a test for a component that has passed Check. For a producer with members it returns one for each, and for a
-// component of Benthos one for each registered service and HTTP client inside it, if there are any.
-func (f *Factory) ConnectionTests(spec ports.Spec) (tests []ConnectionTest) {
-	specs := []ports.Spec{spec}
-	if f.hasMembers(spec) {
-		specs, _ = f.members(spec) // Check has reported the faults
-	}
-	for _, spec := range specs {
-		node, _ := f.resolve(spec)
-		f.secrets.Learn(node)
-		f.secrets.LearnVariables(spec.Node, f.options.LookupEnv)
-		sites := []inner{{spec: spec}}
-		if definition, registered := f.definition(spec); registered {
-			sites[0].definition, sites[0].Node = definition, node
-		} else if _, inside := f.layout(spec, node); len(inside) > 0 {
-			sites = inside
-		}
-		if clients := f.httpTests(spec, node); len(clients) > 0 && spec.Kind != profiler.KindConsumer {
-			sites = slices.DeleteFunc(sites, func(site inner) bool { return site.Node == nil })
-			for i, test := range clients {
-				path := spec.Path
-				if len(clients) > 1 {
-					path += "#" + strconv.Itoa(i+1)
-				}
-				tests = append(tests, ConnectionTest{Kind: spec.Kind, Path: path, Type: typeHTTP, Run: func(ctx context.Context) error {
-					return f.secrets.Error(test(ctx))
-				}})
-			}
-		}
-		for _, site := range sites {
-			tests = append(tests, ConnectionTest{Kind: site.spec.Kind, Path: site.spec.Path, Type: site.spec.Type, Run: func(ctx context.Context) error {
-				return f.secrets.Error(f.testConnection(ctx, site))
-			}})
-		}
-	}
-	return tests
+// ConnectionTests returns the tests for a component that has passed Check: one for each branch, registered service and HTTP client inside
+// it, or else one for the component itself.
+func (f *Factory) ConnectionTests(spec ports.Spec) []ConnectionTest {
+	return f.analyzer.connectionTests(f.Steps(spec))
 }
 
-func (f *Factory) testConnection(ctx context.Context, site inner) error {
-	if site.Node == nil {
-		return component.ErrNoConnectionTest
+func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
+	add := func(path, name string, instance func() (*bridge.Instance, error)) {
+		tests = append(tests, ConnectionTest{Kind: s.Kind, Path: path, Type: name, Run: func(ctx context.Context) error {
+			made, err := instance()
+			if err == nil {
+				err = component.TestConnection(ctx, made.Component)
+			}
+			return a.secrets.Error(err)
+		}})
 	}
-	instance, faults := f.instance(site.definition, site.spec, site.Node)
-	if len(faults) > 0 {
-		return errors.Join(faults...)
+	var inside []*steptree.Step
+	switch {
+	case s.Routes && (a.since04 || !s.OnlyBenthos()): // older levels keep the numbers of their HTTP clients
+		inside = s.Branches
+	case s.Definition != nil:
+		add(s.Path, s.Type, func() (*bridge.Instance, error) { return a.standalone(s, s.Node) })
+	case s.Kind != profiler.KindConsumer:
+		of, _ := a.types.nativeType(ports.Spec{Kind: s.Kind, Type: typeHTTP})
+		clients := benthos.OptionsOf(of.Spec.Name, s.Node)
+		for i, options := range clients {
+			path := s.Path
+			if len(clients) > 1 {
+				path += "#" + strconv.Itoa(i+1)
+			}
+			add(path, typeHTTP, func() (*bridge.Instance, error) { return of.Parse(options, a.env(s)) })
+		}
+		inside = s.Registered()
 	}
-	return component.TestConnection(ctx, instance.Component)
+	for _, inner := range inside {
+		tests = append(tests, a.connectionTests(inner)...)
+	}
+	if len(tests) == 0 {
+		add(s.Path, s.Type, func() (*bridge.Instance, error) { return nil, component.ErrNoConnectionTest })
+	}
+	return tests
 }

@@ -14,9 +14,9 @@ import (
 // Catalog describes every type that an adapter file can have, sorted by name.
 func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	var entries []catalog.Entry
-	for _, definition := range f.registry.Definitions() {
+	for _, definition := range f.types.Definitions() {
 		entries = append(entries, catalog.Entry{
-			Spec: f.typed(definition.Spec), Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
+			Spec: f.types.typed(definition.Spec), Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.types.inBenthos(definition.Spec.Kind, definition.Spec.Name),
 		})
 	}
 	for _, kind := range []profiler.Kind{profiler.KindConsumer, profiler.KindService, profiler.KindProducer} {
@@ -26,13 +26,13 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 		}
 		for _, entry := range described {
 			entry.Kind = kinds[kind].public
-			if of, is := f.wrapped.Find(entry.Kind, entry.Name); is {
+			if of, is := f.types.native.Find(entry.Kind, entry.Name); is && len(of.Fields) > 0 {
 				spec := of.Registered().Spec
 				registered := &entries[slices.IndexFunc(entries, func(e catalog.Entry) bool { return e.Kind == spec.Kind && e.Name == spec.Name })]
 				registered.Options = withOptions(entry, spec).Options
 				entry = withOptions(entry, of.Spec)
 			}
-			if !f.inBenthos(entry.Kind, entry.Name) {
+			if !f.types.inBenthos(entry.Kind, entry.Name) {
 				entries = append(entries, entry)
 			}
 		}
@@ -42,9 +42,9 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 }
 
 // typed returns a Spec in which the processors of a native container have their type.
-func (f *Factory) typed(spec component.Spec) component.Spec {
+func (r *registry) typed(spec component.Spec) component.Spec {
 	i := slices.IndexFunc(spec.Options, func(option component.Option) bool { return option.Name == native.ProcessorsOption })
-	if i >= 0 && f.inBenthos(spec.Kind, spec.Name) {
+	if i >= 0 && r.inBenthos(spec.Kind, spec.Name) {
 		spec.Options = slices.Clone(spec.Options)
 		spec.Options[i].Type = catalog.TypeProcessor + "s"
 	}

@@ -3,27 +3,28 @@
 package components
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"os"
-	"strings"
-	"sync"
+	"slices"
 
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
-	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/track"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -34,6 +35,8 @@ type Options struct {
 	Resources *yaml.Node
 	// File is the adapter file's name, as faults in Resources show it.
 	File string
+	// Level is the compatibility level of the file, for what no option can express: the paths of nested steps, and failed checks of a switch.
+	Level compatibility.Level
 	// Logger is where components log. Default: nowhere.
 	Logger *slog.Logger
 	// Dir is where relative paths in the adapter file begin. Default: the working directory.
@@ -64,34 +67,16 @@ type Options struct {
 	MemoryLimit, MaxMirrored int64
 }
 
-// Factory makes components. It is safe for concurrent use.
+// Factory checks and builds the components of one version of an adapter file. It is safe for concurrent use.
 type Factory struct {
 	options  Options
+	types    *registry
+	analyzer *analyzer
+	builder  builder
 	runtime  *benthos.Runtime
-	registry component.Registry
-	// shared are the definitions in the registry that Benthos knows too: the native and the wrapped ones.
-	shared  []component.Definition
-	wrapped wrapped.Types
-	// process is shared with the factories of earlier and later files; scope is that of this file.
-	process *component.Scope
-	scope   component.Scope
-	// server is the shared HTTP server, or nil if there is none, and served holds its settings. mux has the paths of all workflows.
-	server *httpserver.Server
-	served string
-	mux    *httpserver.Mux
-	// clients is what the HTTP clients of this file and of the ones before have in common.
+	// clients and secrets are shared with the factories of earlier and later files.
 	clients *httpclient.Shared
-	// broken is the error of the file's resources, if any.
-	broken error
-	// secrets holds the secrets of this adapter file and of the previous one.
 	secrets *secrets.Secrets
-
-	mu sync.Mutex
-	// paths are those of the HTTP components that were checked or made, and addresses has one of them for each address; guarded by mu.
-	paths     map[pathKey][]pathOwner
-	addresses map[string]pathOwner
-	// digests are those of the files that components read, by name; guarded by mu.
-	digests map[string]string
 }
 
 var _ ports.Factory = (*Factory)(nil)
@@ -109,262 +94,99 @@ func New(options Options) (*Factory, error) {
 	if options.LookupEnv == nil {
 		options.LookupEnv = os.LookupEnv
 	}
-	factory := &Factory{options: options, process: &component.Scope{}, mux: options.Mux, secrets: &secrets.Secrets{}}
-	natives := nativeServices()
-	factory.wrapped = wrappedTypes(options.Memory)
-	factory.shared = append(factory.wrapped.Definitions(), natives...)
-	factory.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: factory.secrets.Error}
-	var before *benthos.Runtime
+	f := &Factory{options: options, types: &registry{native: nativeTypes(options.Memory)}, secrets: &secrets.Secrets{}}
+	f.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: f.secrets.Error}
+	before := &analyzer{servers: &servers{mux: cmp.Or(options.Mux, &httpserver.Mux{}), process: &component.Scope{}}}
 	if after := options.After; after != nil {
-		factory.process, factory.mux, factory.secrets, before = after.process, after.mux, after.secrets, after.runtime
-		factory.clients, factory.options.After = after.clients, nil
+		before, f.secrets, f.clients, f.options.After = after.analyzer, after.secrets, after.clients, nil
 	}
-	factory.secrets.Add(options.Secrets...)
-	factory.secrets.LearnVariables(options.Resources, options.LookupEnv)
-	factory.secrets.LearnVariables(options.HTTP, options.LookupEnv)
-	options.Logger = slog.New(factory.secrets.Handler(options.Logger.Handler()))
-	factory.options.Logger = options.Logger
-	if factory.mux == nil {
-		factory.mux = &httpserver.Mux{}
+	f.secrets.Add(options.Secrets...)
+	f.secrets.LearnVariables(options.Resources, options.LookupEnv)
+	f.secrets.LearnVariables(options.HTTP, options.LookupEnv)
+	mux, process := before.servers.mux, before.servers.process
+	component.Shared(process, func() *httpserver.Mux { return mux })
+	component.Shared(process, func() *httpclient.Shared { return f.clients })
+	child.Share(process, options.Launcher)
+
+	a := &analyzer{
+		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},
+		lookupEnv: options.LookupEnv, since04: options.Level.AtLeast(compatibility.V04), trees: map[ports.Spec]tree{},
+		common: component.Env{
+			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
+			Logger: slog.New(f.secrets.Handler(options.Logger.Handler())), Process: process, Adapter: &component.Scope{},
+		},
 	}
-	component.Shared(factory.process, func() *httpserver.Mux { return factory.mux })
-	component.Shared(factory.process, func() *httpclient.Shared { return factory.clients })
-	child.Share(factory.process, options.Launcher)
-	faults := factory.readHTTP(options.After)
+	faults := a.readHTTP(options.File, options.HTTP, before.servers)
 	config := benthos.Config{
-		Source: factory.source(options.File), Logger: options.Logger, Dir: options.Dir, Mux: factory.mux,
-		Served: options.Mux != nil || factory.server != nil, Native: natives, Extend: extend,
-		Wrapped: factory.wrapped, Env: factory.env(ports.Spec{}), Registry: &factory.registry,
+		Source: a.source(options.File), Logger: a.common.Logger, Dir: options.Dir, Mux: mux, Served: options.Mux != nil || a.servers.shared != nil,
+		Native: f.types.native, Extend: extend, Env: a.common, Registry: &f.types.Registry,
 	}
 	if options.Resources != nil {
 		var wrong []error
 		config.Resources, wrong = config.Source.Resolve(options.Resources)
-		factory.secrets.Learn(config.Resources)
+		f.secrets.Learn(config.Resources)
 		faults = append(faults, wrong...)
 	}
-	factory.runtime = benthos.NewRuntime(config, before)
-	faults = append(faults, factory.fillRegistry()...)
-	faults = append(faults, factory.checkResources(config.Source, config.Resources)...)
-	if factory.broken = errors.Join(factory.secrets.Errors(faults)...); factory.broken != nil {
-		return factory, factory.broken
-	}
-	return factory, nil
+	f.runtime = benthos.NewRuntime(config, before.runtime)
+	a.runtime, f.types.runtime = f.runtime, f.runtime
+	faults = slices.Concat(faults, f.types.fill(options.Registry), a.checkResources(options.File, config.Resources))
+	f.analyzer, f.builder = a, builder{a, options.Memory, errors.Join(f.secrets.Errors(faults)...)}
+	return f, f.builder.broken
 }
 
-func (f *Factory) source(file string) document.Source {
-	return document.Source{File: file, Lookup: f.options.LookupEnv}
-}
+// Types are those that a kind of component can have.
+func (f *Factory) Types(kind profiler.Kind) []string { return f.types.names(kind) }
 
-// Check reports the errors in a component, including paths on the shared HTTP server that conflict with a component checked earlier.
-func (f *Factory) Check(spec ports.Spec) []error {
-	if f.hasMembers(spec) {
-		return f.checkWithMembers(spec)
-	}
-	config, faults := f.read(spec)
-	faults = append(faults, f.checkTrack(spec)...)
-	if config.node != nil {
-		name := typeOf(spec)
-		what := spec.Kind.String()
-		if spec.Kind == profiler.KindService && !strings.HasPrefix(spec.ID, "service-") { // one of many, and it has a name
-			what += " " + spec.ID
-		}
-		wrong := f.runtime.Check(f.source(spec.File), kinds[spec.Kind].benthos, what, name, config.checked, f.Types(spec.Kind))
-		faults = append(faults, document.Without(wrong, faults)...)
-	}
-	if config.served || config.node != nil && spec.Kind == profiler.KindConsumer {
-		faults = append(faults, f.checkPaths(spec, config.node)...)
-	}
-	if spec.AllNodes && len(faults) == 0 {
-		faults = f.checkOnAllNodes(spec, config)
-	}
-	return f.secrets.Errors(faults)
-}
-
-// part is a component's configuration after it was read. One of node and instance is set.
-type part struct {
-	// node is the configuration of a component that Benthos runs, and checked the same for its linter.
-	node, checked *yaml.Node
-	// inside are the registered services in node.
-	inside []*bridge.Service
-	// instance is a registered component.
-	instance *bridge.Instance
-	// served is set if the component is, or contains, an input on the shared server.
-	served bool
-	// identity gives the messages of a Benthos input their ids; nil if they have none.
-	identity *benthos.Identity
-}
-
-// read resolves a component's configuration, and builds it if it is registered. Benthos's are linted only by Check, because that
-// takes longer than to build them.
-func (f *Factory) read(spec ports.Spec) (part, []error) {
-	source := f.source(spec.File)
-	node, faults := f.resolve(spec)
-	f.secrets.Learn(node)
-	f.secrets.LearnVariables(spec.Node, f.options.LookupEnv)
-	config, wrong := f.readResolved(source, spec, node)
-	if spec.MessageID != nil {
-		var fault error
-		if config.identity, fault = f.readIdentity(source, spec); fault != nil {
-			wrong = append(wrong, fault)
-		}
-	}
-	return config, append(faults, document.Without(wrong, faults)...)
-}
-
-func (f *Factory) readResolved(source document.Source, spec ports.Spec, node *yaml.Node) (part, []error) {
-	if _, ok := kinds[spec.Kind]; !ok {
-		return part{}, []error{source.Fault(node.Line, "%s: a %s is no component", spec.Path, spec.Kind)}
-	}
-	if definition, registered := f.definition(spec); registered {
-		instance, faults := f.instance(definition, spec, node)
-		return part{instance: instance}, faults
-	}
-	config, faults := f.readNested(source, spec, node)
-	config.served = f.server != nil && f.runtime.Unserved(config.node)
-	return config, faults
-}
-
-// readIdentity reads a workflow's message-id.
-func (f *Factory) readIdentity(source document.Source, spec ports.Spec) (*benthos.Identity, error) {
-	if definition, _ := f.definition(spec); definition.Spec.QualifiedIDs || definition.Spec.Capabilities.Redelivers {
-		return nil, source.Fault(spec.MessageID.Line, "message-id: %s names its messages itself; leave it out", spec.Type)
-	}
-	return benthos.ParseIdentity(source, spec.MessageID)
-}
+// Steps returns a component with the steps inside it. Its nodes contain secrets.
+func (f *Factory) Steps(spec ports.Spec) *steptree.Step { return f.analyzer.tree(spec).Step }
 
 // Traits returns the properties of a component that follow from its configuration.
-func (f *Factory) Traits(spec ports.Spec) ports.Traits {
-	if f.hasMembers(spec) {
-		return f.traitsWithMembers(spec)
-	}
-	node, _ := f.resolve(spec)
-	if definition, registered := f.definition(spec); registered {
-		return f.registeredTraits(definition, spec, node)
-	}
-	layout, inside := f.layout(spec, node)
-	node = layout.Running
-	traits := ports.Traits{Uses: f.runtime.Uses(node) + f.contents(node)}
-	for _, one := range inside {
-		its := f.registeredTraits(one.definition, one.spec, one.Node)
-		traits.Uses, traits.Answers, traits.Responds = traits.Uses+its.Uses, traits.Answers || its.Answers, traits.Responds || its.Responds
-	}
-	if spec.Kind == profiler.KindConsumer {
-		traits.Forgets, traits.Transient = f.runtime.Forgets(node), f.runtime.Transient(node)
-	} else {
-		traits.Answers, traits.Catches = traits.Answers || f.runtime.Answers(node), f.runtime.Catches(node)
-	}
-	if spec.Kind == profiler.KindProducer {
-		traits.Gathers = benthos.Gathers(node)
-	}
-	if f.runtime.Unserved(node) {
-		traits.Uses += f.served
-	}
-	return traits
-}
-
-// ready reads a component's configuration in order to make it.
-func (f *Factory) ready(spec ports.Spec) (part, error) {
-	config, faults := f.read(spec)
-	return config, errors.Join(f.broken, errors.Join(faults...))
-}
+func (f *Factory) Traits(spec ports.Spec) ports.Traits { return f.analyzer.traits(f.Steps(spec)) }
 
 // Consumer makes a consumer.
 func (f *Factory) Consumer(spec ports.Spec) (ports.Consumer, error) {
-	consumer, err := f.consumer(spec)
-	if err != nil || !f.secrets.Any() {
-		return consumer, f.secrets.Error(err)
-	}
-	return &discreetConsumer{consumer, f.secrets}, nil
-}
-
-func (f *Factory) consumer(spec ports.Spec) (ports.Consumer, error) {
-	config, err := f.ready(spec)
-	if err != nil {
-		return nil, err
-	}
-	var consumer ports.Consumer
-	if config.instance != nil {
-		consumer = config.instance.Consumer(f.options.Memory)
-	} else if consumer, err = f.input(spec, config.node); err != nil {
-		return nil, err
-	}
-	if config.node != nil {
-		if consumer, err = f.serve(consumer, spec, config); err != nil {
-			return nil, err
-		}
-	}
-	if config.identity != nil {
-		return benthos.NewIdentified(consumer, config.identity, spec.Path, f.options.Logger), nil
-	}
-	return consumer, nil
+	return build(f.builder, spec, f.builder.consumer)
 }
 
 // Service makes a service.
 func (f *Factory) Service(spec ports.Spec) (ports.Service, error) {
-	config, err := f.ready(spec)
-	if err != nil {
-		return nil, f.secrets.Error(err)
-	}
-	var made ports.Service
-	if config.instance != nil {
-		made = config.instance.Service()
-	} else {
-		made, err = f.processor(spec, config.node, config.inside)
-	}
-	if err != nil || !f.secrets.Any() {
-		return made, f.secrets.Error(err)
-	}
-	return &discreetService{made, f.secrets}, nil
+	return build(f.builder, spec, f.builder.service)
 }
 
 // Producer makes a producer.
 func (f *Factory) Producer(spec ports.Spec) (ports.Producer, error) {
-	if f.hasMembers(spec) {
-		return f.producerWithMembers(spec)
-	}
-	producer, err := f.producer(spec)
-	if err == nil {
-		node, _ := f.resolve(spec) // its faults have been reported
-		producer = f.runtime.Guard(producer, node)
-	}
-	if err != nil || !f.secrets.Any() {
-		return producer, f.secrets.Error(err)
-	}
-	return &discreetProducer{producer, f.secrets}, nil
+	return build(f.builder, spec, f.builder.producer)
 }
 
-func (f *Factory) producer(spec ports.Spec) (ports.Producer, error) {
-	config, err := f.ready(spec)
-	if err != nil {
-		return nil, err
-	}
-	if config.instance != nil {
-		return config.instance.Producer(), nil
-	}
-	policy, node := benthos.Batching(config.node)
-	producer, err := f.output(spec, node, config.served)
-	if err != nil || policy == nil {
-		return producer, err
-	}
-	return benthos.NewGatherer(f.runtime, spec.Path, policy, f.runtime.Guard(producer, node))
+// Tracker implements ports.Factory.
+func (f *Factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
+	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.secrets.Hide)
+	return tracker, f.secrets.Error(errors.Join(faults...))
 }
 
-// output makes a producer that Benthos describes, and that does not gather messages.
-func (f *Factory) output(spec ports.Spec, node *yaml.Node, served bool) (ports.Producer, error) {
-	if instance, err := f.direct(spec, guard.Interpolations(node)); err != nil {
-		return nil, err
-	} else if instance != nil {
-		of, _ := f.wrappedType(spec)
-		return of.Producer(instance, spec.Path), nil
+// Inboxes returns the input folders of the fs consumers. They stay usable after the factory is closed.
+func (f *Factory) Inboxes(specs iter.Seq[ports.Spec]) (inboxes []*fs.Inbox) {
+	for spec := range specs {
+		t := f.analyzer.tree(spec)
+		if spec.Kind != profiler.KindConsumer || t.Definition == nil || len(t.faults) > 0 {
+			continue
+		}
+		if instance, faults := f.analyzer.instance(t.Step); len(faults) == 0 {
+			if consumer, is := instance.Component.(*fs.Consumer); is {
+				inboxes = append(inboxes, consumer.Inbox())
+			}
+		}
 	}
-	producer, err := benthos.NewProducer(f.runtime, spec.Path, node)
-	if err != nil {
-		return nil, err
+	return inboxes
+}
+
+// UseMemory lets the HTTP clients pass their OAuth 2 refresh tokens on to the next master.
+func (f *Factory) UseMemory(memory *ports.Memory) {
+	if memory == nil {
+		f.clients.UseMirror(nil)
+		return
 	}
-	if served {
-		return &servedProducer{Producer: producer, server: f.server}, nil
-	}
-	return producer, nil
+	f.clients.UseMirror(memory)
 }
 
 // Figures are the values that metric processors keep, those of earlier files included.
@@ -375,7 +197,7 @@ func (f *Factory) Codec() ports.Codec { return message.Codec{} }
 
 // ChangeOver activates the resources and HTTP paths of this factory's file, in place of the previous file's.
 func (f *Factory) ChangeOver(ctx context.Context) error {
-	f.expectPaths()
+	f.analyzer.servers.expectPaths()
 	return f.runtime.ChangeOver(ctx)
 }
 

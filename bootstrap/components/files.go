@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"gopkg.in/yaml.v3"
 
@@ -52,8 +53,15 @@ func fileNames(node *yaml.Node) (names []string) {
 	return names
 }
 
+// fileDigests has the digests of the files that components read. It is safe for concurrent use.
+type fileDigests struct {
+	dir     string
+	mu      sync.Mutex
+	digests map[string]string // by name; guarded by mu
+}
+
 // contents returns a fingerprint of the files that a node names.
-func (f *Factory) contents(node *yaml.Node) string {
+func (f *fileDigests) contents(node *yaml.Node) string {
 	var all strings.Builder
 	for _, name := range fileNames(node) {
 		all.WriteString(f.content(name, maxDepth))
@@ -62,12 +70,12 @@ func (f *Factory) contents(node *yaml.Node) string {
 }
 
 // content returns the digest of a file from this factory's first read, because its components were built from that version.
-func (f *Factory) content(name string, depth int) string {
+func (f *fileDigests) content(name string, depth int) string {
 	if name == "" || depth == 0 {
 		return ""
 	}
 	if !filepath.IsAbs(name) {
-		name = filepath.Join(f.options.Dir, name)
+		name = filepath.Join(f.dir, name)
 	}
 	f.mu.Lock()
 	digest, known := f.digests[name]
@@ -85,7 +93,7 @@ func (f *Factory) content(name string, depth int) string {
 	return digest
 }
 
-func (f *Factory) digest(name string, depth int) string {
+func (f *fileDigests) digest(name string, depth int) string {
 	info, err := os.Stat(name)
 	if err != nil {
 		return "" // the component says what is missing
@@ -111,7 +119,7 @@ func (f *Factory) digest(name string, depth int) string {
 // maxFile is the size of the largest file that is hashed. No certificate, schema or mapping is larger.
 const maxFile = 16 << 20
 
-func (f *Factory) readFolder(name string, depth int) string {
+func (f *fileDigests) readFolder(name string, depth int) string {
 	var all []string
 	err := filepath.WalkDir(name, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || filepath.Ext(path) != ".proto" {

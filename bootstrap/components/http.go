@@ -1,7 +1,6 @@
 package components
 
 import (
-	"context"
 	"slices"
 
 	"gopkg.in/yaml.v3"
@@ -9,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
-	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -26,18 +25,23 @@ func typeOf(spec ports.Spec) string {
 	return spec.Type
 }
 
-// resolve returns a component's node with its variables replaced, and the one name of its type.
-func (f *Factory) resolve(spec ports.Spec) (*yaml.Node, []error) {
-	node, faults := f.source(spec.File).Resolve(spec.Node)
-	for key := range document.Pairs(node) {
-		if key.Value == spec.Type {
-			key.Value = typeOf(spec)
+// respellHTTP gives the HTTP components in a leaf their names in Benthos. The consumer http decompresses requests by default, which
+// Benthos's http_server does not.
+func respellHTTP(s *steptree.Step) {
+	if s.Definition != nil {
+		return
+	}
+	for key := range document.Pairs(s.Node) {
+		if key.Value == s.Type {
+			key.Value = typeOf(s.Spec)
 		}
 	}
-	if spec.Kind == profiler.KindProducer {
-		renameOutputs("output", node)
+	if s.Kind == profiler.KindProducer {
+		renameOutputs("output", s.Node)
 	}
-	return node, faults
+	if s.Kind == profiler.KindConsumer && s.Type == typeHTTP && s.Options.Kind == yaml.MappingNode && document.Value(s.Options, "decompress") == nil {
+		s.Options.Content = append(s.Options.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "decompress"}, &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
+	}
 }
 
 // renameOutputs gives each producer http inside of other outputs its name in Benthos. node is the value of key.
@@ -56,59 +60,13 @@ func renameOutputs(key string, node *yaml.Node) {
 	}
 }
 
-// UseMemory lets the HTTP clients pass their OAuth 2 refresh tokens on to the next master.
-func (f *Factory) UseMemory(memory *ports.Memory) {
-	if memory == nil {
-		f.clients.UseMirror(nil)
-		return
-	}
-	f.clients.UseMirror(memory)
-}
-
-// input makes a consumer that Benthos describes.
-func (f *Factory) input(spec ports.Spec, node *yaml.Node) (ports.Consumer, error) {
-	if spec.Type == typeHTTP {
-		unpack(node.Content[1])
-	}
-	named := spec.Type == typeHTTP && spec.MessageID == nil
-	instance, err := f.direct(spec, node)
-	switch {
-	case err != nil:
-		return nil, err
-	case instance != nil:
-		instance.Unnamed = !named
-		return instance.Consumer(f.options.Memory), nil
-	}
-	consumer, err := benthos.NewConsumer(f.runtime, spec.Path, node)
-	if err != nil || !named {
-		return consumer, err
-	}
-	return benthos.Named{Consumer: consumer, Path: spec.Path}, nil
-}
-
-// httpTests returns a connection test for each HTTP client in a service or a producer.
-func (f *Factory) httpTests(spec ports.Spec, node *yaml.Node) (tests []func(context.Context) error) {
-	of, _ := f.wrappedType(ports.Spec{Kind: spec.Kind, Type: typeHTTP})
-	for _, options := range benthos.OptionsOf(of.Spec.Name, node) {
-		tests = append(tests, func(ctx context.Context) error {
-			instance, err := of.Parse(options, f.env(spec))
-			if err != nil {
-				return err
-			}
-			return component.TestConnection(ctx, instance.Component)
-		})
-	}
-	return tests
-}
-
-// unpack makes a consumer decompress requests by default, which Benthos's http_server does not.
-func unpack(options *yaml.Node) {
-	for key := range document.Pairs(options) {
-		if key.Value == "decompress" {
-			return
+// usesRefreshToken reports whether an HTTP client in a component logs in with an OAuth 2 refresh token.
+func usesRefreshToken(node *yaml.Node) bool {
+	return slices.ContainsFunc(benthos.OptionsOf("oauth2", node), func(options *yaml.Node) bool {
+		var login struct {
+			Enabled bool
+			Params  map[string][]string `yaml:"endpoint_params"`
 		}
-	}
-	if options.Kind == yaml.MappingNode {
-		options.Content = append(options.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "decompress"}, &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
-	}
+		return options.Decode(&login) == nil && login.Enabled && slices.Contains(login.Params["grant_type"], "refresh_token")
+	})
 }

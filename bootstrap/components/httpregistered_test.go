@@ -43,7 +43,7 @@ func TestOtherRegisteredTypesAreRefusedInside(t *testing.T) {
 	made := factory(t, components.Options{})
 	for _, name := range []string{"fs", "sql", "jetstream"} {
 		err := errors.Join(made.Check(spec(t, profiler.KindProducer, "broker: {outputs: [{"+name+": {}}]}"))...)
-		if err == nil || !strings.Contains(err.Error(), name+" can only be") || !strings.Contains(err.Error(), "{all: [...]}") {
+		if err == nil || !strings.Contains(err.Error(), name+" can only be") || !strings.Contains(err.Error(), "all, switch or fallback") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -16,24 +16,17 @@ import (
 
 // Inspect implements ports.Factory.
 func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
-	node, _ := f.resolve(spec)
-	found := ports.Inspection{Names: map[string]bool{}}
-	configurations := []*yaml.Node{node}
-	if definition, registered := f.definition(spec); registered && !definition.Spec.HasMembers { // members may use resources
-		found.SelfContained = spec.Kind == profiler.KindService && definition.Spec.Capabilities.Pure
-	} else {
-		layout, inside := f.layout(spec, node)
-		configurations = f.runtime.Configurations(node)
-		found.SelfContained = spec.Kind == profiler.KindService && f.runtime.SelfContained(layout.Checked) || spec.Type == "reject"
-		for _, one := range inside {
-			found.SelfContained = found.SelfContained && one.definition.Spec.Capabilities.Pure
-		}
+	s := f.Steps(spec)
+	found := ports.Inspection{Names: map[string]bool{}, SelfContained: s.Kind == profiler.KindService && f.analyzer.isSelfContained(s) || s.Type == "reject"}
+	configurations := []*yaml.Node{s.Node}
+	if s.Definition == nil || s.Routes {
+		configurations = f.runtime.WithResources(s.Node)
 	}
 	if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message
 		configurations = valuesOf("sync_response", configurations)
 	}
 	for _, configuration := range configurations {
-		f.namesInNode(configuration, found.Names)
+		f.analyzer.files.namesInNode(configuration, found.Names)
 	}
 	return found
 }
@@ -56,7 +49,7 @@ var metadataName = regexp.MustCompile(`"([\w.$-]+)"|(?:@\.?|meta\w*\(\)\.)(\w+)|
 
 // namesInNode collects the names by which a configuration may read metadata. Keys do not count: a header that a producer sets reads
 // nothing.
-func (f *Factory) namesInNode(node *yaml.Node, names map[string]bool) {
+func (f *fileDigests) namesInNode(node *yaml.Node, names map[string]bool) {
 	for i, child := range node.Content {
 		switch {
 		case node.Kind == yaml.MappingNode && i%2 == 0:
@@ -79,7 +72,7 @@ func (f *Factory) namesInNode(node *yaml.Node, names map[string]bool) {
 }
 
 // namesInText is namesInNode for a text of Bloblang and the files that it imports.
-func (f *Factory) namesInText(text string, names map[string]bool, depth int) {
+func (f *fileDigests) namesInText(text string, names map[string]bool, depth int) {
 	for _, match := range metadataName.FindAllStringSubmatch(text, -1) {
 		names[strings.ToLower(match[1]+match[2]+match[3])] = true
 	}
@@ -91,12 +84,12 @@ func (f *Factory) namesInText(text string, names map[string]bool, depth int) {
 }
 
 // namesInFile is namesInText for a file with Bloblang, a script or a stylesheet.
-func (f *Factory) namesInFile(name string, names map[string]bool, depth int) {
+func (f *fileDigests) namesInFile(name string, names map[string]bool, depth int) {
 	if f.content(name, maxDepth) == "" { // it is no regular file of a reasonable size
 		return
 	}
 	if !filepath.IsAbs(name) {
-		name = filepath.Join(f.options.Dir, name)
+		name = filepath.Join(f.dir, name)
 	}
 	if text, err := os.ReadFile(name); err == nil {
 		f.namesInText(string(text), names, depth)

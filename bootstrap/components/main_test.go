@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
 	"go.uber.org/goleak"
 	"gopkg.in/yaml.v3"
 
@@ -17,9 +19,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/leaktest"
 	"github.com/understudy-ha/understudy/profiler"
-
-	"github.com/redpanda-data/benthos/v4/public/bloblang"
-	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
 func TestMain(m *testing.M) {
@@ -186,3 +185,9 @@ func readFile(t testing.TB, path string) string {
 	must(t, err)
 	return string(content)
 }
+
+// bareFactory has the methods of a factory that the engine always calls.
+type bareFactory struct{ ports.Factory }
+
+func (bareFactory) UseMemory(*ports.Memory)             {}
+func (bareFactory) Inspect(ports.Spec) ports.Inspection { return ports.Inspection{} }

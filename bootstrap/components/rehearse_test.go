@@ -32,7 +32,7 @@ func TestBuildFindsFaultsOfInputsAndOutputs(t *testing.T) {
 		"consumer: {broker: {inputs: [{stdin: {}, processors: [{compress: {algorithm: nope}}]}]}}":                        "nope",
 		"consumer: {read_until: {input: {stdin: {}}}}":                                                                    "idle_timeout",
 		"consumer: {resource: bad_in}":                                                                                    "regexp",
-		"producer: {switch: {cases: [{output: {drop: {}}}]}}":                                                             "fewer than 2",
+		"producer: {reject_errored: {switch: {cases: [{output: {drop: {}}}]}}}":                                           "fewer than 2",
 		"producer: {drop_on: {error_patterns: ['('], output: {drop: {}}}}":                                                "regexp",
 		"producer: {fallback: [{drop: {}}, {resource: bad_out}]}":                                                         "nope",
 		"consumer: {broker: {inputs: [{type: stdin}]}}":                                                                   "",

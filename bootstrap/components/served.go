@@ -15,11 +15,25 @@ import (
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// This file has the HTTP servers that the workflows of an adapter share.
+// servers has the HTTP servers that the workflows of an adapter file share, and their paths. It is safe for concurrent use.
+type servers struct {
+	// shared is the server of adapter.http, or nil, and settings the fingerprint of its configuration.
+	shared   *httpserver.Server
+	settings string
+	// mux has the paths of all workflows. Like process, it is shared with earlier and later files.
+	mux     *httpserver.Mux
+	process *component.Scope
+
+	mu sync.Mutex
+	// paths are those of the HTTP components that were checked or made, and addresses has one of them for each address; guarded by mu.
+	paths     map[pathKey][]pathOwner
+	addresses map[string]pathOwner
+}
 
 // pathOwner is a path with the place of its http_server.
 type pathOwner struct {
@@ -30,58 +44,56 @@ type pathOwner struct {
 // pathKey is the same for the paths that compete for the same requests.
 type pathKey struct{ address, shape string }
 
-// readHTTP reads the settings of the shared server. A server that a reload leaves unchanged is taken from the previous factory.
-func (f *Factory) readHTTP(after *Factory) []error {
-	if f.options.HTTP == nil {
+// readHTTP reads the settings of the shared server, which may be nil. A server that a reload leaves unchanged is taken from before.
+func (a *analyzer) readHTTP(file string, written *yaml.Node, before *servers) []error {
+	if written == nil {
 		return nil
 	}
-	source := f.source(f.options.File)
-	node, faults := source.Resolve(f.options.HTTP)
-	f.secrets.Learn(node)
-	options := component.Parse(httpserver.Options, component.FromYAML(node), f.options.Dir)
+	source := a.source(file)
+	node, faults := source.Resolve(written)
+	a.secrets.Learn(node)
+	options := component.Parse(httpserver.Options, component.FromYAML(node), a.common.Dir)
 	settings := httpserver.ReadConfig(options)
-	settings.Logger = f.options.Logger
-	f.served = adapterfile.Canonical(node) + f.contents(node)
-	if after != nil && after.served == f.served {
-		f.server = after.server
-	} else {
-		f.server = httpserver.New(settings, f.mux) // Faulty settings do as well for checking the rest.
+	settings.Logger = a.common.Logger
+	a.servers.settings, a.servers.shared = adapterfile.Canonical(node)+a.files.contents(node), before.shared
+	if before.settings != a.servers.settings {
+		a.servers.shared = httpserver.New(settings, a.servers.mux) // Faulty settings do as well for checking the rest.
 	}
 	return append(faults, document.Without(optionFaults(source, "http", options.Err(), node.Line), faults)...)
 }
 
 // checkPaths records the paths of a component, and reports those that are invalid or conflict with one that was recorded before.
-func (f *Factory) checkPaths(spec ports.Spec, node *yaml.Node) (faults []error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.paths == nil {
-		f.paths, f.addresses = map[pathKey][]pathOwner{}, map[string]pathOwner{}
+func (h *servers) checkPaths(s *steptree.Step) (faults []error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.paths == nil {
+		h.paths, h.addresses = map[pathKey][]pathOwner{}, map[string]pathOwner{}
 	}
 	renewed := map[pathKey]bool{}
-	for _, path := range benthos.Paths(kinds[spec.Kind].benthos, node) {
-		key, owner := pathKey{path.Address, path.Shape()}, pathOwner{path, spec.Path}
+	for _, path := range benthos.Paths(kinds[s.Kind].benthos, s.Node) {
+		key, owner := pathKey{path.Address, path.Shape()}, pathOwner{path, s.Path}
 		if !renewed[key] { // a component is checked again when it is built
-			f.paths[key], renewed[key] = slices.DeleteFunc(f.paths[key], func(o pathOwner) bool { return o.component == spec.Path }), true
+			h.paths[key], renewed[key] = slices.DeleteFunc(h.paths[key], func(o pathOwner) bool { return o.component == s.Path }), true
 		}
-		if err := f.conflictLocked(key, owner); err != nil {
-			faults = append(faults, f.source(spec.File).Fault(path.Line, "%s http_server: %v", spec.Kind, err))
+		if err := h.conflictLocked(key, owner); err != nil {
+			faults = append(faults, document.Source{File: s.File}.Fault(path.Line, "%s http_server: %v", s.Kind, err))
 			continue
 		}
-		f.paths[key], f.addresses[path.Address] = append(f.paths[key], owner), owner
+		h.paths[key], h.addresses[path.Address] = append(h.paths[key], owner), owner
 	}
 	return faults
 }
 
-func (f *Factory) conflictLocked(key pathKey, wanted pathOwner) error {
+func (h *servers) conflictLocked(key pathKey, wanted pathOwner) error {
 	path := wanted.Route.Path
 	if err := wanted.Validate(); err != nil {
 		return fmt.Errorf("path %q: %w", path, err)
 	}
-	if other, shared := f.addresses[key.address]; shared && key.address != "" && other.TLS != wanted.TLS {
+	if other, shared := h.addresses[key.address]; shared && key.address != "" && other.TLS != wanted.TLS {
 		return fmt.Errorf("address %s is also that of %s (line %d), with other TLS settings; want the same cert_file, key_file and client_ca_file",
 			key.address, other.component, other.Line)
 	}
-	for _, other := range f.paths[key] {
+	for _, other := range h.paths[key] {
 		if method, shares := other.SharesMethod(wanted.Route); shares {
 			return fmt.Errorf("path %s belongs to %s (line %d) already, for %s; want one of its own, other allowed_verbs, or another address",
 				path, other.component, other.Line, cmp.Or(method, "every method"))
@@ -91,32 +103,32 @@ func (f *Factory) conflictLocked(key pathKey, wanted pathOwner) error {
 }
 
 // expectPaths registers this file's paths with the HTTP servers.
-func (f *Factory) expectPaths() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (h *servers) expectPaths() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	routes := map[string][]httpserver.Route{}
-	for key, owners := range f.paths {
+	for key, owners := range h.paths {
 		for _, owner := range owners {
 			routes[key.address] = append(routes[key.address], owner.Route)
 		}
 	}
-	f.mux.Expect(routes[""])
-	component.Shared(f.process, func() *httpserver.Addresses { return &httpserver.Addresses{} }).Expect(routes)
+	h.mux.Expect(routes[""])
+	component.Shared(h.process, func() *httpserver.Addresses { return &httpserver.Addresses{} }).Expect(routes)
 }
 
 // serve returns a consumer with HTTP paths as one that the servers expect.
-func (f *Factory) serve(consumer ports.Consumer, spec ports.Spec, config part) (ports.Consumer, error) {
-	paths := benthos.Paths(benthos.KindInput, config.node)
-	if len(paths) == 0 && !config.served {
+func (h *servers) serve(consumer ports.Consumer, s *steptree.Step, usesShared bool) (ports.Consumer, error) {
+	paths := benthos.Paths(benthos.KindInput, s.Node)
+	if len(paths) == 0 && !usesShared {
 		return consumer, nil
 	}
-	served := &servedConsumer{Consumer: consumer, factory: f, usesShared: config.served}
+	served := &servedConsumer{Consumer: consumer, servers: h, usesShared: usesShared}
 	for _, path := range paths {
 		if path.Address == "" {
 			served.paths = append(served.paths, path.Route)
 		}
 	}
-	return served, errors.Join(f.checkPaths(spec, config.node)...)
+	return served, errors.Join(h.checkPaths(s)...)
 }
 
 // servedProducer is an output on the shared server, which listens while it is open.
@@ -151,7 +163,7 @@ func (p *servedProducer) Close(ctx context.Context) error {
 // must not.
 type servedConsumer struct {
 	ports.Consumer
-	factory *Factory
+	servers *servers
 	// usesShared says that it uses the server of the adapter, and paths are its routes there.
 	usesShared bool
 	paths      []httpserver.Route
@@ -164,19 +176,19 @@ type servedConsumer struct {
 func (c *servedConsumer) Open(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.factory.expectPaths()
+	c.servers.expectPaths()
 	if err := c.Consumer.Open(ctx); err != nil {
 		if !c.open {
-			c.factory.mux.Forget(c.paths) // An input of several may have its own already.
+			c.servers.mux.Forget(c.paths) // An input of several may have its own already.
 		}
 		return err
 	}
 	if !c.usesShared {
 		return nil
 	}
-	if err := c.factory.server.Acquire(ctx); err != nil {
+	if err := c.servers.shared.Acquire(ctx); err != nil {
 		err = errors.Join(err, c.Consumer.Close(ctx))
-		c.factory.mux.Forget(c.paths)
+		c.servers.mux.Forget(c.paths)
 		return err
 	}
 	c.open = true
@@ -190,8 +202,8 @@ func (c *servedConsumer) Close(ctx context.Context) error {
 	err := c.Consumer.Close(ctx)
 	if c.open {
 		c.open = false
-		c.factory.mux.Forget(c.paths)
-		err = errors.Join(err, c.factory.server.Release(ctx))
+		c.servers.mux.Forget(c.paths)
+		err = errors.Join(err, c.servers.shared.Release(ctx))
 	}
 	return err
 }

@@ -5,8 +5,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -20,31 +20,27 @@ const (
 	messageCopies = 8
 )
 
-// maxContent is the size of the largest content that the mirror takes; 0 without a mirror.
-func (f *Factory) maxContent() int64 { return max(f.options.MaxMirrored-metadataRoom, 0) }
-
-// surveySizes warns of a consumer that accepts messages which this node cannot process.
-func (f *Factory) surveySizes(source document.Source, spec ports.Spec, node *yaml.Node) (warnings []error) {
-	sizes := statedSizes(node)
-	definition, registered := f.definition(spec)
-	if of, is := f.wrappedType(spec); is {
-		definition, registered = of.Definition, true
+// sizes warns of a consumer that accepts messages which this node cannot process.
+func (v *survey) sizes(s *steptree.Step) (warnings []error) {
+	source, sizes, definition := v.source(s.File), statedSizes(s.Node), s.Definition
+	if of, is := v.types.nativeType(s.Spec); is {
+		definition = &of.Definition
 	}
-	if registered && len(sizes) == 0 {
+	if definition != nil && len(sizes) == 0 {
 		for _, option := range definition.Spec.Options {
 			if bytes, valid := component.ParseSize(option.Default); valid && slices.Contains(sizeOptions, option.Name) {
-				sizes = append(sizes, statedSize{option.Name, bytes, node.Line})
+				sizes = append(sizes, statedSize{option.Name, bytes, s.Node.Line})
 			}
 		}
 	}
 	for _, size := range sizes {
-		if limit := f.maxContent(); limit > 0 && size.bytes > limit {
+		if limit := v.common.MaxContent; limit > 0 && size.bytes > limit {
 			warnings = append(warnings, source.Fault(size.line, "consumer %s: %s is %d bytes, but the mirror takes messages of up to %d bytes "+
 				"including metadata, so a larger message is never delivered; lower %[2]s to 63MiB (66060288), or run the node without a mirror",
-				spec.Type, size.option, size.bytes, f.options.MaxMirrored))
-		} else if memory := f.options.MemoryLimit; memory > 0 && size.bytes > memory/messageCopies {
+				s.Type, size.option, size.bytes, v.maxMirrored))
+		} else if memory := v.memoryLimit; memory > 0 && size.bytes > memory/messageCopies {
 			warnings = append(warnings, source.Fault(size.line, "consumer %s: %s is %d bytes, more than an eighth of the node's memory of %d "+
-				"bytes, so one message can crash the node; lower %[2]s, or give the node more memory", spec.Type, size.option, size.bytes, memory))
+				"bytes, so one message can crash the node; lower %[2]s, or give the node more memory", s.Type, size.option, size.bytes, memory))
 		}
 	}
 	return warnings

@@ -49,9 +49,9 @@ func (l *line) Read(ctx context.Context) (*service.Message, service.AckFunc, err
 
 // lineWorkflow makes the components of a workflow that takes a message a millisecond from a line.
 type lineWorkflow struct {
-	ports.Factory // what is not asked for
-	runtime       *benthos.Runtime
-	received      []string
+	bareFactory
+	runtime  *benthos.Runtime
+	received []string
 }
 
 func (*lineWorkflow) Unconnected() error { return nil }

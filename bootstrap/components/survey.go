@@ -1,7 +1,6 @@
 package components
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	iofs "io/fs"
@@ -9,6 +8,7 @@ import (
 	"net"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -17,6 +17,8 @@ import (
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
@@ -25,85 +27,59 @@ import (
 // Survey checks valid components against this machine, and changes nothing. A missing or inaccessible folder is an error. Settings that may
 // be intended get a warning.
 func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
-	defer func() { faults, warnings = f.secrets.Errors(faults), f.secrets.Errors(warnings) }()
-	var found loopFinder
-	failing := false // messages may come with a failure, which only processors inside of their consumer leave on them
-	var consumer ports.Spec
-	for _, spec := range f.flatten(specs) {
-		source := f.source(spec.File)
-		node, _ := f.resolve(spec)
-		if why := f.inVain(spec, node); why != "" && !failing && !spec.Marked {
-			warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, why))
+	v := survey{analyzer: f.analyzer, maxMirrored: f.options.MaxMirrored, memoryLimit: f.options.MemoryLimit}
+	for spec := range specs {
+		for _, leaf := range f.Steps(spec).Leaves() {
+			v.visit(leaf)
 		}
-		if f.runtime.Has(node, "dedupe") {
-			warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnDedupe))
-		}
-		if spec.Kind == profiler.KindConsumer {
-			consumer, warnings = spec, append(warnings, f.surveySizes(source, spec, node)...)
-		}
-		if spec.Kind == profiler.KindProducer { // the first after a consumer is that of its workflow, and the others are on-errors
-			if f.starves(consumer, spec) {
-				warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnGathering))
-			}
-			consumer = ports.Spec{}
-		}
-		warnings = append(warnings, surveyOpenPaths(source, node)...)
-		failing = spec.Kind == profiler.KindConsumer && f.runtime.Has(node, "processors")
-		if definition, registered := f.definition(spec); registered {
-			wrong, odd := f.surveyRegistered(definition, spec, node, &found)
-			faults, warnings = append(faults, wrong...), append(warnings, odd...)
-			continue
-		}
-		_, inside := f.layout(spec, node)
-		for _, one := range inside {
-			wrong, odd := f.surveyRegistered(one.definition, one.spec, one.Node, &loopFinder{})
-			faults, warnings = append(faults, wrong...), append(warnings, odd...)
-		}
-		if spec.Kind == profiler.KindProducer {
-			if f.runtime.WaitsForEver(node) {
-				warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnBatching))
-			}
-			faults = append(faults, f.surveyFiles(source, node)...)
-			faults = append(faults, f.runtime.Construct(spec.Path, node)...)
-			continue
-		}
-		if name := f.runtime.Rereads(node); spec.Kind == profiler.KindConsumer && name != "" {
-			warnings = append(warnings, source.Fault(node.Line, "consumer: %s begins at the top whenever its workflow starts, %s", name, again(spec)))
-		}
+		v.failing = spec.Kind == profiler.KindConsumer && f.runtime.Has(f.Steps(spec).Node, "processors")
 	}
-	return faults, append(warnings, found.loops()...)
+	return f.secrets.Errors(v.faults), f.secrets.Errors(append(v.warnings, v.endpoints.loops()...))
 }
 
-// Build builds the components as a start does, and closes them again, so that build errors appear before the node becomes master.
-func (f *Factory) Build(ctx context.Context, specs iter.Seq[ports.Spec]) (faults []error) {
-	for _, spec := range f.flatten(specs) {
-		var made interface{ Close(context.Context) error }
-		var err error
-		switch spec.Kind {
-		case profiler.KindConsumer:
-			made, err = f.Consumer(spec)
-		case profiler.KindService:
-			made, err = f.Service(spec) //nolint:contextcheck // what it starts ends with the close
-		default:
-			made, err = f.Producer(spec) //nolint:contextcheck // as above
-		}
-		if err == nil {
-			err = errors.Join(made.Close(ctx), f.rehearse(ctx, spec))
-		}
-		if err != nil {
-			faults = append(faults, err)
-		}
-	}
-	return faults
+// survey collects the findings about steps, which it visits in the order of the file.
+type survey struct {
+	*analyzer
+	maxMirrored, memoryLimit int64
+	faults, warnings         []error
+	endpoints                loopFinder
+	// consumer is that of the current workflow, up to its producer; later producers are on-errors.
+	consumer *steptree.Step
+	// failing is set if messages may come with a failure, which only processors inside of their consumer leave on them.
+	failing bool
 }
 
-// rehearse builds an input or an output of Benthos, which a start does only when it opens them.
-func (f *Factory) rehearse(ctx context.Context, spec ports.Spec) error {
-	if _, registered := f.definition(spec); registered || spec.Kind == profiler.KindService {
-		return nil
+func (v *survey) visit(s *steptree.Step) {
+	source, node := v.source(s.File), ownNode(s)
+	warn := func(applies bool, advice string) {
+		if applies {
+			v.warnings = append(v.warnings, source.Fault(node.Content[0].Line, "%s: %s", s.Kind, advice))
+		}
 	}
-	node, _ := f.resolve(spec)
-	return f.secrets.Error(f.runtime.Rehearse(ctx, kinds[spec.Kind].benthos, spec.Path, node))
+	why := v.inVain(s.Spec, node)
+	warn(why != "" && !v.failing && !s.Marked, why)
+	warn(v.runtime.Has(node, "dedupe"), adviceOnDedupe)
+	if s.Kind == profiler.KindConsumer {
+		v.consumer, v.warnings = s, append(v.warnings, v.sizes(s)...)
+	}
+	if s.Kind == profiler.KindProducer {
+		warn(v.starves(s), adviceOnGathering)
+		v.consumer = nil
+	}
+	v.warnings = append(v.warnings, surveyOpenPaths(source, s.Node)...)
+	for _, inner := range s.Registered() {
+		v.registered(inner)
+	}
+	switch {
+	case s.Definition != nil:
+		v.registered(s)
+	case s.Kind == profiler.KindProducer:
+		warn(v.runtime.WaitsForEver(node, isChosen(s)), adviceOnBatching)
+		v.faults = slices.Concat(v.faults, v.outputFiles(source, node), v.runtime.Construct(s.Path, node))
+	case s.Kind == profiler.KindConsumer:
+		name := v.runtime.Rereads(node)
+		warn(name != "", name+" begins at the top whenever its workflow starts, "+again(s.Spec))
+	}
 }
 
 const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +
@@ -113,13 +89,8 @@ const adviceOnGathering = "it waits for several messages, but the consumer kafka
 	"done, so each file or batch gets one record of each partition; set order: none on the consumer, and pool: 1 keeps the order"
 
 // starves reports whether a producer waits for more messages than its consumer has in flight.
-func (f *Factory) starves(consumer, producer ports.Spec) bool {
-	if consumer.Type != "kafka" {
-		return false
-	}
-	definition, registered := f.definition(consumer)
-	node, _ := f.resolve(consumer)
-	return registered && f.parse(definition, consumer, node).String("order") == "partition" && f.Traits(producer).Gathers > 1
+func (v *survey) starves(producer *steptree.Step) bool {
+	return v.consumer != nil && v.consumer.Type == "kafka" && v.options(v.consumer).String("order") == "partition" && v.traits(producer).Gathers > 1
 }
 
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
@@ -127,12 +98,12 @@ const adviceOnDedupe = "dedupe takes a message that comes to it again, after a f
 
 // inVain explains why a component that handles failed messages never gets any. Benthos marks a failed message and passes it on, but here a
 // failure ends its way through the workflow.
-func (f *Factory) inVain(spec ports.Spec, node *yaml.Node) string {
+func (v *survey) inVain(spec ports.Spec, node *yaml.Node) string {
 	switch {
 	case spec.Kind == profiler.KindService && spec.Type == "catch":
 		return "catch never runs as a service of its own: a message that a service before it has failed goes to the on-error, and does not come " +
 			"here; set on-error: pass for this workflow, or make them one service, processors: [..., {catch: [...]}]"
-	case spec.Kind == profiler.KindProducer && f.runtime.Has(node, "reject_errored") && !f.runtime.Has(node, "processors"):
+	case spec.Kind == profiler.KindProducer && v.runtime.Has(node, "reject_errored") && !v.runtime.Has(node, "processors"):
 		return "reject_errored rejects nothing here: a message that a service has failed does not come to the producer but to the on-error, " +
 			"without Benthos's mark; leave it out"
 	}
@@ -151,39 +122,36 @@ func again(spec ports.Spec) string {
 		"message-id, by which what was done is known " + remembered
 }
 
-// surveyRegistered asks a registered component for its findings, and adds it to the search for loops.
-func (f *Factory) surveyRegistered(definition component.Definition, spec ports.Spec, node *yaml.Node, found *loopFinder) (faults, warnings []error) {
-	source := f.source(spec.File)
-	instance, faults := f.instance(definition, spec, node)
-	if instance == nil {
-		return faults, nil
+// registered asks a registered component for its findings, and adds it to the search for loops.
+func (v *survey) registered(s *steptree.Step) {
+	instance, faults := v.instance(s)
+	if v.faults = append(v.faults, faults...); instance == nil {
+		return
 	}
-	found.add(endpoint{instance, path.Dir(spec.Path), source, node.Line})
+	v.endpoints.add(endpoint{instance, path.Dir(s.Path), v.source(s.File), s.Node.Line})
 	surveyor, is := instance.Component.(component.Surveyor)
 	if !is {
-		return faults, nil
+		return
 	}
 	for _, finding := range surveyor.Survey() {
-		text := fmt.Sprintf("%s %s: %s: %s", spec.Kind, spec.Type, finding.Option, finding.Message)
 		if finding.Warning {
-			warnings = append(warnings, source.Fault(node.Line, "%s", text))
+			v.warnings = append(v.warnings, s.Fault(s.Node.Line, "%s: %s", finding.Option, finding.Message))
 		} else {
-			faults = append(faults, source.Fault(instance.Config.Line(finding.Option), "%s", text))
+			v.faults = append(v.faults, s.Fault(instance.Config.Line(finding.Option), "%s: %s", finding.Option, finding.Message))
 		}
 	}
-	return faults, warnings
 }
 
-// surveyFiles checks the paths of Benthos's file output, which creates missing folders.
-func (f *Factory) surveyFiles(source document.Source, node *yaml.Node) (faults []error) {
+// outputFiles checks the paths of Benthos's file output, which creates missing folders.
+func (v *survey) outputFiles(source document.Source, node *yaml.Node) (faults []error) {
 	for key, value := range document.Pairs(node) {
 		for option, path := range document.Pairs(value) {
 			if key.Value != "file" || option.Value != "path" || strings.Contains(path.Value, "${!") {
 				continue
 			}
 			dir, err := filepath.Abs(path.Value)
-			if !filepath.IsAbs(path.Value) && f.options.Dir != "" {
-				dir, err = filepath.Join(f.options.Dir, path.Value), nil
+			if !filepath.IsAbs(path.Value) && v.common.Dir != "" {
+				dir, err = filepath.Join(v.common.Dir, path.Value), nil
 			}
 			if err == nil {
 				err = fs.Usable(filepath.Dir(dir), true)
@@ -194,14 +162,14 @@ func (f *Factory) surveyFiles(source document.Source, node *yaml.Node) (faults [
 		}
 	}
 	for _, child := range node.Content {
-		faults = append(faults, f.surveyFiles(source, child)...)
+		faults = append(faults, v.outputFiles(source, child)...)
 	}
 	return faults
 }
 
 // SurveyPorts tries the addresses that components listen on while this node leads.
 func (f *Factory) SurveyPorts(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
-	for _, l := range f.listeners(f.options.HTTP, f.options.File, specs) {
+	for _, l := range f.analyzer.listeners(f.options.HTTP, f.options.File, specs) {
 		fault, warning := Listenable(l.Address)
 		if fault != nil {
 			faults = append(faults, l.fault(fault))
@@ -225,9 +193,9 @@ func (l listener) fault(err error) error {
 }
 
 // listeners are the address of a shared server, http, and those that components have.
-func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[ports.Spec]) (found []listener) {
+func (a *analyzer) listeners(http *yaml.Node, file string, specs iter.Seq[ports.Spec]) (found []listener) {
 	if http != nil {
-		source := f.source(file)
+		source := a.source(file)
 		node, _ := source.Resolve(http)
 		for key, value := range document.Pairs(node) {
 			if key.Value == "address" {
@@ -235,11 +203,9 @@ func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[ports.S
 			}
 		}
 	}
-	for _, spec := range f.flatten(specs) {
-		source := f.source(spec.File)
-		node, _ := f.resolve(spec)
-		for _, l := range benthos.Listeners(node) {
-			found = append(found, listener{l, source, spec.Kind.String()})
+	for _, s := range a.leaves(specs) {
+		for _, l := range benthos.Listeners(s.Node) {
+			found = append(found, listener{l, a.source(s.File), s.Kind.String()})
 		}
 	}
 	return found
@@ -261,11 +227,11 @@ func (f *Factory) SurveyReload(before, cfg *adapterfile.Config) []error {
 	})
 	// A port that this node already uses will be free after the reload, whatever its host address.
 	taken := map[string]bool{}
-	for _, l := range f.listeners(before.HTTP, before.File, before.Specs) {
+	for _, l := range f.analyzer.listeners(before.HTTP, before.File, before.Specs) {
 		_, port, _ := net.SplitHostPort(l.Address)
 		taken[port] = true
 	}
-	for _, l := range f.listeners(cfg.HTTP, cfg.File, cfg.Specs) {
+	for _, l := range f.analyzer.listeners(cfg.HTTP, cfg.File, cfg.Specs) {
 		if _, port, _ := net.SplitHostPort(l.Address); taken[port] {
 			continue
 		}
@@ -289,4 +255,30 @@ func Listenable(address string) (fault, warning error) {
 		return fmt.Errorf("%w: take a port above 1023, or permit it", err), nil
 	}
 	return nil, fmt.Errorf("%w: that is right if this node runs, and has it; else it could not work: end what has it, or take another address", err)
+}
+
+// surveyOpenPaths warns of paths that a message can direct anywhere.
+func surveyOpenPaths(source document.Source, node *yaml.Node) (warnings []error) {
+	for component, value := range document.Pairs(node) {
+		options := map[string]string{}
+		for key, option := range document.Pairs(value) {
+			options[key.Value] = option.Value
+		}
+		switch component.Value {
+		case "file", "archive":
+			if options["trust_path"] != "true" && confine.TakesFolderFromMetadata(options["path"]) {
+				warnings = append(warnings, source.Fault(component.Line, "%s: path begins with metadata, which can name any folder; "+
+					"put a folder before it, or set trust_path: true if no sender can set that metadata", component.Value))
+			}
+		case "command":
+			if strings.Contains(options["name"], "${!") {
+				warnings = append(warnings, source.Fault(component.Line, "command: name is a path with an expression, so a message chooses "+
+					"the program; no text of a sender may get into it"))
+			}
+		}
+	}
+	for _, child := range node.Content {
+		warnings = append(warnings, surveyOpenPaths(source, child)...)
+	}
+	return warnings
 }

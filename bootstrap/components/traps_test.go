@@ -10,11 +10,11 @@ import (
 
 // The table of traps in README.md names tests that are there, and none of them is without one.
 func TestTrapsHaveTests(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
+	readme, err := os.ReadFile("benthos/README.md")
 	must(t, err)
-	_, section, found := strings.Cut(string(readme), "## Benthos's traps")
+	_, section, found := strings.Cut(string(readme), "# Benthos's traps")
 	if !found {
-		t.Fatal("README.md has no table of traps")
+		t.Fatal("benthos/README.md has no table of traps")
 	}
 	var code strings.Builder
 	for _, pattern := range []string{"*_test.go", "../adapter/*_test.go"} {

@@ -87,6 +87,7 @@ func configure(t testing.TB, dir, text string, options components.Options) (*ada
 		return nil, nil, err
 	}
 	options.File, options.Resources, options.HTTP = "adapter.yaml", cfg.Resources, cfg.HTTP
+	options.Level = cfg.Compatibility.Level
 	made, broken := components.New(options)
 	t.Cleanup(func() { must(t, made.Close(context.Background())) })
 	if err = errors.Join(err, broken, adapterfile.Check(cfg, made)); err != nil {

@@ -40,6 +40,7 @@ func (s *assembly) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.L
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv, Registry: registry,
 		StateDir: filepath.Join(s.cfg.DataDir, positionsFolder), TokenDir: filepath.Join(s.cfg.DataDir, tokensFolder), After: after,
 		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs,
+		Level: cfg.Compatibility.Level,
 	})
 	return factory, errors.Join(conflicts, err)
 }

@@ -30,3 +30,8 @@ func (l Level) has(d Default) bool {
 	}
 	return distance(l) >= distance(d.Level)
 }
+
+// AtLeast reports whether l is other or a later level.
+func (l Level) AtLeast(other Level) bool {
+	return slices.Index(Levels(), string(l)) >= slices.Index(Levels(), string(other))
+}

@@ -38,4 +38,5 @@ var table = []Default{
 	{V02, OuterService, "subprocess", "retry_rejected", "true", nil},
 
 	// Better defaults for new files.
+	{V04, Producer, "switch", "strict_mode", "true", nil},
 }

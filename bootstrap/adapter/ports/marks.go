@@ -23,6 +23,8 @@ const (
 	CorrectionPrefix = markPrefix + "corrected/"
 	// SplitPrefix is followed by the id of a split-off part that has ended before its parent.
 	SplitPrefix = markPrefix + "split/"
+	// NotePrefix is followed by the quoted id of a message and the key of one of its Notes.
+	NotePrefix = markPrefix + "note/"
 	// MemoryPrefix is followed by the path of a component, see Memory.
 	MemoryPrefix = markPrefix + "memory/"
 	// RestoredMark describes the backup that the mirror was restored from.
@@ -49,4 +51,13 @@ func WriteMark(ctx context.Context, mirror Mirror, id, text string) error {
 // StopMark reports whether an entry of the mirror marks a workflow as stopped by an operator, and returns the id of that workflow.
 func StopMark(messageID string) (workflow string, ok bool) {
 	return strings.CutPrefix(messageID, StopPrefix)
+}
+
+// Notes are short texts that a producer keeps about a message until the message is finished, across takeovers. They are safe for concurrent
+// use with different keys.
+type Notes interface {
+	// Get returns "" if there is no such note.
+	Get(key string) string
+	// Set returns when every in-sync standby has the note. An empty text removes it.
+	Set(key, text string) error
 }

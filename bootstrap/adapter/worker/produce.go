@@ -40,6 +40,7 @@ func (p produceCall) produce() flow.Event {
 // describe sets what a producer may ask of the engine.
 func (p produceCall) describe(c *ports.Call) {
 	c.Format = func() ports.FormatVersion { return p.order.Format }
+	c.Notes = messageNotes{p.task}
 	if p.order.MayLeave {
 		c.Stopping = p.loop.waiting
 	}

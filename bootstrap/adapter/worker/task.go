@@ -161,6 +161,9 @@ func (t *task) step(e flow.Event) {
 		t.apply(effect)
 	}
 	t.trail.recordRequest(t)
+	if end, ended := t.request.(flow.End); ended {
+		t.endNotes(end.Outcome)
+	}
 }
 
 // run performs requests until the message has ended.

@@ -47,6 +47,7 @@ type Term struct {
 	// name is the gate's term.
 	name   string
 	trials trials
+	notes  noteTable
 }
 
 // NewTerm begins a term. It does not keep run.InFlight.

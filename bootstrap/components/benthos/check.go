@@ -204,11 +204,11 @@ func (r *Runtime) standaloneFault(kind Kind, reason string) string {
 			!slices.Contains(words, name) {
 			continue
 		}
-		if _, known := r.config.Wrapped.Find(of, name); known {
+		if _, known := r.config.Native.Find(of, name); known {
 			continue
 		}
 		var names []string
-		for _, t := range r.config.Wrapped {
+		for _, t := range r.config.Native {
 			if (t.Spec.Kind == of || kind == "") && t.Alias != nil && t.Alias.Spec.Name == name {
 				names = append(names, t.Spec.Name)
 			}
@@ -218,9 +218,9 @@ func (r *Runtime) standaloneFault(kind Kind, reason string) string {
 		}
 		advice := "make a workflow for each"
 		if kind == KindOutput {
-			advice = "list several producers in all, as in producer: {all: [...]}"
+			advice = "combine producers with all, switch or fallback, which take any type"
 		}
-		return fmt.Sprintf("%s can only be a workflow's consumer or producer, and cannot be inside of another component or a resource; %s%s",
+		return fmt.Sprintf("%s can only be a workflow's consumer or producer, and cannot be inside of this component or a resource; %s%s",
 			name, advice, substitutes[name])
 	}
 	return ""

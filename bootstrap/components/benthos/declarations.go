@@ -4,8 +4,6 @@ import (
 	"maps"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/nested"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -54,14 +52,14 @@ var declarations = map[string]trait{
 	"stdout":           idleUntilWrite,
 	"sync_response":    answersSender,
 	"websocket":        losesReturned | isPushed | idleUntilWrite | holdsUntilConnected,
-	nested.Placeholder: failsOutside,
+	native.Placeholder: failsOutside,
 }
 
 // withDeclared returns the declarations together with the traits of registered components.
-func withDeclared(natives []component.Definition, types wrapped.Types) map[string]trait {
+func withDeclared(types native.Types) map[string]trait {
 	all := maps.Clone(declarations)
-	add := func(spec component.Spec, declared wrapped.Traits) {
-		can := spec.Capabilities
+	for _, declared := range types {
+		spec, can := declared.Spec, declared.Spec.Capabilities
 		for t, holds := range map[trait]bool{
 			losesReturned:                 spec.Kind == component.KindConsumer && !can.Requeues && !can.SenderWaits,
 			failsOutside:                  spec.Kind == component.KindService && !can.Pure && !native.IsContainer(spec), // its processors decide
@@ -74,12 +72,6 @@ func withDeclared(natives []component.Definition, types wrapped.Types) map[strin
 				all[spec.Name] |= t
 			}
 		}
-	}
-	for _, definition := range natives {
-		add(definition.Spec, wrapped.Traits{})
-	}
-	for _, t := range types {
-		add(t.Spec, t.Traits)
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,17 +17,12 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The engine retries a step only if that can help. Benthos does not classify its errors, so this file classifies them by the component's
-// type and the error's type or text.
+// The engine retries a step only if that can help. Registered components classify their errors where they arise. Benthos does not, so this
+// file classifies its errors by the type of the component and the type of the error.
 
-// declared returns the description of a native or a wrapped component, or the zero value for any other type.
+// declared returns the description of a native component, or the zero value for any other type.
 func (r *Runtime) declared(kind component.Kind, name string) component.Spec {
-	for _, definition := range r.config.Native {
-		if definition.Spec.Kind == kind && definition.Spec.Name == name {
-			return definition.Spec
-		}
-	}
-	found, _ := r.config.Wrapped.Find(kind, name)
+	found, _ := r.config.Native.Find(kind, name)
 	return found.Spec
 }
 
@@ -44,7 +40,7 @@ const (
 
 // processorReach returns the reach of a processor.
 func (r *Runtime) processorReach(node *yaml.Node) reach {
-	if r.is(failsOutside)(onlyKey(node)) {
+	if name := onlyKey(node); r.is(failsOutside)(name) && name != "cached" { // that has processors
 		return reachAll
 	}
 	if r.uses(node, "", map[string]bool{}, r.is(failsOutside)) {
@@ -55,14 +51,15 @@ func (r *Runtime) processorReach(node *yaml.Node) reach {
 
 // outputReach returns the reach of an output.
 func (r *Runtime) outputReach(node *yaml.Node) reach {
-	if r.Has(node, "reject") || r.Has(node, "reject_errored") || r.Has(node, "processors") {
+	if r.Has(node, "reject") || r.Has(node, "reject_errored") || r.Has(node, "processors") || r.Has(node, "strict_mode") {
 		return reachSome
 	}
 	return reachAll
 }
 
-// contentErrorTexts occur in the errors of mappings and interpolations that fail before anything is sent.
-var contentErrorTexts = []string{"failed assignment", "interpolation error", "rejecting due to failed processing"}
+// badCacheOption matches the error for an expression in the options of cache or dedupe, for which Benthos has no type. It is anchored, so
+// that no text of a message or a receiver can match.
+var badCacheOption = regexp.MustCompile(`^(key|value|ttl) interpolation error: `)
 
 // classify marks a failure that the message's content has caused.
 func (r reach) classify(err error) error {
@@ -76,11 +73,7 @@ func (r reach) isContentFault(err error) bool {
 	if r == reachNothing {
 		return !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 	}
-	text := err.Error()
-	if slices.ContainsFunc(contentErrorTexts, func(words string) bool { return strings.Contains(text, words) }) {
-		return true
-	}
-	return r == reachSome && !isExternal(err)
+	return !isExternal(err) && (r == reachSome || badCacheOption.MatchString(err.Error()))
 }
 
 // isExternal reports whether an error is about a server, a connection, a file or a deadline.
@@ -96,24 +89,24 @@ func isExternal(err error) bool {
 
 // partErrors returns which parts of a batch an output has refused, if the output reports that. index was taken from the batch before the
 // write.
-func partErrors(err error, index *service.Indexer, parts int, classify func(error) error) error {
+func partErrors(err error, index *service.Indexer, parts int, classify func(part int, err error) error) error {
 	batch, is := errors.AsType[*service.BatchError](err)
 	if !is || index == nil || batch.IndexedErrors() == 0 {
-		return classify(err)
+		return classify(0, err)
 	}
 	failed, seen := map[int]error{}, map[int]bool{}
 	batch.WalkMessagesIndexedBy(index, func(i int, _ *service.Message, err error) bool {
 		if seen[i] = true; err != nil {
-			failed[i] = classify(err)
+			failed[i] = classify(i, err)
 		}
 		return true
 	})
 	if len(failed) == 0 {
-		return classify(err)
+		return classify(0, err)
 	}
 	for i := range parts {
 		if !seen[i] { // the output says nothing of this part
-			failed[i] = classify(err)
+			failed[i] = classify(i, err)
 		}
 	}
 	return &component.PartErrors{Failed: failed}
@@ -131,13 +124,13 @@ func asBatchError(err error) error {
 			return whole
 		}
 	}
-	return &component.ContentError{Err: whole}
+	return message.PartlyDelivered(component.Content(whole))
 }
 
 // Catches reports whether a processor or an output, or a component inside of it, looks at the failures that parts carry.
 func (r *Runtime) Catches(node *yaml.Node) bool {
 	return r.uses(node, "", map[string]bool{}, r.is(handlesFailures)) ||
-		slices.ContainsFunc(r.withResources(node), asksForErrors)
+		slices.ContainsFunc(r.WithResources(node), asksForErrors)
 }
 
 // errorFunctions are the Bloblang functions that read the error of a part.
@@ -154,7 +147,10 @@ func asksForErrors(node *yaml.Node) bool {
 	return slices.ContainsFunc(node.Content, asksForErrors)
 }
 
-// mergesParts reports whether a processor, or one inside of it, makes one part of several.
-func (r *Runtime) mergesParts(node *yaml.Node) bool {
+// Merges reports whether a processor, or one inside of it, makes one part of several.
+func (r *Runtime) Merges(node *yaml.Node) bool {
 	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == "archive" || r.declared(component.KindService, key).Merges })
 }
+
+// SelfContained reports whether a processor works on the message alone.
+func (r *Runtime) SelfContained(node *yaml.Node) bool { return r.processorReach(node) == reachNothing }

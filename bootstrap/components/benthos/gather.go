@@ -75,9 +75,11 @@ func Batching(output *yaml.Node) (policy, rest *yaml.Node) {
 
 // WaitsForEver reports whether an output has a batching policy without a period inside of it, or in a resource. The workflow cannot gather
 // messages for that, so it may wait for more than the workflow has in flight.
-func (r *Runtime) WaitsForEver(output *yaml.Node) bool {
-	_, rest := Batching(output)
-	return slices.ContainsFunc(r.withResources(rest), func(node *yaml.Node) bool {
+func (r *Runtime) WaitsForEver(output *yaml.Node, isBranch bool) bool {
+	if !isBranch {
+		_, output = Batching(output)
+	}
+	return slices.ContainsFunc(r.WithResources(output), func(node *yaml.Node) bool {
 		for key, value := range within(node) {
 			if key.Value == "batching" && gathers(value) > 0 && !hasText(value, "period") {
 				return true

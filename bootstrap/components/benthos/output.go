@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,9 +33,9 @@ type Producer struct {
 	output           *stream // guarded by mu; nil when not open
 }
 
-// noStore occurs in the error of sync_response for a message that does not come from a request, or was replayed and so has lost its
-// request. Benthos does not export the error; a test checks the text.
-const noStore = "result store not found"
+// errNoStore is the error of sync_response for a message that does not come from a request, or was replayed and so has lost its request.
+// Benthos does not export it.
+var errNoStore = service.NewMessage(nil).AddSyncResponse()
 
 var _ ports.Producer = (*Producer)(nil)
 
@@ -103,7 +102,7 @@ func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
 	if err == nil {
 		return nil
 	}
-	if strings.Contains(err.Error(), noStore) {
+	if errors.Is(err, errNoStore) {
 		err = fmt.Errorf("%w: %w", ports.ErrNobodyWaits, err)
 	}
 	return fmt.Errorf("%s: produce: %w", p.path, err)
@@ -141,11 +140,26 @@ func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch)
 	case errors.Is(err, component.ErrNotSent):
 		return err
 	}
-	err = partErrors(err, w.index, batch.Parts(), p.traits.reach.classify)
-	if p.traits.failsWhole {
+	own, _ := message.Own(batch) // begin has checked the batch
+	err = partErrors(err, w.index, batch.Parts(), func(part int, err error) error { return p.classify(err, own.View(), part) })
+	if p.traits.failsWhole && !errors.Is(err, errNoStore) {
 		return asBatchError(err)
 	}
 	return withRefusals(err, w.receipts)
+}
+
+// classify returns the failure of one of the parts for the engine.
+func (p *Producer) classify(err error, parts service.MessageBatch, part int) error {
+	if err == nil || len(parts) == 0 {
+		return err
+	}
+	if errors.Is(err, parts[part].GetError()) { // reject_errored returns the failure of a service, which no further write removes
+		err = component.Content(err)
+	}
+	if err = p.traits.reach.classify(err); p.traits.spreads && component.IsContent(err) {
+		return message.PartlyDelivered(err)
+	}
+	return err
 }
 
 // dropSlice is how many parts a drop gets at a time. Benthos needs several hundred bytes for each part of a write.

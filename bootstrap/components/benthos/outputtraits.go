@@ -20,6 +20,8 @@ type outputTraits struct {
 	failsWhole bool
 	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
+	// spreads says that a receiver may have a part, or a piece of it, although the output reports a refusal.
+	spreads bool
 	// repacks says that it has an archive or an unarchive inside.
 	repacks bool
 	// drops says that the output is a drop and nothing else.
@@ -30,8 +32,9 @@ type outputTraits struct {
 func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	return outputTraits{
 		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: r.isWithdrawable(node), stopsOnCancel: r.stopsOnCancel(node),
-		failsWhole: r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
-		repacks:    r.mergesParts(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node), drops: onlyKey(node) == "drop",
+		spreads:    r.receiptUse(node) != message.NoReceipts || r.Has(node, "fallback") || slices.ContainsFunc(r.WithResources(node), changesParts),
+		failsWhole: r.Merges(node) || slices.ContainsFunc(r.WithResources(node), isSequential),
+		repacks:    r.Merges(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node), drops: onlyKey(node) == "drop",
 	}
 }
 

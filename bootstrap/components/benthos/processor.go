@@ -43,7 +43,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 		writes: processorWrites(node), maps: isMapping(node),
 		pure:          onlyMaps(node) || runtime.declared(component.KindService, onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
-		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node),
+		merges:        runtime.Merges(node), reach: runtime.processorReach(node),
 	}, nil
 }
 

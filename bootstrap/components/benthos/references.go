@@ -79,8 +79,8 @@ func (r *Runtime) needed(node *yaml.Node) (found []resource) {
 	return found
 }
 
-// withResources returns a component and the resources that it needs.
-func (r *Runtime) withResources(node *yaml.Node) []*yaml.Node {
+// WithResources returns a component and the resources that it needs.
+func (r *Runtime) WithResources(node *yaml.Node) []*yaml.Node {
 	nodes := []*yaml.Node{node}
 	for _, res := range r.needed(node) {
 		nodes = append(nodes, res.node)

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -23,11 +24,8 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/io"
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/nested"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -49,11 +47,9 @@ type Config struct {
 	// without one such a component is an error.
 	Mux    *httpserver.Mux
 	Served bool
-	// Native are registered services that run as processors; see package native.
-	Native []component.Definition
-	// Wrapped are the other registered components that Benthos knows. Both get Env.
-	Wrapped wrapped.Types
-	Env     component.Env
+	// Native are the registered components that Benthos knows. They get Env.
+	Native native.Types
+	Env    component.Env
 	// Registry has the types that cannot be nested in Benthos components. It may be nil.
 	Registry *component.Registry
 	// Extend, if not nil, replaces some Benthos components with this project's.
@@ -81,8 +77,8 @@ type Runtime struct {
 // NewRuntime returns a Runtime; nothing is started. In a reload, before is the Runtime of the previous file, whose resources are taken
 // over; else it is nil.
 func NewRuntime(config Config, before *Runtime) *Runtime {
-	r := &Runtime{config: config, plain: service.NewEnvironment(), users: 1, traits: withDeclared(config.Native, config.Wrapped)}
-	if err := errors.Join(native.Register(r.plain, config.Env, config.Native...), config.Wrapped.Register(r.plain, config.Env)); err != nil {
+	r := &Runtime{config: config, plain: service.NewEnvironment(), users: 1, traits: withDeclared(config.Native)}
+	if err := config.Native.Register(r.plain, config.Env); err != nil {
 		panic(fmt.Sprintf("add components: %v", err)) // only a description could be wrong
 	}
 	if config.Extend != nil {
@@ -102,7 +98,7 @@ func NewRuntime(config Config, before *Runtime) *Runtime {
 	r.running = r.plain.Clone()
 	var err error
 	r.guards, err = guard.NewRewriter(r.running, Files(config.Dir))
-	if err := errors.Join(err, addPlugins(r.running, r.shared.figures), nested.Register(r.running)); err != nil {
+	if err := errors.Join(err, addPlugins(r.running, r.shared.figures), native.RegisterPlaceholder(r.running)); err != nil {
 		panic(fmt.Sprintf("add plugins: %v", err)) // as above
 	}
 	if first {
@@ -212,10 +208,8 @@ func (r *Runtime) releaseLocked(ctx context.Context) error {
 	return host.stop(ctx, closeTimeout)
 }
 
-// Guard returns a producer that refuses the parts that the one with this configuration would misread.
-func (r *Runtime) Guard(producer ports.Producer, node *yaml.Node) ports.Producer {
-	return guard.Producer(producer, node, Files(r.config.Dir), r.Catches(node))
-}
+// Files returns the file system from which components read.
+func (r *Runtime) Files() fs.FS { return Files(r.config.Dir) }
 
 // guarded returns the configuration of a component in a section of a stream, with guards for what is inside of it.
 func (r *Runtime) guarded(section string, node *yaml.Node) *yaml.Node {

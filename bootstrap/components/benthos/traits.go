@@ -1,6 +1,7 @@
 package benthos
 
 import (
+	"iter"
 	"slices"
 
 	"gopkg.in/yaml.v3"
@@ -52,7 +53,7 @@ func (r *Runtime) reads(node *yaml.Node, t trait) bool {
 
 // Answers reports whether a processor or an output, or a component inside of it, answers a request.
 func (r *Runtime) Answers(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, r.is(answersSender)) || slices.ContainsFunc(r.withResources(node), propagates)
+	return r.uses(node, "", map[string]bool{}, r.is(answersSender)) || slices.ContainsFunc(r.WithResources(node), propagates)
 }
 
 func propagates(node *yaml.Node) (enabled bool) {
@@ -96,4 +97,39 @@ func (r *Runtime) uses(node *yaml.Node, except string, seen map[string]bool, is 
 		}
 	}
 	return false
+}
+
+// freeKeys have mappings whose keys the user chooses.
+var freeKeys = []string{"headers", "fields", "metadata", "labels", "env", "tags", "extra_headers", "init_values", "pattern_definitions", "claims", "endpoint_params"}
+
+// within yields the keys and values of a component, and of all components inside of it.
+func within(node *yaml.Node) iter.Seq2[*yaml.Node, *yaml.Node] {
+	return func(yield func(key, value *yaml.Node) bool) { walk(node, yield) }
+}
+
+// OptionsOf returns the options of each component of this type in a resolved node.
+func OptionsOf(name string, node *yaml.Node) (options []*yaml.Node) {
+	for key, value := range within(node) {
+		if key.Value == name && value.Kind == yaml.MappingNode {
+			options = append(options, value)
+		}
+	}
+	return options
+}
+
+// walk returns false if yield has ended the iteration.
+func walk(node *yaml.Node, yield func(key, value *yaml.Node) bool) bool {
+	for key, value := range document.Pairs(node) {
+		if !yield(key, value) || !slices.Contains(freeKeys, key.Value) && !walk(value, yield) {
+			return false
+		}
+	}
+	if node != nil && node.Kind == yaml.SequenceNode {
+		for _, child := range node.Content {
+			if !walk(child, yield) {
+				return false
+			}
+		}
+	}
+	return true
 }

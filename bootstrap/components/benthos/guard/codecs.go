@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 )
 
 // scanningInputs are the inputs, and the option of http_client, that split a stream into lines unless they have a scanner or a codec.
@@ -41,19 +43,19 @@ func guardScanners(key string, node *yaml.Node) *yaml.Node {
 // wrapped. One without an equivalent stays, and Received checks its results.
 func withScanner(options *yaml.Node) *yaml.Node {
 	scanner := mapping("lines", mapping())
-	if codec := option(options, "codec"); codec != nil {
-		limit := option(options, "max_buffer")
+	if codec := document.Value(options, "codec"); codec != nil {
+		limit := document.Value(options, "max_buffer")
 		if limit == nil || limit.Value == "0" {
 			limit = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: "1000000"} // the default of max_buffer
 		}
 		scanner = scannerOf(codec.Value, limit)
-	} else if option(options, "scanner") != nil {
+	} else if document.Value(options, "scanner") != nil {
 		return options
 	}
 	if scanner == nil {
 		return options
 	}
-	out := without(options, "codec", "scanner")
+	out := document.Omit(options, "codec", "scanner")
 	out.Content = append(out.Content, scalar("scanner"), scanner)
 	return out
 }

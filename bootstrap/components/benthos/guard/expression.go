@@ -3,7 +3,6 @@ package guard
 import (
 	"io/fs"
 	"regexp"
-	"strings"
 	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -62,51 +61,4 @@ func (e *expression) parse(files fs.FS) {
 	environment := bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) { return fs.ReadFile(files, name) })
 	e.trial, _ = environment.Parse(namedCounter.ReplaceAllString(e.text, "${0}trial of ")) // see trial
 	e.replaces = replacesRoot(e.text)
-}
-
-// span is where the expression of an interpolation is in a text.
-type span struct{ start, end int }
-
-// interpolations finds the expressions between "${!" and "}" in a text. An expression can have braces of its own, so it ends at the first
-// brace before which it is complete.
-func interpolations(text string) (found []span) {
-	for at := 0; ; {
-		next := strings.Index(text[at:], "${!")
-		if next < 0 {
-			return found
-		}
-		at += next + len("${!")
-		for end := at; end < len(text); end++ {
-			if text[end] != '}' {
-				continue
-			}
-			if inside := text[at:end]; !strings.ContainsAny(inside, `{"#`) || isExpression(inside) {
-				found, at = append(found, span{at, end}), end
-				break
-			}
-		}
-	}
-}
-
-func isExpression(text string) bool {
-	_, err := bloblang.GlobalEnvironment().Deactivated().Parse("root = (" + text + ")")
-	return err == nil
-}
-
-// plainValue matches an expression that only names a field or one metadata value. The step that has made the value has checked it.
-var plainValue = regexp.MustCompile(`^\s*(@?[\w.]+|\w+\(("[^"]+")\)|(content|error|uuid_v4|now|timestamp_\w+|counter|batch_index)\(\))\s*$`)
-
-// checkInterpolations returns a text whose interpolations fail for a value that JSON cannot hold. Benthos would write NaN, or null in
-// place of a whole object.
-func checkInterpolations(text string) string {
-	var out strings.Builder
-	done := 0
-	for _, at := range interpolations(text) {
-		inside := text[at.start:at.end]
-		if replaced := "(" + inside + ")." + message.CheckedMethod + "()"; !plainValue.MatchString(inside) && isExpression(replaced) {
-			out.WriteString(text[done:at.start] + replaced)
-			done = at.end
-		}
-	}
-	return out.String() + text[done:]
 }

@@ -14,6 +14,8 @@ package guard
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 
@@ -21,6 +23,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Guard checks what one component reads and makes. It is safe for concurrent use.
@@ -46,7 +49,7 @@ func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch
 	if len(given) > chunkSize && g.perPart && !g.wholeBatch {
 		return g.runInChunks(ctx, p, given)
 	}
-	refused := g.refusals(given)
+	refused := g.Refusals(given)
 	if len(refused) == 0 {
 		return g.run(ctx, p, given)
 	}
@@ -155,8 +158,8 @@ func (g *Guard) fail(m *service.Message, reason error) *service.Message {
 	return m
 }
 
-// refusals returns, by index, why the component must not get a part. It prepares the other parts for it.
-func (g *Guard) refusals(given service.MessageBatch) (refused map[int]error) {
+// Refusals returns, by index, why the component must not get a part. It prepares the other parts for it.
+func (g *Guard) Refusals(given service.MessageBatch) (refused map[int]error) {
 	for i, m := range given {
 		if err := g.refusal(m); err != nil {
 			if refused == nil {
@@ -237,10 +240,25 @@ func (g *Guard) run(ctx context.Context, p Processor, given service.MessageBatch
 // escalate treats a part that the processor has failed because of its encoding like one that the guard has failed.
 func (g *Guard) escalate(m *service.Message) *service.Message {
 	reason := m.GetError()
-	if reason == nil || !isAboutEncoding(reason) || message.IsUnreadable(m) {
+	if !errors.Is(reason, charset.ErrNotUTF8) || message.IsUnreadable(m) {
 		return m
 	}
 	m = m.Copy()
 	m.SetError(nil)
 	return g.fail(m, reason)
 }
+
+// contentError marks a refusal as one that a retry cannot help, also if the component sends the part to a server.
+func contentError(reason error) error { return &component.ContentError{Err: reason} }
+
+// otherPartError is the failure of a valid part whose result would depend on a refused one.
+type otherPartError struct {
+	number int
+	reason error
+}
+
+func (e *otherPartError) Error() string {
+	return fmt.Sprintf("the step needs all parts, and cannot read part %d: %v", e.number, e.reason)
+}
+
+func (e *otherPartError) Unwrap() error { return e.reason }

@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // The names in a rewritten configuration: {understudy_guard: {guard: 0, guarded: {mapping: ...}}}.
@@ -51,7 +52,7 @@ func (r *Rewriter) Processor(node *yaml.Node) *yaml.Node { return r.rewrite("", 
 // Resource guards a processor resource and the processors inside of it.
 func (r *Rewriter) Resource(node *yaml.Node) *yaml.Node {
 	out := r.wrap(r.Processor(node), ForProcessor(node, r.files))
-	out.Content = append(out.Content, scalar("label"), option(node, "label"))
+	out.Content = append(out.Content, scalar("label"), document.Value(node, "label"))
 	return out
 }
 
@@ -70,9 +71,6 @@ func (r *Rewriter) Output(node *yaml.Node, catches bool) *yaml.Node {
 // Benthos and so has no processors.
 func Interpolations(node *yaml.Node) *yaml.Node { return new(Rewriter).rewrite("", node, position{}) }
 
-// CheckedText is Interpolations for one text.
-func CheckedText(text string) string { return checkInterpolations(text) }
-
 // literalKeys are options that may have "${!" in them without being interpolated.
 var literalKeys = []string{"args", "query", "schema", "expressions", "init_values", "env", "password", "secret"}
 
@@ -83,7 +81,7 @@ func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node 
 	}
 	out := *node
 	if node.Kind == yaml.ScalarNode && !isMappingKey(key) {
-		out.Value = checkInterpolations(node.Value)
+		out.Value = message.CheckInterpolations(node.Value)
 	}
 	if isProcessorList(key, node) {
 		return r.list(node, at, false)
@@ -107,9 +105,9 @@ func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node 
 // processorsOf rewrites the option processors of a component. The component's own expressions may read what the last processor has made,
 // so they get a guard at the end of the list.
 func (r *Rewriter) processorsOf(component, list *yaml.Node, at position) *yaml.Node {
-	out := r.list(list, at, option(component, "request_map") != nil)
+	out := r.list(list, at, document.Value(component, "request_map") != nil)
 	last := &Guard{files: r.files, beforeOutput: at.beforeOutput}
-	if resultMap := option(component, "result_map"); resultMap != nil {
+	if resultMap := document.Value(component, "result_map"); resultMap != nil {
 		last.addScalar("mapping", resultMap)
 	} else if kind, options := typeOf(component); at.beforeOutput && isOutputOnly(kind) {
 		last.addOutput(kind, options, false)
@@ -199,16 +197,4 @@ func mapping(pairs ...any) *yaml.Node {
 		out.Content = append(out.Content, node)
 	}
 	return out
-}
-
-// without returns a copy of a mapping without some keys.
-func without(node *yaml.Node, keys ...string) *yaml.Node {
-	out := *node
-	out.Content = nil
-	for key, value := range document.Pairs(node) {
-		if !slices.Contains(keys, key.Value) {
-			out.Content = append(out.Content, key, value)
-		}
-	}
-	return &out
 }

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // traits describe how a component treats content. They are read from its configuration, and do not include the processors inside of it.
@@ -36,6 +37,15 @@ func ForProcessor(node *yaml.Node, files fs.FS) *Guard {
 	return g
 }
 
+// ForChecks returns the guard for the checks of a switch.
+func ForChecks(checks []*yaml.Node, files fs.FS) *Guard {
+	g := &Guard{files: files}
+	for _, check := range checks {
+		g.addScalar("check", check)
+	}
+	return g
+}
+
 // addProcessor adds the traits of a processor. The list is that of Benthos v4.60.0; TestEveryServiceHasASample reports a new processor.
 func (t *traits) addProcessor(node *yaml.Node) {
 	kind, options := typeOf(node)
@@ -46,11 +56,11 @@ func (t *traits) addProcessor(node *yaml.Node) {
 	case "mutation", "branch":
 		t.overwrites = true
 	case "workflow":
-		path := option(options, "meta_path")
+		path := document.Value(options, "meta_path")
 		t.overwrites, t.readsJSON = true, path == nil || path.Value != ""
 	case "jq":
 		raw := false
-		if value := option(options, "raw"); value != nil {
+		if value := document.Value(options, "raw"); value != nil {
 			_ = value.Decode(&raw) // the configuration has been checked
 		}
 		t.overwrites, t.sharesConstants, t.readsText, t.readsJSON = true, true, raw, !raw
@@ -64,7 +74,7 @@ func (t *traits) addProcessor(node *yaml.Node) {
 	case "grok", "parse_log":
 		t.overwrites, t.readsText = true, true
 	case "archive":
-		format := option(options, "format")
+		format := document.Value(options, "format")
 		t.wholeBatch, t.readsJSON = true, format != nil && format.Value == "json_array"
 	case "insert_part":
 		t.wholeBatch = true
@@ -75,8 +85,8 @@ func (t *traits) addProcessor(node *yaml.Node) {
 // addOutput adds the traits of an output and of the outputs inside of it. Where there are processors, only the first one gets the content
 // as it is now. It is left out if the output handles failed parts itself.
 func (t *traits) addOutput(key string, node *yaml.Node, catches bool) {
-	for _, holder := range []*yaml.Node{node, option(node, "batching")} {
-		if list := option(holder, "processors"); isProcessorList("processors", list) {
+	for _, holder := range []*yaml.Node{node, document.Value(node, "batching")} {
+		if list := document.Value(holder, "processors"); isProcessorList("processors", list) {
 			if !catches {
 				var first traits
 				first.addProcessor(list.Content[0])
@@ -117,8 +127,8 @@ func (t *traits) addScalar(key string, node *yaml.Node) {
 		// A result_map reads the result of a branch, not the part.
 		found = append(found, &expression{text: node.Value, reads: key != "result_map", mutates: key == "mutation" || key == "result_map"})
 	default:
-		for _, at := range interpolations(node.Value) {
-			found = append(found, &expression{text: "root.value = (" + node.Value[at.start:at.end] + ")", reads: true})
+		for _, at := range message.Interpolations(node.Value) {
+			found = append(found, &expression{text: "root.value = (" + node.Value[at.Start:at.End] + ")", reads: true})
 		}
 	}
 	for _, e := range found {
@@ -149,16 +159,6 @@ func typeOf(node *yaml.Node) (kind string, options *yaml.Node) {
 		}
 	}
 	return kind, options
-}
-
-// option returns the value of a key, or nil.
-func option(node *yaml.Node, name string) *yaml.Node {
-	for key, value := range document.Pairs(node) {
-		if key.Value == name {
-			return value
-		}
-	}
-	return nil
 }
 
 // userKeyed are the options whose keys the user chooses, so that a key inside does not identify its value.

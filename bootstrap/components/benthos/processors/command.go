@@ -116,11 +116,11 @@ func (c *command) process(ctx context.Context, m *service.Message) (service.Mess
 func (c *command) commandFor(m *service.Message) (run child.Command, err error) {
 	run.Launcher = c.launcher
 	if run.Name, err = c.name.TryString(m); err != nil {
-		return run, fmt.Errorf("name interpolation error: %w", err)
+		return run, component.Content(fmt.Errorf("name interpolation error: %w", err))
 	}
 	if c.args != nil {
 		if run.Args, err = c.arguments(m); err != nil {
-			return run, err
+			return run, component.Content(err)
 		}
 	}
 	run.Input, err = m.AsBytes()
@@ -162,7 +162,7 @@ func (c *command) arguments(m *service.Message) ([]string, error) {
 // failure returns the error of a run, marked as a content fault or as temporary.
 func (c *command) failure(ctx context.Context, result child.Result, err error) error {
 	if limit, exceeded := errors.AsType[*budget.LimitError](result.Killed); exceeded {
-		return fmt.Errorf("execution error: the program writes too much: %w", limit)
+		return fmt.Errorf("execution error: the program writes too much: %w", component.Content(limit))
 	}
 	err = fmt.Errorf("execution error: %w: %s", err, result.Stderr[:min(len(result.Stderr), maxQuotedStderr)])
 	var content bool

@@ -33,7 +33,7 @@ func must[T any](value T, err error) T {
 
 func ours() *service.Environment {
 	environment := service.NewEnvironment()
-	return must(environment, errors.Join(processors.Register(environment), native.Register(environment, component.Env{}, processors.Command())))
+	return must(environment, errors.Join(processors.Register(environment), native.TypesOf(processors.Command()).Register(environment, component.Env{})))
 }
 
 func processor(t *testing.T, environment *service.Environment, config string) *service.OwnedProcessor {

@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +21,8 @@ type object = map[string]any
 func Schema(entries []Entry, server []component.Option) map[string]any {
 	definitions := fileDefinitions(server)
 	definitions["variable"] = object{"type": "string", "pattern": `\$\{`}
+	branch := object{"label": scalar, "processors": listOf(ref(string(TypeProcessor)))}
+	definitions[string(typeBranch)] = mapping(branch)
 	for kind, inner := range map[component.Kind]component.Type{
 		component.KindConsumer: TypeInput, component.KindService: TypeProcessor, component.KindProducer: TypeOutput,
 	} {
@@ -34,7 +38,13 @@ func Schema(entries []Entry, server []component.Option) map[string]any {
 				continue
 			}
 			name := string(kind) + "." + entry.Name
-			definitions[name] = described(valueSchema(component.Option{Type: entry.Value, Options: entry.Options}, !entry.Benthos), entry.Summary)
+			value := component.Option{Type: entry.Value, Options: entry.Options}
+			if kind == component.KindProducer {
+				if branch[entry.Name] = ref(name); entry.Name == "switch" || entry.Name == "fallback" {
+					value = withBranches(value)
+				}
+			}
+			definitions[name] = described(valueSchema(value, !entry.Benthos), entry.Summary)
 			step[entry.Name], alternatives = ref(name), append(alternatives, object{"required": []string{entry.Name}})
 			if entry.Benthos || kind == component.KindService {
 				nested[entry.Name] = ref(name)
@@ -47,6 +57,19 @@ func Schema(entries []Entry, server []component.Option) map[string]any {
 	root := mapping(object{"adapter": ref("adapter"), "tests": object{"description": "Tests of services, for bootstrap test."}}, "adapter")
 	root["$schema"], root["title"], root["definitions"] = "http://json-schema.org/draft-07/schema#", "Understudy adapter file", definitions
 	return root
+}
+
+// typeBranch is a producer inside switch, fallback or all.
+const typeBranch component.Type = "branch"
+
+// withBranches returns an option that takes any producer where Benthos takes its outputs.
+func withBranches(option component.Option) component.Option {
+	option.Type = cmp.Or(map[component.Type]component.Type{TypeOutput: typeBranch, TypeOutput + "s": TypeProducers}[option.Type], option.Type)
+	option.Options = slices.Clone(option.Options)
+	for i, inner := range option.Options {
+		option.Options[i] = withBranches(inner)
+	}
+	return option
 }
 
 // scalar is any text. YAML makes a number or a boolean of some texts.
@@ -132,10 +155,12 @@ func valueSchema(option component.Option, strict bool) object {
 		return schema
 	case component.TypeObjects:
 		return orVariable(listOf(optionsSchema(option.Options, strict)))
-	case TypeInput, TypeProcessor, TypeOutput:
+	case TypeInput, TypeProcessor, TypeOutput, typeBranch:
 		return ref(string(option.Type))
-	case TypeInput + "s", TypeProcessor + "s", TypeOutput + "s", TypeProducers:
+	case TypeInput + "s", TypeProcessor + "s", TypeOutput + "s":
 		return listOf(ref(strings.TrimSuffix(string(option.Type), "s")))
+	case TypeProducers:
+		return listOf(ref(string(typeBranch)))
 	case TypeAny:
 		return object{}
 	}

@@ -2,6 +2,7 @@ package document
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -151,4 +152,32 @@ func Pairs(node *yaml.Node) func(yield func(key, value *yaml.Node) bool) {
 			}
 		}
 	}
+}
+
+// Value returns the value of a key in a mapping, or nil.
+func Value(node *yaml.Node, name string) *yaml.Node {
+	for key, value := range Pairs(node) {
+		if key.Value == name {
+			return value
+		}
+	}
+	return nil
+}
+
+// Flag reports whether the value of a key is true.
+func Flag(node *yaml.Node, name string) (set bool) {
+	value := Value(node, name)
+	return value != nil && value.Decode(&set) == nil && set
+}
+
+// Omit returns a copy of a mapping without some keys.
+func Omit(node *yaml.Node, keys ...string) *yaml.Node {
+	out := *node
+	out.Content = nil
+	for key, value := range Pairs(node) {
+		if !slices.Contains(keys, key.Value) {
+			out.Content = append(out.Content, key, value)
+		}
+	}
+	return &out
 }

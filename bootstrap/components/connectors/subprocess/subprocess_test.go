@@ -17,7 +17,7 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/subprocess"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -32,7 +32,7 @@ func must(t *testing.T, err error) {
 func ours(t *testing.T) *service.Environment {
 	t.Helper()
 	environment := service.NewEnvironment()
-	types := wrapped.Types{{Definition: subprocess.Consumer()}, {Definition: subprocess.Service()}, {Definition: subprocess.Producer()}}
+	types := native.Types{{Definition: subprocess.Consumer()}, {Definition: subprocess.Service()}, {Definition: subprocess.Producer()}}
 	must(t, types.Register(environment, component.Env{}))
 	return environment
 }

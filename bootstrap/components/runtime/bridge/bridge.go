@@ -19,6 +19,8 @@ type Instance struct {
 	Config *component.Config
 	// Unnamed drops the ids of a consumer's deliveries. See message.Request.
 	Unnamed bool
+	// Key is the steptree.Identity.Key of a nested step, and "" for a step of the workflow itself.
+	Key string
 
 	env         component.Env
 	expressions []evaluator

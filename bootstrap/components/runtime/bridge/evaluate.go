@@ -12,7 +12,6 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -96,7 +95,7 @@ func parseTemplate(text string, notNull bool) (*service.InterpolatedString, erro
 			text = strict
 		}
 	}
-	return service.NewInterpolatedString(guard.CheckedText(text))
+	return service.NewInterpolatedString(message.CheckInterpolations(text))
 }
 
 func templateEvaluator(option string, template *service.InterpolatedString) evaluator {

@@ -11,20 +11,54 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Member is a producer in the list of one with Spec.HasMembers.
+// Member is a branch of another producer.
 type Member struct {
 	ports.Producer
 	// Type is the type of the component.
 	Type string
 }
 
+// Members are the branches of one producer. They have the methods of a ports.Producer, except Produce.
+type Members []Member
+
+// Open opens all or none.
+func (all Members) Open(ctx context.Context) error {
+	for i, member := range all {
+		if err := member.Open(ctx); err != nil {
+			return errors.Join(err, all[:i].Close(ctx))
+		}
+	}
+	return nil
+}
+
+// Close closes all.
+func (all Members) Close(ctx context.Context) (err error) {
+	for _, member := range all {
+		err = errors.Join(err, member.Close(ctx))
+	}
+	return err
+}
+
+// Idempotent reports whether all are.
+func (all Members) Idempotent() bool {
+	return !slices.ContainsFunc(all, func(member Member) bool { return !member.Idempotent() })
+}
+
+// Unconnected joins the reasons of those without a connection.
+func (all Members) Unconnected() (err error) {
+	for _, member := range all {
+		err = errors.Join(err, member.Unconnected())
+	}
+	return err
+}
+
 // ProducerOf returns the port of a producer with Spec.HasMembers. It takes over the members.
-func (in *Instance) ProducerOf(members []Member) ports.Producer { return &group{port{in}, members} }
+func (in *Instance) ProducerOf(members Members) ports.Producer { return &group{port{in}, members} }
 
 // group is a producer together with its members. It is safe for concurrent use.
 type group struct {
 	port
-	members []Member
+	members Members
 }
 
 // Open opens all or none.
@@ -32,37 +66,25 @@ func (g *group) Open(ctx context.Context) error {
 	if err := g.port.Open(ctx); err != nil {
 		return err
 	}
-	for i, member := range g.members {
-		if err := member.Open(ctx); err != nil {
-			return errors.Join(err, g.closeWith(ctx, g.members[:i]))
-		}
+	if err := g.members.Open(ctx); err != nil {
+		return errors.Join(err, g.port.Close(ctx))
 	}
 	return nil
 }
 
 // Close implements ports.Producer.
-func (g *group) Close(ctx context.Context) error { return g.closeWith(ctx, g.members) }
-
-func (g *group) closeWith(ctx context.Context, members []Member) error {
-	errs := []error{g.port.Close(ctx)}
-	for _, member := range members {
-		errs = append(errs, member.Close(ctx))
-	}
-	return errors.Join(errs...)
+func (g *group) Close(ctx context.Context) error {
+	return errors.Join(g.port.Close(ctx), g.members.Close(ctx))
 }
 
 // Idempotent implements ports.Producer.
 func (g *group) Idempotent() bool {
-	return g.capabilities().RemovesDuplicates && !slices.ContainsFunc(g.members, func(member Member) bool { return !member.Idempotent() })
+	return g.capabilities().RemovesDuplicates && g.members.Idempotent()
 }
 
-// Unconnected returns why there is no connection, or nil.
+// Unconnected implements ports.Producer.
 func (g *group) Unconnected() error {
-	errs := []error{g.port.Unconnected()}
-	for _, member := range g.members {
-		errs = append(errs, member.Producer.Unconnected())
-	}
-	return errors.Join(errs...)
+	return errors.Join(g.port.Unconnected(), g.members.Unconnected())
 }
 
 // Produce implements ports.Producer. The receipts stay with the parts as long as the message stays with its worker.
@@ -98,17 +120,10 @@ func (g *group) Produce(ctx context.Context, batch ports.Batch) error {
 // withReceipts marks the refusal of parts that a member has accepted.
 func withReceipts(err error, receipts ...*component.Receipt) error {
 	if component.IsContent(err) && slices.ContainsFunc(receipts, func(receipt *component.Receipt) bool { return receipt.Accepted > 0 }) {
-		return &partlyDeliveredError{err}
+		return message.PartlyDelivered(err)
 	}
 	return err
 }
-
-type partlyDeliveredError struct{ error }
-
-func (e *partlyDeliveredError) Unwrap() error { return e.error }
-
-// PartlyDelivered makes the engine mark an operator's retry as a possible duplicate.
-func (*partlyDeliveredError) PartlyDelivered() bool { return true }
 
 type groupCallKey struct{ in *Instance }
 
@@ -158,21 +173,17 @@ func (m calledMember) Produce(ctx context.Context, parts []*component.Message) e
 
 // batchOf returns the engine's messages for some parts of the call, so that they keep their parsed content, stream and place.
 func (c *groupCall) batchOf(parts []*component.Message) (ports.Batch, error) {
-	removed, suffixes := map[int][]ports.Batch{}, make([]string, 0, len(parts))
+	indexes, suffixes := make([]int, 0, len(parts)), make([]string, 0, len(parts))
 	for i, key := range c.keys {
 		if next := len(suffixes); next < len(parts) && parts[next] != nil && parts[next].Origin == i && strings.HasPrefix(parts[next].Key, key) {
-			suffixes = append(suffixes, parts[next].Key[len(key):])
-		} else {
-			removed[i] = nil
+			indexes, suffixes = append(indexes, i), append(suffixes, parts[next].Key[len(key):])
 		}
 	}
 	if len(suffixes) < len(parts) {
 		return nil, c.group.misuse("passed a member a part that is not of this call, is out of order or has a replaced key")
 	}
-	own, _ := message.Own(c.batch.Copy()) // Records has checked the batch
-	if len(removed) > 0 {
-		own.Replace(removed)
-	}
+	whole, _ := message.Own(c.batch) // Records has checked the batch
+	own := whole.Select(c.group, indexes)
 	if parts[0].PossibleDuplicate {
 		own.SetMeta(ports.MetaPossibleDuplicate, "true")
 	} else if own.Meta(ports.MetaPossibleDuplicate) != "" {

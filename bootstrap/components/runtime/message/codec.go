@@ -190,7 +190,7 @@ func unmarshalPart(part *mirrorv1.PayloadPart) (*service.Message, error) {
 		}
 	}
 	if part.GetFailed() {
-		message.SetError(errors.New(string(part.GetError())))
+		message.SetError(restoreError(string(part.GetError())))
 	}
 	if part.GetPlace() > 0 {
 		message = withValue(message, placeKey{}, place{int(part.GetPlace()) - 1, int(part.GetPlaces())})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -83,7 +84,7 @@ func Trial(m *service.Message) (trial *service.Message, parses bool) {
 // encoding is left out: the XML steps decode it, so they have failed for another reason.
 func ExplainEncoding(m *service.Message) {
 	failure := m.GetError()
-	if failure == nil || !m.HasBytes() || strings.Contains(failure.Error(), charset.Remedy) {
+	if failure == nil || !m.HasBytes() || errors.Is(failure, charset.ErrNotUTF8) {
 		return
 	}
 	content, _ := m.AsBytes() // it has bytes
@@ -91,9 +92,14 @@ func ExplainEncoding(m *service.Message) {
 		return
 	}
 	if odd := charset.Describe(bytes.TrimPrefix(content, []byte(charset.BOM))); odd != "" {
-		m.SetError(fmt.Errorf("%w; the encoding may be the cause: %s; %s", failure, odd, charset.Remedy))
+		m.SetError(encodingError{fmt.Errorf("%w; the encoding may be the cause: %s; %s", failure, odd, charset.Remedy)})
 	}
 }
+
+// encodingError is a failure that matches charset.ErrNotUTF8.
+type encodingError struct{ error }
+
+func (e encodingError) Unwrap() []error { return []error{e.error, charset.ErrNotUTF8} }
 
 // refusedKey is the key of the mark that Refuse sets.
 type refusedKey struct{}

@@ -48,7 +48,8 @@ func (b *Batch) ExtendKeys(suffixes []string) {
 	b.messages = slices.Clone(b.messages)
 	for i, suffix := range suffixes {
 		if suffix != "" {
-			b.messages[i] = withValue(b.messages[i], extensionKey{}, suffix)
+			before, _ := b.messages[i].Context().Value(extensionKey{}).(string)
+			b.messages[i] = withValue(b.messages[i], extensionKey{}, before+suffix)
 		}
 	}
 }

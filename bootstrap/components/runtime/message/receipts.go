@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -53,6 +54,18 @@ const (
 // Receipts are those of the parts of one batch, in their order.
 type Receipts []*receipts
 
+// shelf has the records of one part for a producer and all of its branches, by producer. Branches get copies of the part, which would not
+// keep a record until the next attempt.
+type shelf struct{ sync.Map }
+
+// branchKey is the key of the shelf in such a copy.
+type branchKey struct{}
+
+func shelfOf(producer any, m *service.Message) *shelf {
+	found, _ := cmp.Or(m.Context().Value(branchKey{}), m.Context().Value(receiptsKey{producer})).(*shelf)
+	return found
+}
+
 // Records returns the record that a producer keeps with each part of a batch, and attaches a new one to a part that has none.
 func Records[T any](producer any, batch ports.Batch, create func() *T) ([]*T, error) {
 	own, err := Own(batch)
@@ -61,13 +74,28 @@ func Records[T any](producer any, batch ports.Batch, create func() *T) ([]*T, er
 	}
 	messages, all := slices.Clone(own.messages), make([]*T, len(own.messages)) // the old list may be that of a snapshot
 	for i, m := range messages {
-		if all[i], _ = m.Context().Value(receiptsKey{producer}).(*T); all[i] == nil {
-			all[i] = create()
-			messages[i] = withValue(m, receiptsKey{producer}, all[i])
+		records := shelfOf(producer, m)
+		if records == nil {
+			records = &shelf{}
+			messages[i] = withValue(m, receiptsKey{producer}, records)
 		}
+		record, _ := records.LoadOrStore(producer, create())
+		all[i] = record.(*T)
 	}
 	own.messages = messages
 	return all, nil
+}
+
+// Select returns copies of some parts for a branch of a producer that has called Records. They keep their places, and another goroutine may
+// use them.
+func (b *Batch) Select(producer any, indexes []int) *Batch {
+	b.shared = true // see LendRange
+	selected := &Batch{messages: make(service.MessageBatch, len(indexes)), sharesParsed: true}
+	for at, i := range indexes {
+		index, total := b.Place(i)
+		selected.messages[at] = withValue(withValue(b.messages[i].Copy(), placeKey{}, place{index, total}), branchKey{}, shelfOf(producer, b.messages[i]))
+	}
+	return selected
 }
 
 // LendWithReceipts is Lend for a producer that has several outputs, or repeats its writes.
@@ -130,7 +158,7 @@ func (all Receipts) TakeRefusals() map[int]error {
 		r.mu.Lock()
 		for output, refusal := range r.byOutput {
 			if refusal != nil {
-				refusals[i] = refusal
+				refusals[i] = PartlyDelivered(refusal) // other outputs, or earlier writes, may have delivered it
 				delete(r.byOutput, output)
 			}
 		}

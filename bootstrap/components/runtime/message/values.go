@@ -2,7 +2,6 @@ package message
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -54,10 +53,13 @@ func parseAfterBOM(m *service.Message, content []byte) (any, error) {
 
 // valueError describes a value that JSON cannot hold.
 type valueError struct {
+	cause error
 	// path leads to the value, the innermost key first.
 	path   []string
 	reason string
 }
+
+func (e *valueError) Unwrap() error { return e.cause }
 
 func (e *valueError) Error() string {
 	path := slices.Clone(e.path)
@@ -84,7 +86,7 @@ func checkValue(value any) *valueError {
 	case nil, bool, int, int64, uint64, []byte, json.Number:
 	case string:
 		if !utf8.ValidString(value) {
-			return &valueError{reason: "the string is not UTF-8; " + charset.Remedy + `; for binary data use encode("base64"); ` +
+			return &valueError{cause: charset.ErrNotUTF8, reason: "the string is not UTF-8; " + charset.Remedy + `; for binary data use encode("base64"); ` +
 				`slice() counts bytes and can cut a character, so use split("").slice(0, 35).join() for text`}
 		}
 	case float64:
@@ -94,7 +96,7 @@ func checkValue(value any) *valueError {
 	case map[string]any:
 		for key, inner := range value {
 			if !utf8.ValidString(key) {
-				return &valueError{reason: "a key is not UTF-8; " + charset.Remedy}
+				return &valueError{cause: charset.ErrNotUTF8, reason: "a key is not UTF-8; " + charset.Remedy}
 			}
 			if err := checkValue(inner); err != nil {
 				err.path = append(err.path, key)
@@ -201,19 +203,4 @@ func MakeHoldable(m *service.Message) {
 	for key, value := range changes {
 		m.MetaSetMut(key, value)
 	}
-}
-
-// unreadable begins the error of a part that its source could not read. The mirror keeps only the text of an error.
-const unreadable = "the consumer cannot read the message: "
-
-// MarkUnreadable fails a part that an input or a scanner has received but cannot read. The part should have the bytes that were received.
-// It fails at the first service, or else at the producer, and so reaches the on-error or the failed store.
-func MarkUnreadable(m *service.Message, reason error) {
-	m.SetError(errors.New(unreadable + reason.Error()))
-}
-
-// IsUnreadable reports whether a part has the error of MarkUnreadable.
-func IsUnreadable(m *service.Message) bool {
-	err := m.GetError()
-	return err != nil && strings.Contains(err.Error(), unreadable)
 }

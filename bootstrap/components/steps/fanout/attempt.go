@@ -15,6 +15,7 @@ import (
 type attempt struct {
 	members []component.Member
 	parts   []*component.Message
+	format  component.Format
 	// failed has the failures by index in parts.
 	failed map[int]error
 }
@@ -59,7 +60,10 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 
 // partsFor returns copies of the parts that a member gets next, and their indexes.
 func (a *attempt) partsFor(index int) (given []*component.Message, due []int) {
-	suffix, marked := a.keySuffix(index), false
+	suffix, marked := "", false
+	if a.format < component.FormatKeys { // from then on the node gives each member keys that do not depend on its position
+		suffix = a.keySuffix(index)
+	}
 	for i, part := range a.parts {
 		if part.Receipt.Accepted == index {
 			own := *part
@@ -113,7 +117,7 @@ func (a *attempt) repeatDuplicates(part *component.Message) bool {
 // result returns one failure for the call if all parts have failed alike, and else the failure of each.
 func (a *attempt) result() error {
 	for i := range a.parts {
-		if a.failed[i] == nil || a.failed[i].Error() != a.failed[0].Error() {
+		if a.failed[i] == nil || component.ClassOf(a.failed[i]) != component.ClassOf(a.failed[0]) || a.failed[i].Error() != a.failed[0].Error() {
 			return &component.PartErrors{Failed: a.failed}
 		}
 	}

@@ -30,7 +30,8 @@ func (producer) Close(context.Context) error { return nil }
 // Produce gives each member the parts that it still lacks. A part that a member refuses goes no further. Any other failure ends the
 // attempt for all parts, so that none overtakes another.
 func (producer) Produce(ctx context.Context, parts []*component.Message) error {
-	a := attempt{members: component.HostFrom(ctx).Members(), parts: parts, failed: map[int]error{}}
+	host := component.HostFrom(ctx)
+	a := attempt{members: host.Members(), format: host.Format(), parts: parts, failed: map[int]error{}}
 	if len(a.members) == 0 {
 		return errors.New("the host has passed no producers")
 	}

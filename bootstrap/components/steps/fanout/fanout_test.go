@@ -166,9 +166,10 @@ func TestNotSentOnlyIfARepeatIsHarmless(t *testing.T) {
 	}
 }
 
-func TestProducersOfOneTypeGetDifferentKeys(t *testing.T) {
+func TestOlderMessagesKeepTheirKeys(t *testing.T) {
+	ctx := ports.WithCall(t.Context(), func(c *ports.Call) { c.Format = func() component.Format { return component.FormatRows } })
 	first, second := &receiver{}, &receiver{}
-	if err := allOf([]bridge.Member{{Producer: first, Type: "sql"}, {Producer: second, Type: "sql"}}).Produce(t.Context(), batchOf("a")); err != nil {
+	if err := allOf([]bridge.Member{{Producer: first, Type: "sql"}, {Producer: second, Type: "sql"}}).Produce(ctx, batchOf("a")); err != nil {
 		t.Fatal(err)
 	}
 	// The second key is stored by receivers, so it must never change.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/nested"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -77,7 +76,7 @@ func (s *subflow) process(ctx context.Context, original *service.Message) (servi
 		piece.SetError(nil)
 		if s.split != nil {
 			piece.SetBytes(content)
-			within = nested.ForPiece(ctx, piece, i+1)
+			within = native.ForPiece(ctx, piece, i+1)
 		}
 		if s.numberKey != "" {
 			piece.MetaSetMut(s.numberKey, strconv.Itoa(i+1))

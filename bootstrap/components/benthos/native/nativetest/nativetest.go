@@ -10,19 +10,21 @@ import (
 
 // Build makes the service with this name from options in YAML, as a workflow does.
 func Build(definitions []component.Definition, name, options string, env component.Env) (*native.Service, error) {
-	for _, definition := range definitions {
-		if definition.Spec.Name != name {
-			continue
-		}
-		spec, err := native.ConfigSpec(definition.Spec)
-		if err != nil {
-			return nil, err
-		}
-		parsed, err := spec.ParseYAML(options, nil)
-		if err != nil {
-			return nil, err
-		}
-		return native.Build(definition, parsed, env)
+	of, found := native.TypesOf(definitions...).Find(component.KindService, name)
+	if !found {
+		return nil, fmt.Errorf("there is no service %s", name)
 	}
-	return nil, fmt.Errorf("there is no service %s", name)
+	spec, err := of.ConfigSpec()
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := spec.ParseYAML(options, nil)
+	if err != nil {
+		return nil, err
+	}
+	instance, err := of.Build(parsed, env)
+	if err != nil {
+		return nil, err
+	}
+	return instance.Component.(*native.Service), nil
 }

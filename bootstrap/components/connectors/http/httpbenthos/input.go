@@ -7,16 +7,16 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 )
 
 // input adapts the consumer to Benthos.
-type input struct{ *wrapped.Input }
+type input struct{ *native.Input }
 
 func newInput(instance *bridge.Instance, memory *budget.Budget) (service.BatchInput, error) {
-	made := input{wrapped.NewInput(instance.Consumer(memory))}
+	made := input{native.NewInput(instance.Consumer(memory))}
 	if instance.Config.String("address") != "" {
 		return made, nil
 	}

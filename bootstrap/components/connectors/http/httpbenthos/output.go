@@ -5,7 +5,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
@@ -70,7 +70,7 @@ func (o *output) request(ctx context.Context, messages service.MessageBatch, key
 		name string
 	}
 	repeated := message.IsRepeat(request{o, name}, messages[0])
-	return wrapped.External(o.instance.Write(ctx, messages, func(part *component.Message) {
+	return native.External(o.instance.Write(ctx, messages, func(part *component.Message) {
 		part.Key, part.PossibleDuplicate = keys[part.Origin], part.PossibleDuplicate || repeated
 	}))
 }

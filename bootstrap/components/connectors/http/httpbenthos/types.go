@@ -11,7 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
@@ -20,7 +20,7 @@ import (
 )
 
 // Types returns the types. memory is the budget of the node, or nil.
-func Types(memory *budget.Budget) wrapped.Types {
+func Types(memory *budget.Budget) native.Types {
 	server := newType("http_server", httpserver.Definition(false))
 	server.Alias, server.Direct = new(httpserver.Definition(true)), true
 	server.Input = func(instance *bridge.Instance, _ *service.ParsedConfig) (service.BatchInput, error) {
@@ -43,13 +43,13 @@ func Types(memory *budget.Budget) wrapped.Types {
 	client := newType("http_client", httpclient.ProducerDefinition(), service.NewBatchPolicyField("batching"))
 	client.Alias, client.Direct, client.Output = new(httpclient.ProducerDefinition()), true, newOutput
 	client.IdleUntilWrite, client.StopsOnCancel = true, true
-	return wrapped.Types{server, polling, calling, client}
+	return native.Types{server, polling, calling, client}
 }
 
-func newType(name string, definition component.Definition, more ...*service.ConfigField) wrapped.Type {
+func newType(name string, definition component.Definition, more ...*service.ConfigField) native.Type {
 	definition.Spec.Name = name
 	limit := service.NewStringField("rate_limit").Description("The name of a rate limit resource.").Default("")
-	return wrapped.Type{Definition: definition, Fields: append([]*service.ConfigField{limit}, more...), NodeLog: true, Prepare: limitRate}
+	return native.Type{Definition: definition, Fields: append([]*service.ConfigField{limit}, more...), NodeLog: true, Prepare: limitRate}
 }
 
 // limitRate makes an instance use the rate limit in its options.
@@ -83,9 +83,9 @@ func (p processor) ProcessBatch(ctx context.Context, messages service.MessageBat
 	for i, m := range messages {
 		indexes[i] = message.IndexOf(m)
 	}
-	made, err := p.Run(ctx, messages, indexes, len(messages), wrapped.External)
+	made, err := p.Run(ctx, messages, indexes, len(messages), native.External)
 	if err != nil || len(made) == 0 {
-		return nil, wrapped.External(err)
+		return nil, native.External(err)
 	}
 	return []service.MessageBatch{made}, nil
 }

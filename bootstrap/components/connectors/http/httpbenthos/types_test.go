@@ -7,12 +7,12 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-func typeOf(kind component.Kind, name string) wrapped.Type {
+func typeOf(kind component.Kind, name string) native.Type {
 	found, _ := Types(nil).Find(kind, name)
 	return found
 }

@@ -11,7 +11,7 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/io"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/wrapped"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs/fileoutput"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -20,7 +20,7 @@ import (
 func TestRotation(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "logs", "all.csv")
 	environment := service.NewEnvironment()
-	if err := (wrapped.Types{{Definition: fileoutput.Definition()}}).Register(environment, component.Env{}); err != nil {
+	if err := (native.Types{{Definition: fileoutput.Definition()}}).Register(environment, component.Env{}); err != nil {
 		t.Fatal(err)
 	}
 	builder := environment.NewStreamBuilder()

@@ -1,4 +1,4 @@
-package wrapped
+package native
 
 import (
 	"context"
@@ -16,13 +16,6 @@ import (
 
 // A component.Connector that has lost its connection is reported to Benthos as not connected. Benthos shows that in the status, and calls
 // Connect until it succeeds, so such a component must accept Open while it is open.
-
-func unconnected(port any) error {
-	if connector, is := port.(component.Connector); is {
-		return connector.Unconnected()
-	}
-	return nil
-}
 
 // External marks a temporary failure, which the engine could not otherwise distinguish from that of a mapping around the component.
 func External(err error) error {
@@ -56,7 +49,7 @@ func (i *Input) ReadBatch(ctx context.Context) (service.MessageBatch, service.Ac
 	switch {
 	case errors.Is(err, component.ErrEndOfInput):
 		return nil, nil, service.ErrEndOfInput
-	case err != nil && unconnected(i.Consumer) != nil:
+	case err != nil && i.Unconnected() != nil:
 		i.connected = false
 		return nil, nil, service.ErrNotConnected
 	case err != nil:
@@ -92,6 +85,26 @@ func (p processor) Process(ctx context.Context, m *service.Message) (service.Mes
 	return nil, External(err)
 }
 
+// parsedProcessor adapts a Service, which needs no conversion.
+type parsedProcessor struct{ *Service }
+
+// Process implements service.Processor.
+func (p parsedProcessor) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+	return p.Each(ctx, m)
+}
+
+// ProcessBatch implements service.BatchProcessor.
+func (p parsedProcessor) ProcessBatch(ctx context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
+	if len(parts) == 0 {
+		return nil, nil
+	}
+	merged, err := p.Merge(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	return []service.MessageBatch{{merged}}, nil
+}
+
 // output adapts a producer to Benthos, one part at a time. It keeps receipts, because the outputs around it repeat whole batches.
 type output struct {
 	ports.Producer
@@ -103,12 +116,12 @@ func (o *output) Connect(ctx context.Context) error { return o.Open(ctx) }
 
 // WriteBatch implements service.BatchOutput.
 func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) error {
-	if unconnected(o.Producer) != nil {
+	if o.Unconnected() != nil {
 		return service.ErrNotConnected
 	}
 	return messages.WalkWithBatchedErrors(func(i int, m *service.Message) error {
 		return External(message.WriteOnce(o, m, func() error {
-			if err := unconnected(o.Producer); err != nil { // on a new connection this part would overtake one that has failed
+			if err := o.Unconnected(); err != nil { // on a new connection this part would overtake one that has failed
 				return err
 			}
 			return o.instance.Write(ctx, messages[i:i+1:i+1], asItIs)

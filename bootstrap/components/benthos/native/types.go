@@ -1,6 +1,7 @@
-// Package wrapped offers registered components to Benthos, so that they can stand inside a broker, a switch or a resource, and can have a
-// label, processors or batching beside them. Benthos parses and lints their options by a description that is generated from the Spec.
-package wrapped
+// Package native is the adapter of registered components into Benthos. A Type is known to Benthos by its name, so it can stand inside any
+// input, output or resource; Benthos parses and lints its options by a description that is generated from the Spec. All other services run
+// behind placeholders, see nested.go.
+package native
 
 import (
 	"cmp"
@@ -13,7 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -63,6 +64,14 @@ func (t Type) Registered() component.Definition { return *cmp.Or(t.Alias, &t.Def
 
 // Types is a table of types.
 type Types []Type
+
+// TypesOf returns the types for definitions that need no further settings.
+func TypesOf(definitions ...component.Definition) (types Types) {
+	for _, definition := range definitions {
+		types = append(types, Type{Definition: definition})
+	}
+	return types
+}
 
 // Find returns the type with this name in Benthos.
 func (all Types) Find(kind component.Kind, name string) (Type, bool) {
@@ -119,11 +128,14 @@ func (t Type) register(environment *service.Environment, env component.Env) erro
 				}
 				return &output{Producer: instance.Producer(), instance: instance}, service.BatchPolicy{}, 1, nil
 			})
-	case t.Processor != nil:
+	case t.Processor != nil || t.Spec.Merges:
 		return environment.RegisterBatchProcessor(name, described, func(p *service.ParsedConfig, r *service.Resources) (service.BatchProcessor, error) {
 			instance, err := t.inStream(p, r, env)
 			if err != nil {
 				return nil, err
+			}
+			if own, is := instance.Component.(*Service); is {
+				return parsedProcessor{own}, nil
 			}
 			return t.Processor(instance), nil
 		})
@@ -133,6 +145,9 @@ func (t Type) register(environment *service.Environment, env component.Env) erro
 			if err != nil {
 				return nil, err
 			}
+			if own, is := instance.Component.(*Service); is {
+				return parsedProcessor{own}, nil
+			}
 			return processor{instance.Service(), t.Verdicts}, nil
 		})
 	}
@@ -140,7 +155,7 @@ func (t Type) register(environment *service.Environment, env component.Env) erro
 
 // ConfigSpec describes all options to Benthos.
 func (t Type) ConfigSpec() (*service.ConfigSpec, error) {
-	described, err := native.ConfigSpec(t.Spec)
+	described, err := ConfigSpec(t.Spec)
 	if err != nil {
 		return nil, err
 	}
@@ -150,13 +165,27 @@ func (t Type) ConfigSpec() (*service.ConfigSpec, error) {
 // inStream builds an instance for a stream of Benthos.
 func (t Type) inStream(parsed *service.ParsedConfig, resources *service.Resources, env component.Env) (*bridge.Instance, error) {
 	if !t.NodeLog {
-		env.Logger = slog.New(native.LogHandler(resources.Logger()))
+		env.Logger = slog.New(LogHandler(resources.Logger()))
 	}
 	instance, err := t.Build(parsed, env)
 	if err == nil && t.Prepare != nil {
 		err = t.Prepare(instance, parsed, resources)
 	}
 	return instance, err
+}
+
+// RunsDirectly reports whether a component with this configuration needs no stream; see Direct.
+func (t Type) RunsDirectly(node *yaml.Node) bool {
+	if !t.Direct || node.Kind != yaml.MappingNode || len(node.Content) != 2 || node.Content[0].Value != t.Spec.Name {
+		return false
+	}
+	for key, value := range document.Pairs(node.Content[1]) {
+		own := slices.ContainsFunc(t.Spec.Options, func(option component.Option) bool { return option.Name == key.Value })
+		if !own && (value.Value != "" || len(value.Content) > 0) {
+			return false
+		}
+	}
+	return true
 }
 
 // Parse builds an instance from YAML. Benthos reads it first, because released files may use any spelling that it accepts.
@@ -178,7 +207,7 @@ func (t Type) Parse(options *yaml.Node, env component.Env) (*bridge.Instance, er
 
 // Build makes an instance from options that Benthos has parsed by ConfigSpec.
 func (t Type) Build(parsed *service.ParsedConfig, env component.Env) (*bridge.Instance, error) {
-	options, err := native.Options(t.Spec, parsed)
+	options, err := Options(t.Spec, parsed)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +215,13 @@ func (t Type) Build(parsed *service.ParsedConfig, env component.Env) (*bridge.In
 		respell(&options.Items[i], t.Spec.Options)
 	}
 	instance, err := bridge.Build(t.Definition, component.Parse(t.Spec.Options, options, env.Dir), env)
-	return instance, native.WithoutLines(err)
+	if err != nil {
+		return nil, WithoutLines(err)
+	}
+	if own, is := instance.Component.(*Service); is && own.container != nil {
+		own.Each, err = own.container.build(parsed)
+	}
+	return instance, err
 }
 
 // Producer returns the port of a Direct producer from Parse. path is its place in the adapter.

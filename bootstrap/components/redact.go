@@ -12,16 +12,16 @@ import (
 
 // These wrappers remove the adapter file's secrets from a component's errors.
 
-type discreetConsumer struct {
+type redactingConsumer struct {
 	ports.Consumer
 	secrets *secrets.Secrets
 }
 
-func (c *discreetConsumer) Open(ctx context.Context) error {
+func (c *redactingConsumer) Open(ctx context.Context) error {
 	return c.secrets.Error(c.Consumer.Open(ctx))
 }
 
-func (c *discreetConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
+func (c *redactingConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	delivery, err := c.Consumer.Receive(ctx)
 	if delivery != nil {
 		settle := delivery.Settle
@@ -31,20 +31,20 @@ func (c *discreetConsumer) Receive(ctx context.Context) (*ports.Delivery, error)
 	return delivery, c.secrets.Error(err)
 }
 
-func (c *discreetConsumer) Close(ctx context.Context) error {
+func (c *redactingConsumer) Close(ctx context.Context) error {
 	return c.secrets.Error(c.Consumer.Close(ctx))
 }
 
-func (c *discreetConsumer) Unconnected() error {
+func (c *redactingConsumer) Unconnected() error {
 	return c.secrets.Error(c.Consumer.Unconnected())
 }
 
-type discreetService struct {
+type redactingService struct {
 	ports.Service
 	secrets *secrets.Secrets
 }
 
-func (s *discreetService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
+func (s *redactingService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	batches, err := s.Service.Process(ctx, batch)
 	for _, b := range batches {
 		if own, _ := message.Own(b); own != nil {
@@ -54,20 +54,20 @@ func (s *discreetService) Process(ctx context.Context, batch ports.Batch) ([]por
 	return batches, s.secrets.Error(err)
 }
 
-func (s *discreetService) Close(ctx context.Context) error {
+func (s *redactingService) Close(ctx context.Context) error {
 	return s.secrets.Error(s.Service.Close(ctx))
 }
 
-type discreetProducer struct {
+type redactingProducer struct {
 	ports.Producer
 	secrets *secrets.Secrets
 }
 
-func (p *discreetProducer) Open(ctx context.Context) error {
+func (p *redactingProducer) Open(ctx context.Context) error {
 	return p.secrets.Error(p.Producer.Open(ctx))
 }
 
-func (p *discreetProducer) Produce(ctx context.Context, batch ports.Batch) error {
+func (p *redactingProducer) Produce(ctx context.Context, batch ports.Batch) error {
 	err := p.Producer.Produce(ctx, batch)
 	if parts, named := errors.AsType[*component.PartErrors](err); named { // the engine reports each by itself
 		for i, reason := range parts.Failed {
@@ -77,10 +77,10 @@ func (p *discreetProducer) Produce(ctx context.Context, batch ports.Batch) error
 	return p.secrets.Error(err)
 }
 
-func (p *discreetProducer) Close(ctx context.Context) error {
+func (p *redactingProducer) Close(ctx context.Context) error {
 	return p.secrets.Error(p.Producer.Close(ctx))
 }
 
-func (p *discreetProducer) Unconnected() error {
+func (p *redactingProducer) Unconnected() error {
 	return p.secrets.Error(p.Producer.Unconnected())
 }

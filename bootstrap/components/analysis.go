@@ -1,0 +1,247 @@
+package components
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"sync"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// analyzer turns the components of one adapter file into trees of steps, and derives from these what is known before anything runs. It is
+// safe for concurrent use.
+type analyzer struct {
+	types   *registry
+	runtime *benthos.Runtime
+	secrets *secrets.Secrets
+	files   *fileDigests
+	servers *servers
+	// lookupEnv finds variables. common is the part of the Env that all components share.
+	lookupEnv func(string) (string, bool)
+	common    component.Env
+	// since04 is set from compatibility level 0.4 on.
+	since04 bool
+
+	mu    sync.Mutex
+	trees map[ports.Spec]tree // guarded by mu
+}
+
+// tree is a component of the file, with the errors in its variables and its structure.
+type tree struct {
+	*steptree.Step
+	faults []error
+}
+
+// tree analyses a component once.
+func (a *analyzer) tree(spec ports.Spec) tree {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if known, found := a.trees[spec]; found {
+		return known
+	}
+	resolved, faults := a.source(spec.File).Resolve(spec.Node)
+	a.secrets.Learn(resolved)
+	a.secrets.LearnVariables(spec.Node, a.lookupEnv)
+	root, wrong := steptree.Parse(spec, resolved, a.types.definition)
+	for _, leaf := range root.Leaves() {
+		respellHTTP(leaf)
+	}
+	for s := range root.All {
+		// Kafka and AMQP store the path of a producer, and it is a label of metrics.
+		if position := s.Position(); position != "" && !a.since04 {
+			s.Path = root.Path + position
+		}
+	}
+	if _, ok := kinds[spec.Kind]; !ok {
+		wrong = append(wrong, a.source(spec.File).Fault(root.Node.Line, "%s: a %s is no component", spec.Path, spec.Kind))
+	}
+	a.trees[spec] = tree{root, slices.Concat(faults, document.Without(wrong, faults))}
+	return a.trees[spec]
+}
+
+// leaves returns the components with each producer that routes replaced by its leaves.
+func (a *analyzer) leaves(specs iter.Seq[ports.Spec]) (leaves []*steptree.Step) {
+	for spec := range specs {
+		leaves = append(leaves, a.tree(spec).Leaves()...)
+	}
+	return leaves
+}
+
+func (a *analyzer) source(file string) document.Source {
+	return document.Source{File: file, Lookup: a.lookupEnv}
+}
+
+func (a *analyzer) env(s *steptree.Step) component.Env {
+	env := a.common
+	env.Path, env.Step, env.AllNodes, env.MayStream = s.Path, s.ID, s.AllNodes, s.MayStream
+	if position := s.Position(); position != "" { // it is in the keys of messages that began with an older format version
+		env.Step = s.Root().ID + position
+	}
+	return env
+}
+
+// options reads the options of a step with a Definition.
+func (a *analyzer) options(s *steptree.Step) *component.Config {
+	options := component.Node{Shape: component.ShapeMapping}
+	if !s.Routes {
+		options = component.FromYAML(s.Options)
+	}
+	config := component.Parse(s.Definition.Spec.Options, options, a.common.Dir)
+	a.secrets.Add(config.Secrets()...)
+	return config
+}
+
+// instance builds a step with a Definition, without opening it. The instance is nil if the options are invalid.
+func (a *analyzer) instance(s *steptree.Step) (_ *bridge.Instance, faults []error) {
+	for key := range document.Pairs(ownNode(s)) {
+		if key.Value != s.Type {
+			faults = append(faults, a.source(s.File).Fault(key.Line, "%s: unknown key %q beside %s; it has its options below it", s.Kind, key.Value, s.Type))
+		}
+	}
+	built, err := bridge.Build(*s.Definition, a.options(s), a.env(s))
+	if err == nil {
+		built.Key = s.Key
+	}
+	return built, append(faults, optionFaults(a.source(s.File), fmt.Sprintf("%s %s", s.Kind, s.Type), err, s.Node.Line)...)
+}
+
+// optionFaults gives the errors in the options of a component the name of their file. what names the component.
+func optionFaults(source document.Source, what string, err error, line int) (faults []error) {
+	for _, wrong := range component.OptionErrors(err, line) {
+		faults = append(faults, source.Fault(wrong.Line, "%s: %s", what, wrong.Message))
+	}
+	return faults
+}
+
+// standalone builds a consumer or a producer that needs no stream of Benthos; for any other it returns nil. node is its configuration.
+func (a *analyzer) standalone(s *steptree.Step, node *yaml.Node) (*bridge.Instance, error) {
+	if s.Definition != nil {
+		instance, faults := a.instance(s)
+		return instance, errors.Join(faults...)
+	}
+	of, _ := a.types.nativeType(s.Spec)
+	if !of.RunsDirectly(node) {
+		return nil, nil
+	}
+	instance, err := of.Parse(node.Content[1], a.env(s))
+	if err != nil {
+		return nil, a.source(s.File).Fault(node.Line, "%s: %v", s.Path, err)
+	}
+	return instance, nil
+}
+
+// identity reads the message-id of a consumer's workflow. It returns nil if there is none.
+func (a *analyzer) identity(s *steptree.Step) (*benthos.Identity, error) {
+	if s.MessageID == nil {
+		return nil, nil
+	}
+	if d := s.Definition; d != nil && (d.Spec.QualifiedIDs || d.Spec.Capabilities.Redelivers) {
+		return nil, a.source(s.File).Fault(s.MessageID.Line, "message-id: %s names its messages itself; leave it out", s.Type)
+	}
+	return benthos.ParseIdentity(a.source(s.File), s.MessageID)
+}
+
+// isServed reports whether a step needs the shared HTTP server.
+func (a *analyzer) isServed(s *steptree.Step) bool {
+	return s.Definition == nil && a.servers.shared != nil && a.runtime.Unserved(s.Node)
+}
+
+// ownNode returns the configuration of a step without the keys beside its type that the tree implements.
+func ownNode(s *steptree.Step) *yaml.Node {
+	switch {
+	case s.Parent == nil:
+		return s.Node
+	case s.Preparation() != nil:
+		return document.Omit(s.Node, "label", "processors")
+	}
+	return document.Omit(s.Node, "label")
+}
+
+// traits returns the properties of a step that follow from its configuration.
+func (a *analyzer) traits(s *steptree.Step) (traits ports.Traits) {
+	inside := s.Registered()
+	switch {
+	case s.Routes:
+		// The checks of a switch need the content.
+		traits, inside = ports.Traits{Catches: true, Streams: s.Type != steptree.Switch, OnlyResponds: true, Uses: a.files.contents(s.Node)}, s.Branches
+	case s.Definition != nil:
+		traits = a.declaredTraits(s)
+	default:
+		traits = a.benthosTraits(s)
+	}
+	if d := s.Definition; d != nil {
+		traits.Answers, traits.Responds = d.Spec.Capabilities.Replies, d.Spec.Responds
+	}
+	if preparation := s.Preparation(); preparation != nil {
+		traits.Streams, traits.Uses = false, traits.Uses+a.traits(preparation).Uses
+	}
+	for _, child := range inside {
+		its := a.traits(child)
+		traits.Uses, traits.Answers, traits.Responds = traits.Uses+child.Path+its.Uses, traits.Answers || its.Answers, traits.Responds || its.Responds
+		if s.Routes {
+			traits.Streams, traits.Catches, traits.OnlyResponds = traits.Streams && its.Streams, traits.Catches && its.Catches, traits.OnlyResponds && its.OnlyResponds
+		}
+	}
+	if s.Chooses() {
+		traits.Catches, traits.Uses = a.runtime.Catches(s.Node), traits.Uses+strconv.FormatBool(a.since04)
+	}
+	return traits
+}
+
+func (a *analyzer) declaredTraits(s *steptree.Step) ports.Traits {
+	config, can := a.options(s), s.Definition.Spec.Capabilities
+	declared := bridge.TraitsOf(*s.Definition, config)
+	traits := ports.Traits{
+		Uses: a.files.contents(s.Node), Streams: declared.Streams, Gathers: declared.Gathers, Forgets: can.SenderWaits,
+		OnlyResponds: s.Definition.Spec.Responds && s.Kind == profiler.KindProducer,
+		Transient:    s.Kind == profiler.KindConsumer && !can.Requeues && !can.SenderWaits,
+	}
+	config.Walk(func(_ string, option component.Option, owner *component.Config) {
+		if option.Type == component.TypeFile {
+			traits.Uses += a.files.content(owner.String(option.Name), 1)
+		}
+	})
+	return traits
+}
+
+func (a *analyzer) benthosTraits(s *steptree.Step) ports.Traits {
+	node := native.WithPlaceholders(ownNode(s), s.Registered())
+	traits := ports.Traits{Uses: a.runtime.Uses(node) + a.files.contents(node)}
+	if s.Kind == profiler.KindConsumer {
+		traits.Forgets, traits.Transient = a.runtime.Forgets(node), a.runtime.Transient(node)
+	} else {
+		traits.Answers, traits.Catches = a.runtime.Answers(node), a.runtime.Catches(node)
+	}
+	if s.Kind == profiler.KindProducer && !isChosen(s) {
+		traits.Gathers = benthos.Gathers(node)
+	}
+	if a.runtime.Unserved(node) {
+		traits.Uses += a.servers.settings
+	}
+	return traits
+}
+
+// isChosen reports whether a step is a branch of a switch or a fallback. Benthos implements the batching of such an output.
+func isChosen(s *steptree.Step) bool { return s.Parent != nil && s.Parent.Chooses() }
+
+// isSelfContained reports whether a service works on the message alone.
+func (a *analyzer) isSelfContained(s *steptree.Step) bool {
+	if s.Definition != nil {
+		return s.Definition.Spec.Capabilities.Pure
+	}
+	return a.runtime.SelfContained(native.ForLinter(s.Node, s.Registered())) &&
+		!slices.ContainsFunc(s.Registered(), func(inner *steptree.Step) bool { return !a.isSelfContained(inner) })
+}

@@ -1,0 +1,230 @@
+package native
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// Any registered service can run inside a processor of Benthos, such as branch, switch and try. A placeholder stands at its site, which
+// Benthos builds like any processor. Step owns the services, and passes them to the placeholders in the context of each call.
+//
+// A service that is not pure gets a key for each part, made of the message id, the service's identity and the part's index in the step's
+// input. These are the same in every attempt, whichever other parts take the same route. Two parts that were made of one input part have no
+// such identity, so the service refuses them.
+
+// WithPlaceholders returns a copy of a configuration with a placeholder for each of these services.
+func WithPlaceholders(node *yaml.Node, sites []*steptree.Step) *yaml.Node {
+	return replace(node, sites, func(i int) (string, *yaml.Node) {
+		return Placeholder, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.Itoa(i)}
+	})
+}
+
+// ForLinter returns a copy of a configuration in which these steps do nothing. The linter does not accept placeholders.
+func ForLinter(node *yaml.Node, sites []*steptree.Step) *yaml.Node {
+	return replace(node, sites, func(i int) (string, *yaml.Node) {
+		if sites[i].Kind == profiler.KindProducer {
+			return "drop", &yaml.Node{Kind: yaml.MappingNode}
+		}
+		return "noop", &yaml.Node{Kind: yaml.MappingNode}
+	})
+}
+
+func replace(node *yaml.Node, sites []*steptree.Step, by func(site int) (string, *yaml.Node)) *yaml.Node {
+	out := *node
+	if i := slices.IndexFunc(sites, func(site *steptree.Step) bool { return site.Node == node }); i >= 0 {
+		name, value := by(i)
+		out.Content = []*yaml.Node{{Kind: yaml.ScalarNode, Value: name}, value}
+		if label := document.Value(node, "label"); label != nil && sites[i].Kind == profiler.KindService {
+			out.Content = append(out.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "label", Line: label.Line}, label)
+		}
+		return &out
+	}
+	out.Content = slices.Clone(node.Content)
+	for i, child := range node.Content {
+		out.Content[i] = replace(child, sites, by)
+	}
+	return &out
+}
+
+// Step is a processor together with the registered services inside it. It is safe for concurrent use.
+type Step struct {
+	ports.Service
+	services []*bridge.Service
+	hide     func(error) error
+	// inUse is locked for reading during each call of a service: a processor may still run after an interrupted Process has returned.
+	inUse sync.RWMutex
+}
+
+// NewStep takes over a processor and the service of each of its sites. hide removes secrets from an error before a catch can read it.
+func NewStep(outer ports.Service, services []*bridge.Service, hide func(error) error) *Step {
+	return &Step{Service: outer, services: services, hide: hide}
+}
+
+// Process implements ports.Service. If a service is fenced or the node has lost its role, the whole step ends with that error, which no
+// catch can remove.
+func (s *Step) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
+	running, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	c := &call{step: s, parts: batch.Parts(), abort: abort}
+	batches, err := s.Service.Process(context.WithValue(running, callKey{}, c), batch)
+	if cause := context.Cause(running); endsTerm(cause) {
+		return nil, cause
+	}
+	if err == nil && ctx.Err() != nil { // a catch may have removed the failure of an interrupted service
+		return nil, ctx.Err()
+	}
+	return batches, err
+}
+
+// Pure implements ports.Service.
+func (*Step) Pure() bool { return false }
+
+// Merges implements ports.Service.
+func (s *Step) Merges() bool {
+	return s.Service.Merges() || slices.ContainsFunc(s.services, (*bridge.Service).Merges)
+}
+
+func endsTerm(err error) bool {
+	return errors.Is(err, component.ErrFenced) || errors.Is(err, component.ErrNotLeading)
+}
+
+// Close closes the processor and the services.
+func (s *Step) Close(ctx context.Context) error {
+	errs := []error{s.Service.Close(ctx)}
+	s.inUse.Lock()
+	defer s.inUse.Unlock()
+	for _, service := range s.services {
+		errs = append(errs, service.Close(ctx))
+	}
+	return errors.Join(errs...)
+}
+
+// Placeholder is the type of the processor that stands for a registered service. Its value is the index of the site.
+const Placeholder = "understudy_service"
+
+// RegisterPlaceholder adds the placeholder to an environment.
+func RegisterPlaceholder(environment *service.Environment) error {
+	return environment.RegisterBatchProcessor(Placeholder, service.NewConfigSpec().Field(service.NewIntField("")),
+		func(parsed *service.ParsedConfig, _ *service.Resources) (service.BatchProcessor, error) {
+			site, err := parsed.FieldInt()
+			return placeholder(site), err
+		})
+}
+
+type placeholder int
+
+// ProcessBatch implements service.BatchProcessor.
+func (p placeholder) ProcessBatch(ctx context.Context, given service.MessageBatch) ([]service.MessageBatch, error) {
+	c, found := ctx.Value(callKey{}).(*call)
+	if !found {
+		return nil, errors.New("a registered service was called outside of its step")
+	}
+	made, err := c.run(ctx, int(p), given)
+	if err != nil {
+		return nil, c.failure(err)
+	}
+	if len(made) == 0 {
+		return nil, nil
+	}
+	return []service.MessageBatch{made}, nil
+}
+
+// Close implements service.BatchProcessor. The Step closes the service.
+func (placeholder) Close(context.Context) error { return nil }
+
+type callKey struct{}
+
+// call is the state of one Step.Process.
+type call struct {
+	step *Step
+	// parts is the number of parts in the step's input.
+	parts int
+	abort context.CancelCauseFunc
+
+	mu      sync.Mutex
+	visited map[visit]bool // guarded by mu
+}
+
+// visit is the arrival of an input part at a site.
+type visit struct {
+	site, index int
+	// message distinguishes the pieces of a part; see ForPiece.
+	message string
+}
+
+func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (made service.MessageBatch, err error) {
+	defer func() { // parallel and workflow call from goroutines in which the engine cannot recover
+		if r := recover(); r != nil {
+			made, err = nil, &component.ContentError{Err: fmt.Errorf("panicked: %v", r)}
+		}
+	}()
+	c.step.inUse.RLock()
+	defer c.step.inUse.RUnlock()
+	if err := ctx.Err(); err != nil || len(given) == 0 {
+		return nil, err
+	}
+	target, indexes := c.step.services[site], make([]int, len(given))
+	for i, m := range given {
+		indexes[i] = message.Origin(m, c.parts)
+	}
+	if !target.Pure() {
+		if !c.firstVisit(site, indexes, ports.CallOf(ctx).Attempt.MessageID) {
+			return nil, &component.ContentError{Err: fmt.Errorf("%s: the part was split or added inside this step, so it has no key of its own; "+
+				"make the processor that does so a separate service before this one", target.Path())}
+		}
+		if err := ports.CallOf(ctx).Leads(); err != nil { // the processors before it may have taken long
+			return nil, err
+		}
+	}
+	return target.Run(ctx, given, indexes, c.parts, c.failure)
+}
+
+// firstVisit records the arrival of parts at a site, and reports whether each is a different input part that has not been there yet.
+func (c *call) firstVisit(site int, indexes []int, messageID string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.visited == nil {
+		c.visited = map[visit]bool{}
+	}
+	first := true
+	for _, index := range indexes {
+		first = first && index >= 0 && !c.visited[visit{site, index, messageID}]
+		c.visited[visit{site, index, messageID}] = true
+	}
+	return first
+}
+
+// failure converts the error of a service so that it keeps its class on its way through the processors around it.
+func (c *call) failure(err error) error {
+	if err = c.step.hide(err); endsTerm(err) {
+		c.abort(err)
+	}
+	return External(err)
+}
+
+// ForPiece returns the context in which services process the piece with this number of a part. The piece counts as a separate message,
+// whose id is the same in every attempt, so that services with side effects have a key for it.
+func ForPiece(ctx context.Context, piece *service.Message, number int) context.Context {
+	c, found := ctx.Value(callKey{}).(*call)
+	if !found {
+		return ctx
+	}
+	attempt := ports.CallOf(ctx).Attempt
+	attempt.MessageID += fmt.Sprintf("!%s.%d.%d", attempt.Step, attempt.Before+message.Origin(piece, c.parts)+1, number)
+	return attempt.In(ctx)
+}

@@ -1,0 +1,216 @@
+package components
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/steps/route"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// builder makes the ports of checked steps. It opens nothing.
+type builder struct {
+	*analyzer
+	memory *budget.Budget
+	// broken is the error of the file's resources, if any.
+	broken error
+}
+
+// build calls one of the methods of builder for a component of the file.
+func build[Port any](b builder, spec ports.Spec, method func(*steptree.Step) (Port, error)) (made Port, err error) {
+	t := b.tree(spec)
+	if err = errors.Join(b.broken, errors.Join(t.faults...)); err == nil {
+		made, err = method(t.Step)
+	}
+	return made, b.secrets.Error(err)
+}
+
+func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error) {
+	identity, wrongID := b.identity(s)
+	instance, err := b.standalone(s, s.Node)
+	if err = errors.Join(err, wrongID); err != nil {
+		return nil, err
+	}
+	named := s.Definition != nil || s.Type == typeHTTP && identity == nil
+	if instance != nil {
+		instance.Unnamed = !named
+		consumer = instance.Consumer(b.memory)
+	} else if input, err := benthos.NewConsumer(b.runtime, s.Path, s.Node); err != nil {
+		return nil, err
+	} else if consumer = input; named {
+		consumer = benthos.Named{Consumer: input, Path: s.Path}
+	}
+	if s.Definition == nil {
+		if consumer, err = b.servers.serve(consumer, s, b.isServed(s)); err != nil {
+			return nil, err
+		}
+	}
+	if identity != nil {
+		consumer = benthos.NewIdentified(consumer, identity, s.Path, b.common.Logger)
+	}
+	if b.secrets.Any() {
+		consumer = &redactingConsumer{consumer, b.secrets}
+	}
+	return consumer, nil
+}
+
+func (b builder) service(s *steptree.Step) (ports.Service, error) {
+	made, err := b.plainService(s)
+	if err != nil || !b.secrets.Any() {
+		return made, err
+	}
+	return &redactingService{made, b.secrets}, nil
+}
+
+func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
+	if s.Definition != nil {
+		instance, faults := b.instance(s)
+		if len(faults) > 0 {
+			return nil, errors.Join(faults...)
+		}
+		return instance.Service(), nil
+	}
+	inside, faults := b.nestedServices(s)
+	if len(faults) > 0 {
+		return nil, errors.Join(faults...)
+	}
+	outer, err := benthos.NewService(b.runtime, s.Path, native.WithPlaceholders(s.Node, s.Registered()))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(inside) == 0:
+		return outer, nil
+	}
+	return native.NewStep(outer, inside, b.secrets.Error), nil
+}
+
+func (b builder) producer(s *steptree.Step) (producer ports.Producer, err error) {
+	if s.Routes {
+		producer, err = b.router(s)
+	} else {
+		producer, err = b.leaf(s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if preparation := s.Preparation(); preparation != nil {
+		services, err := b.service(preparation)
+		if err != nil {
+			return nil, errors.Join(err, producer.Close(context.Background()))
+		}
+		producer = route.Prepared{Producer: producer, Processors: services, Path: s.Path}
+	}
+	if b.secrets.Any() {
+		producer = &redactingProducer{producer, b.secrets}
+	}
+	return producer, nil
+}
+
+// router makes a producer with branches.
+func (b builder) router(s *steptree.Step) (_ ports.Producer, err error) {
+	var members bridge.Members
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, members.Close(context.Background()))
+		}
+	}()
+	for _, branch := range s.Branches {
+		producer, err := b.producer(branch)
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, bridge.Member{Producer: producer, Type: typeOf(branch.Spec)})
+	}
+	switch s.Type {
+	case steptree.Switch:
+		return route.NewSwitch(s, members, b.since04, b.runtime.Files(), b.common.Logger)
+	case steptree.Fallback:
+		return route.NewFallback(s, members), nil
+	}
+	owner, faults := b.instance(s)
+	if len(faults) > 0 {
+		return nil, errors.Join(faults...)
+	}
+	return owner.ProducerOf(members), nil
+}
+
+// leaf makes a producer without branches.
+func (b builder) leaf(s *steptree.Step) (ports.Producer, error) {
+	node := ownNode(s)
+	catches := s.Closest(func(outer *steptree.Step) bool {
+		return (outer == s || outer.Chooses()) && b.runtime.Catches(outer.Node)
+	}) != nil
+	policy, single := benthos.Batching(node)
+	if s.Definition != nil || isChosen(s) {
+		policy, single = nil, node
+	}
+	producer, err := b.output(s, single)
+	if err == nil && policy != nil {
+		producer, err = benthos.NewGatherer(b.runtime, s.Path, policy, guard.Producer(producer, single, b.runtime.Files(), b.runtime.Catches(single)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return route.AsBranch(guard.Producer(producer, node, b.runtime.Files(), catches), s), nil
+}
+
+// output makes a leaf that does not gather messages.
+func (b builder) output(s *steptree.Step, node *yaml.Node) (ports.Producer, error) {
+	// In a stream, http fails at once during a Retry-After, and tries every part before any goes to the fallback.
+	if s.Definition != nil || !route.HasFallback(s) {
+		if instance, err := b.standalone(s, guard.Interpolations(node)); err != nil {
+			return nil, err
+		} else if instance != nil {
+			of, _ := b.types.nativeType(s.Spec)
+			return of.Producer(instance, s.Path), nil
+		}
+	}
+	producer, err := benthos.NewProducer(b.runtime, s.Path, node)
+	if err != nil || !b.isServed(s) {
+		return producer, err
+	}
+	return &servedProducer{Producer: producer, server: b.servers.shared}, nil
+}
+
+// Build builds the components as a start does, and closes them again, so that build errors appear before the node becomes master.
+func (f *Factory) Build(ctx context.Context, specs iter.Seq[ports.Spec]) (faults []error) {
+	for spec := range specs {
+		var made interface{ Close(context.Context) error }
+		var err error
+		switch spec.Kind {
+		case profiler.KindConsumer:
+			made, err = f.Consumer(spec)
+		case profiler.KindService:
+			made, err = f.Service(spec) //nolint:contextcheck // what it starts ends with the close
+		default:
+			made, err = f.Producer(spec) //nolint:contextcheck // as above
+		}
+		if err == nil {
+			err = errors.Join(made.Close(ctx), f.builder.rehearse(ctx, f.Steps(spec)))
+		}
+		if err != nil {
+			faults = append(faults, err)
+		}
+	}
+	return faults
+}
+
+// rehearse builds the inputs and outputs of Benthos, which a start does only when it opens them.
+func (b builder) rehearse(ctx context.Context, s *steptree.Step) (err error) {
+	for _, leaf := range s.Leaves() {
+		if leaf.Definition == nil && leaf.Kind != profiler.KindService {
+			err = errors.Join(err, b.secrets.Error(b.runtime.Rehearse(ctx, kinds[leaf.Kind].benthos, leaf.Path, ownNode(leaf))))
+		}
+	}
+	return err
+}

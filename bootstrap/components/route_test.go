@@ -1,0 +1,268 @@
+package components_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// targets are the receivers of the producer "to". Its option name selects one.
+type targets struct {
+	mu sync.Mutex
+	// calls has NAME:CONTENT for each write, with "?" for the duplicate mark. keys has the last key of each, without the mark.
+	calls []string
+	keys  map[string]string
+	// failures are by NAME or NAME:CONTENT.
+	failures map[string]error
+	notes    map[string]string
+	// noteFailure is the result of Set.
+	noteFailure error
+}
+
+var (
+	errDown    = errors.New("down")
+	errRefused = component.Content(errors.New("refused"))
+)
+
+func newTargets(failures map[string]error) *targets {
+	return &targets{keys: map[string]string{}, notes: map[string]string{}, failures: failures}
+}
+
+func (r *targets) Get(key string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.notes[key]
+}
+
+func (r *targets) Set(key, text string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.notes[key] = text
+	return r.noteFailure
+}
+
+type target struct {
+	*targets
+	name string
+}
+
+func (target) Open(context.Context) error  { return nil }
+func (target) Close(context.Context) error { return nil }
+
+func (r target) Unconnected() error {
+	if r.name == "offline" {
+		return errDown
+	}
+	return nil
+}
+
+func (r target) Produce(ctx context.Context, parts []*component.Message) error {
+	if r.Unconnected() != nil {
+		<-component.HostFrom(ctx).Stopping().Done()
+		return component.ErrNotSent
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return component.InTurn(parts, func(part *component.Message) error {
+		write := r.name + ":" + string(part.Content)
+		r.keys[write], r.calls = part.Key, append(r.calls, write+map[bool]string{true: "?"}[part.PossibleDuplicate])
+		return cmp.Or(r.failures[write], r.failures[r.name])
+	})
+}
+
+// open builds a producer as a new master would. A, B and C stand for the producers of these targets.
+func (r *targets) open(t *testing.T, text string) ports.Producer {
+	t.Helper()
+	registry := &component.Registry{}
+	must(t, registry.Register(component.DefineProducer(
+		component.Spec{Name: "to", Options: []component.Option{{Name: "name", Type: component.TypeString}, {Name: "host", Type: component.TypeString}}},
+		func(options *component.Config, _ component.Env) (target, error) {
+			return target{r, options.String("name") + options.String("host")}, nil
+		})))
+	made := factory(t, components.Options{Registry: registry, Level: compatibility.V04})
+	text = strings.NewReplacer("A", "{to: {name: a}}", "B", "{to: {name: b}}", "C", "{to: {name: c}}").Replace(text)
+	must(t, errors.Join(made.Check(spec(t, profiler.KindProducer, text))...))
+	to := producer(t, made, text)
+	must(t, to.Open(t.Context()))
+	t.Cleanup(func() { must(t, to.Close(within(t))) })
+	return to
+}
+
+// produce returns the sorted writes of one attempt, and the class of its failure.
+func (r *targets) produce(t *testing.T, to ports.Producer, b ports.Batch) string {
+	t.Helper()
+	r.calls = nil
+	b.SetMeta(ports.MetaMessageID, "m")
+	err := to.Produce(ports.WithCall(within(t), func(c *ports.Call) { c.Notes = r }), b)
+	if slices.Sort(r.calls); err != nil {
+		r.calls = append(r.calls, string(component.ClassOf(err)))
+	}
+	if ports.IsPartlyDelivered(err) {
+		r.calls = append(r.calls, "partly")
+	}
+	return strings.Join(r.calls, " ")
+}
+
+func TestRouting(t *testing.T) {
+	type failures = map[string]error
+	const byContent = "switch: {cases: [{check: this == 1, output: A}, {output: B}]}"
+	const both = "switch: {cases: [{continue: true, output: A}, {output: B}]}"
+	for name, test := range map[string]struct {
+		producer, parts string
+		failures        failures
+		// retry is the next attempt, in which all receivers work.
+		first, retry string
+	}{
+		"by content":         {byContent, "1 2 3", nil, "a:1 b:2 b:3", ""},
+		"one branch is down": {byContent, "1 2", failures{"a": errDown}, "a:1 b:2 temporary", "a:1?"},
+		"fenced":             {byContent, "1 2", failures{"b": component.ErrFenced}, "a:1 b:2 fenced", "b:2?"},
+		"failed check":       {byContent, "x 1", nil, "a:1 content", "content"},
+		"no match":           {"switch: {strict_mode: true, cases: [{check: this == 1, output: A}]}", "1 2", nil, "a:1 content", "content"},
+		"dropped":            {"switch: {cases: [{check: this == 1, output: A}]}", "2", nil, "", ""},
+		"changing check":     {"switch: {cases: [{check: counter() == 1, output: A}, {output: B}]}", "1", failures{"a": errDown}, "a:1 temporary", "a:1?"},
+		"refused by one":     {both, "1", failures{"b": errRefused}, "a:1 b:1 content partly", "b:1?"},
+		"refused and down":   {both, "1", failures{"a": errDown, "b": errRefused}, "a:1 b:1 temporary", "a:1? b:1?"},
+		"after a refusal":    {"fallback: [A, B]", "1 2", failures{"a:1": errRefused}, "a:1 a:2 b:1", ""},
+		"after a doubt":      {"fallback: [A, B]", "1", failures{"a": errDown}, "a:1 b:1?", ""},
+		"without connection": {"fallback: [{to: {name: offline}}, B]", "1", nil, "b:1?", ""},
+		"fenced primary":     {"fallback: [A, B]", "1", failures{"a": component.ErrFenced}, "a:1 fenced", "a:1?"},
+		"second may have it": {"fallback: [A, B]", "1", failures{"a": errRefused, "b": errDown}, "a:1 b:1 temporary", "b:1?"},
+		"first may have it":  {"fallback: [A, B]", "1", failures{"a": errDown, "b": errRefused}, "a:1 b:1? content partly", "a:1?"},
+		"all in switch":      {"switch: {cases: [{output: {all: [A, {all: [B, C]}]}}]}", "1", failures{"c": errDown}, "a:1 b:1 c:1 temporary", "c:1?"},
+		"switch in all":      {"all: [{" + both + "}, C]", "1", failures{"b": errDown}, "a:1 b:1 temporary", "b:1? c:1"},
+		"all in fallback":    {"fallback: [{all: [A, B]}, C]", "1", failures{"b": errRefused}, "a:1 b:1 c:1?", ""},
+		"processors": {
+			"all: [{to: {name: a}, processors: [{mapping: 'root = if this == 2 { deleted() } else { this * 10 }'}]}, B]", "1 2 x", nil,
+			"a:10 b:1 b:2 content", "content",
+		},
+		"reason": {
+			"fallback: [{reject: full}, {to: {name: b}, processors: [{mapping: 'root = @fallback_error.has_suffix(\"full\")'}]}]", "1", nil, "b:true", "",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, b := newTargets(test.failures), batch(strings.Fields(test.parts)...)
+			to := r.open(t, test.producer)
+			first := r.produce(t, to, b)
+			r.failures = nil
+			if retry := r.produce(t, to, b); first != test.first || retry != test.retry {
+				t.Errorf("got %q, then %q; want %q, then %q", first, retry, test.first, test.retry)
+			}
+		})
+	}
+}
+
+// The next master, or the next configuration, has nothing of an attempt but the notes.
+func TestChosenBranchIsKept(t *testing.T) {
+	cases := func(first, second string) string {
+		return "switch: {cases: [{check: this == 1, output: " + first + "}, {output: " + second + "}]}"
+	}
+	const hostA, hostB = "{to: {host: a}}", "{to: {host: b}}"
+	for name, test := range map[string]struct {
+		before               string
+		failure              error
+		after, content, want string
+	}{
+		"other checks":    {cases("A", "B"), errDown, cases("B", "A"), "1", "a:1"},
+		"twins swapped":   {cases(hostA, hostB), errDown, cases(hostB, hostA), "1", "a:1?"},
+		"host corrected":  {cases(hostA, hostB), errDown, cases("{to: {host: c}}", hostB), "1", "c:1?"},
+		"branch removed":  {cases("A", "B"), errDown, cases("C", "B"), "1", "c:1?"},
+		"message edited":  {cases("A", "B"), errDown, cases("A", "B"), "2", "b:2?"},
+		"after a refusal": {cases("A", "B"), errRefused, cases("B", "A"), "1", "b:1"},
+		"primary is back": {"fallback: [A, B]", errDown, "fallback: [A, C, B]", "1", "b:1?"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTargets(map[string]error{"a": test.failure})
+			r.produce(t, r.open(t, test.before), batch("1"))
+			r.failures = nil
+			if got := r.produce(t, r.open(t, test.after), batch(test.content)); got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestNothingIsSentBeforeTheChoiceIsCommitted(t *testing.T) {
+	for _, text := range []string{"switch: {cases: [{output: A}]}", "fallback: [{reject: full}, A]"} {
+		r := newTargets(nil)
+		r.noteFailure = errDown
+		if got := r.produce(t, r.open(t, text), batch("1")); got != "temporary" {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+}
+
+func TestKeysOfBranches(t *testing.T) {
+	var keys []string
+	for _, text := range []string{"all: [A, B]", "all: [C, B, A]", "switch: {cases: [{output: {all: [{fallback: [B, C]}, {all: [A]}]}}]}"} {
+		r := newTargets(nil)
+		r.produce(t, r.open(t, text), batch("1", "2"))
+		keys = append(keys, r.keys["a:1"], r.keys["a:2"], r.keys["b:1"], r.keys["b:2"])
+	}
+	if !slices.Equal(keys, slices.Repeat(keys[:4], 3)) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) != 4 {
+		t.Errorf("want the same four keys three times: %q", keys)
+	}
+}
+
+func TestUnmatchedMessageIsStored(t *testing.T) {
+	text := workflow(fromFolder, "producer: {switch: {cases: [{check: this == 1, output: {fs: {directory: DIR}}}]}}")
+	w := run(t, strings.Replace(text, "adapter:\n", "adapter:\n  compatibility: \"0.4\"\n", 1))
+	w.drop(t, "order", "2")
+	if stored := w.awaitStored(t); !strings.Contains(stored.Error, "no case of the switch matches") {
+		t.Error(stored.Error)
+	}
+}
+
+func TestErrorsInRouting(t *testing.T) {
+	const folder = "fs: {directory: out}"
+	for text, want := range map[string]string{
+		"switch: {}":           "producer switch: want cases",
+		"switch: {cases: [7]}": "want one producer here",
+		"switch: {cases: [{chek: x, output: {" + folder + "}}]}":            `did you mean "check"`,
+		"switch: {cases: [{check: '(', output: {" + folder + "}}]}":         "adapter.yaml:1: producer switch:",
+		"fallback: [{drop: {}},\n {fs: {dir: x}}]":                          `adapter.yaml:2: producer fs: unknown option "dir"`,
+		"all: [{label: x, drop: {}}, {label: x, drop: {}}]":                 `label "x" is also on line 1`,
+		"all: [{" + folder + ", processors: [{archive: {format: lines}}]}]": "cannot merge",
+	} {
+		err := errors.Join(factory(t, components.Options{}).Check(spec(t, profiler.KindProducer, text))...)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", text, err, want)
+		}
+	}
+}
+
+// What a receiver answers never decides the class of a failure, and a refusal by one of several outputs is no proof that none has the part.
+func TestClassesOfFailuresInOutputs(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, _ := strconv.Atoi(r.URL.Path[1:])
+		http.Error(w, "key interpolation error: failed assignment; rejecting due to failed processing; result store not found", status)
+	}))
+	defer server.Close()
+	for text, want := range map[string]string{
+		"switch: {cases: [{output: url503}]}":                                        "temporary",
+		"fallback: [url503, url503]":                                                 "temporary",
+		"broker: {pattern: greedy, outputs: [url503]}":                               "temporary",
+		"reject_errored: url503":                                                     "temporary",
+		"broker: {outputs: [url422, url200]}":                                        "content partly",
+		"broker: {pattern: fan_out_sequential_fail_fast, outputs: [url200, url422]}": "content partly",
+	} {
+		r := newTargets(nil)
+		to := r.open(t, regexp.MustCompile(`url(\d+)`).ReplaceAllString(text, "{http: {url: '"+server.URL+"/$1', retries: 0, timeout: 1m}}"))
+		if got := r.produce(t, to, batch("1", "2")); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package message
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+)
+
+// ExternalError marks a failure that lies outside of the message, so that a repeat can help. It is for components that can be nested in
+// others: the engine cannot see from a failure of a branch whether its mapping or its server has failed.
+type ExternalError struct{ Err error }
+
+// Error is that of Err.
+func (e *ExternalError) Error() string { return e.Err.Error() }
+
+// Unwrap gives Err.
+func (e *ExternalError) Unwrap() error { return e.Err }
+
+// PartlyDelivered marks the refusal of a part that another receiver may have.
+func PartlyDelivered(refusal error) error { return &partlyDeliveredError{refusal} }
+
+type partlyDeliveredError struct{ error }
+
+func (e *partlyDeliveredError) Unwrap() error { return e.error }
+
+// PartlyDelivered makes the engine mark an operator's retry as a possible duplicate.
+func (*partlyDeliveredError) PartlyDelivered() bool { return true }
+
+var errUnreadable = errors.New("the consumer cannot read the message")
+
+// MarkUnreadable fails a part that an input or a scanner has received but cannot read. The part should have the bytes that were received.
+// It fails at the first service, or else at the producer, and so reaches the on-error or the failed store.
+func MarkUnreadable(m *service.Message, reason error) {
+	m.SetError(fmt.Errorf("%w: %w", errUnreadable, reason))
+}
+
+// IsUnreadable reports whether a part has the error of MarkUnreadable.
+func IsUnreadable(m *service.Message) bool { return errors.Is(m.GetError(), errUnreadable) }
+
+// restoreError returns the error of a part from the mirror, which keeps only its text.
+func restoreError(text string) error {
+	if reason, is := strings.CutPrefix(text, errUnreadable.Error()); is {
+		return fmt.Errorf("%w%s", errUnreadable, reason)
+	}
+	return errors.New(text)
+}

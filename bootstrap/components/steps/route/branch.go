@@ -1,0 +1,158 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// AsBranch adapts the producer of a leaf to its place among the branches.
+func AsBranch(producer ports.Producer, leaf *steptree.Step) ports.Producer {
+	if leaf.Definition != nil && HasFallback(leaf) {
+		producer = replaceable{producer, leaf.Path}
+	}
+	if leaf.Closest(sharesParts) == nil {
+		return producer
+	}
+	sum := sha256.Sum256([]byte(leaf.Key))
+	return keyed{producer, "+" + hex.EncodeToString(sum[:16]), wasPossibleBefore(leaf)}
+}
+
+// HasFallback reports whether another producer gets the parts for which a step fails.
+func HasFallback(step *steptree.Step) bool {
+	return step.Closest(func(s *steptree.Step) bool {
+		return s.Parent != nil && s.Parent.Type == steptree.Fallback && s != s.Parent.Branches[len(s.Parent.Branches)-1]
+	}) != nil
+}
+
+// sharesParts reports whether a later branch may get a part that this one has accepted.
+func sharesParts(s *steptree.Step) bool {
+	return s.Parent != nil && !s.Parent.Chooses() || s.Case != nil && s.Case.Continues
+}
+
+// wasPossibleBefore reports whether 0.3.0 accepted a leaf in its place. There, a step with a Definition was the root or a member of it.
+func wasPossibleBefore(leaf *steptree.Step) bool {
+	return leaf.Closest(func(s *steptree.Step) bool {
+		return s.Definition != nil && s.Parent != nil && (s.Routes || s.Parent.Chooses() || s.Parent.Parent != nil)
+	}) == nil
+}
+
+// keyed is a producer that gets the same parts as others. They may write to one database or stream, which would drop the second write as a
+// repeat of the first, so it extends the keys. Receivers store the suffix, so it must never change.
+type keyed struct {
+	ports.Producer
+	suffix string
+	// keepsOldKeys is set if an older release may have begun a message with this producer.
+	keepsOldKeys bool
+}
+
+// Produce implements ports.Producer.
+func (k keyed) Produce(ctx context.Context, batch ports.Batch) error {
+	own, err := message.Own(batch.Copy())
+	if err != nil {
+		return err
+	}
+	if !k.keepsOldKeys || ports.CallOf(ctx).Format() >= component.FormatKeys {
+		own.ExtendKeys(slices.Repeat([]string{k.suffix}, own.Parts()))
+	}
+	return k.Producer.Produce(ctx, own)
+}
+
+// connectionWait is how long a producer with a fallback waits for a lost connection.
+const connectionWait = 2 * time.Second
+
+// replaceable is a producer that has a fallback. It stops waiting for a connection early, as it does when its workflow stops.
+type replaceable struct {
+	ports.Producer
+	path string
+}
+
+// Produce implements ports.Producer.
+func (r replaceable) Produce(ctx context.Context, batch ports.Batch) error {
+	limit, stopping := connectionWait, ports.CallOf(ctx).Stopping
+	if r.Unconnected() != nil {
+		limit = 0
+	}
+	waiting, cancel := context.WithTimeout(stopping, limit)
+	defer cancel()
+	result := r.Producer.Produce(ports.WithCall(ctx, func(c *ports.Call) { c.Stopping = waiting }), batch)
+	if result == nil || stopping.Err() != nil {
+		return result
+	}
+	failed := map[int]error{}
+	for i := range batch.Parts() {
+		if reason := failureAt(result, i); errors.Is(reason, component.ErrNotSent) {
+			failed[i] = fmt.Errorf("%s: %w", r.path, cmp.Or(r.Unconnected(), errUnavailable))
+		} else if reason != nil {
+			failed[i] = reason
+		}
+	}
+	return failureOf(failed, batch.Parts())
+}
+
+var errUnavailable = errors.New("the receiver is unavailable")
+
+// Prepared is a producer with processors beside it. They run for each part in each attempt, and may change or delete it.
+type Prepared struct {
+	ports.Producer
+	Processors ports.Service
+	Path       string
+}
+
+// Produce implements ports.Producer.
+func (p Prepared) Produce(ctx context.Context, batch ports.Batch) error {
+	failed, made := map[int]error{}, map[int][]ports.Batch{}
+	var kept []int
+	for i := range batch.Parts() {
+		var err error
+		if made[i], err = p.prepare(ctx, batch.Part(i)); err != nil {
+			failed[i] = fmt.Errorf("%s: processors: %w", p.Path, err)
+		} else if len(made[i]) > 0 {
+			kept = append(kept, i)
+		}
+	}
+	if len(kept) > 0 {
+		rest := batch.Copy()
+		rest.Replace(made)
+		result := p.Producer.Produce(ctx, rest)
+		for at, i := range kept {
+			if reason := failureAt(result, at); reason != nil {
+				failed[i] = reason
+			}
+		}
+	}
+	return failureOf(failed, batch.Parts())
+}
+
+func (p Prepared) prepare(ctx context.Context, part ports.Batch) ([]ports.Batch, error) {
+	made, err := p.Processors.Process(ctx, part.Copy())
+	switch {
+	case err != nil || len(made) == 0:
+		return nil, err
+	case len(made) > 1 || made[0].Parts() > 1:
+		return nil, component.Content(errors.New("the pieces of a split would have no keys here; split the message in the services of the workflow"))
+	case made[0].Err() != nil:
+		return nil, made[0].Err()
+	}
+	for _, key := range []string{ports.MetaMessageID, ports.MetaTerm, ports.MetaPossibleDuplicate, ports.MetaErrorStep} {
+		if value := part.Meta(key); value != "" { // keys, fencing and marks depend on them
+			made[0].SetMeta(key, value)
+		}
+	}
+	return made, nil
+}
+
+// Close implements ports.Producer.
+func (p Prepared) Close(ctx context.Context) error {
+	return errors.Join(p.Producer.Close(ctx), p.Processors.Close(ctx))
+}

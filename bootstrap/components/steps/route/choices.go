@@ -1,0 +1,128 @@
+package route
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// choices are the branches that one router has chosen for the parts of one batch, as the notes of the message have them. The note has a
+// line for each branch: its Name, its Receiver, and PLACE:DIGEST for each part. Other versions read it.
+type choices struct {
+	// notes is nil outside of a workflow.
+	notes    ports.Notes
+	key      string
+	branches []*steptree.Step
+	batch    *message.Batch
+	byPlace  map[int]choice
+	dirty    bool
+}
+
+type choice struct {
+	// digest is that of the content and the key. After an edit, another part may be in the same place.
+	digest   string
+	branches []reference
+}
+
+// reference identifies a branch, possibly one of an earlier configuration.
+type reference struct{ name, receiver string }
+
+func loadChoices(notes ports.Notes, step *steptree.Step, batch *message.Batch) *choices {
+	c := &choices{notes: notes, key: step.ID + " " + batch.Meta(ports.MetaMessageID), branches: step.Branches, batch: batch, byPlace: map[int]choice{}}
+	if notes == nil {
+		return c
+	}
+	for line := range strings.Lines(notes.Get(c.key)) {
+		words := strings.Fields(line)
+		for i := 2; i < len(words); i++ {
+			number, digest, _ := strings.Cut(words[i], ":")
+			if place, err := strconv.Atoi(number); err == nil {
+				c.byPlace[place] = choice{digest, append(c.byPlace[place].branches, reference{words[0], words[1]})}
+			}
+		}
+	}
+	return c
+}
+
+// get returns the branches that were chosen for a part; none if the part was edited or one of them was removed. changed is set if the part
+// or a branch differs in any way, so that the receiver may not recognise a repeat.
+func (c *choices) get(part int) (branches []int, changed bool) {
+	place, _ := c.batch.Place(part)
+	before, found := c.byPlace[place]
+	if !found || before.digest != c.digest(part) {
+		return nil, found
+	}
+	for _, wanted := range before.branches {
+		// An edited check may change the name of a branch, and a corrected URL changes its receiver.
+		index := slices.IndexFunc(c.branches, func(b *steptree.Step) bool { return reference{b.Name, b.Receiver} == wanted })
+		if index < 0 {
+			changed, index = true, c.onlyBranchOf(wanted.receiver)
+		}
+		if index < 0 {
+			index = slices.IndexFunc(c.branches, func(b *steptree.Step) bool { return b.Name == wanted.name })
+		}
+		if index < 0 || slices.Contains(branches, index) {
+			return nil, true
+		}
+		branches = append(branches, index)
+	}
+	return branches, changed
+}
+
+// onlyBranchOf returns the index of the branch with this Receiver, or -1 if there is none or more than one.
+func (c *choices) onlyBranchOf(receiver string) int {
+	matches := func(b *steptree.Step) bool { return b.Receiver == receiver }
+	if index := slices.IndexFunc(c.branches, matches); !slices.ContainsFunc(c.branches[index+1:], matches) {
+		return index
+	}
+	return -1
+}
+
+func (c *choices) set(part int, branches []int) {
+	place, _ := c.batch.Place(part)
+	var now choice
+	for _, index := range branches {
+		now.branches = append(now.branches, reference{c.branches[index].Name, c.branches[index].Receiver})
+	}
+	if len(branches) > 0 {
+		now.digest = c.digest(part)
+	}
+	if before := c.byPlace[place]; before.digest != now.digest || !slices.Equal(before.branches, now.branches) {
+		c.byPlace[place], c.dirty = now, true
+	}
+}
+
+func (c *choices) digest(part int) string {
+	content, _ := c.batch.View()[part].Copy().AsBytes() // Benthos never returns an error
+	sum := sha256.Sum256(content)
+	sum = sha256.Sum256(append(sum[:], message.PartID(c.batch.View(), part, component.FormatNewest)...))
+	return hex.EncodeToString(sum[:6])
+}
+
+// commit returns when the next master would find the choices.
+func (c *choices) commit() error {
+	if !c.dirty || c.notes == nil {
+		return nil
+	}
+	parts := map[reference][]byte{}
+	for place, one := range c.byPlace {
+		for _, branch := range one.branches {
+			parts[branch] = fmt.Appendf(parts[branch], " %d:%s", place, one.digest)
+		}
+	}
+	var text strings.Builder
+	for branch, list := range parts {
+		fmt.Fprintf(&text, "%s %s%s\n", branch.name, branch.receiver, list)
+	}
+	err := c.notes.Set(c.key, text.String())
+	c.dirty = err != nil
+	return err
+}

@@ -1,0 +1,108 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// metaFallbackError has the failure of the previous branch, as in Benthos.
+const metaFallbackError = "fallback_error"
+
+// Fallback gives each part to its branches in turn, until one accepts it. It is safe for concurrent use.
+type Fallback struct{ router }
+
+// NewFallback returns the producer for a valid step.
+func NewFallback(step *steptree.Step, members bridge.Members) *Fallback {
+	return &Fallback{router{members, step}}
+}
+
+// Idempotent is false: a repeat may reach another receiver.
+func (*Fallback) Idempotent() bool { return false }
+
+// Produce implements ports.Producer. A part that is bound to a branch goes there first. If all fail, it has the failure of the last branch.
+func (f *Fallback) Produce(ctx context.Context, batch ports.Batch) error {
+	a, err := f.begin(ctx, batch)
+	if err != nil {
+		return err
+	}
+	walks := make([]walk, len(a.progress))
+	for i, p := range a.progress {
+		walks[i] = walk{first: p.chosen, previous: errFailedBefore}
+	}
+	for _, bound := range []bool{true, false} {
+		for branch := range f.Members {
+			var due []int
+			for i, p := range a.progress {
+				if len(p.accepted) == 0 && slices.Contains(walks[i].first, branch) == bound {
+					due = append(due, i)
+				}
+			}
+			if err := a.failOver(ctx, branch, due, walks); err != nil {
+				return err
+			}
+		}
+	}
+	for i := range a.failed {
+		a.bind(i, walks[i].holder)
+	}
+	return a.end()
+}
+
+var errFailedBefore = errors.New("the previous producer has failed in an earlier attempt")
+
+// walk is the way of one part through the branches in one attempt.
+type walk struct {
+	// first is the branch that the part was bound to, and holder the first that may have it now. Both have at most one element.
+	first, holder []int
+	previous      error
+}
+
+// failOver gives parts to one branch. An error ends the attempt.
+func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []walk) error {
+	if len(due) == 0 {
+		return nil
+	}
+	if ctx.Err() != nil { // the parts stay bound to the branch that has used up the time
+		for _, i := range due {
+			a.failed[i] = ctx.Err()
+		}
+		return nil
+	}
+	for _, i := range due {
+		p := a.progress[i]
+		if p.duplicate = p.duplicate || p.exposed; branch > 0 || len(p.chosen) > 0 { // an unbound part goes to the first branch anyway
+			a.bind(i, []int{branch})
+		}
+	}
+	if err := a.choices.commit(); err != nil {
+		return err
+	}
+	batch := a.batchFor(branch, due)
+	if branch > 0 {
+		for at, m := range batch.MessagesFor(message.WritesNowhere) {
+			m.MetaSetMut(metaFallbackError, walks[due[at]].previous.Error())
+		}
+	}
+	result := a.send(ctx, branch, batch)
+	for at, i := range due {
+		w, reason := &walks[i], a.record(branch, i, at, result)
+		switch {
+		case reason == nil:
+			delete(a.failed, i)
+		case endsWork(reason):
+			return reason
+		case branch == len(a.Members)-1:
+			a.failed[i] = reason
+		}
+		if w.previous = reason; w.holder == nil && mayHave(reason) {
+			w.holder = []int{branch}
+		}
+	}
+	return nil
+}

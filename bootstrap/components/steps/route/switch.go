@@ -1,0 +1,190 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Switch gives each part to the first case whose check is true, and to further ones as long as cases have continue. It is safe for
+// concurrent use.
+type Switch struct {
+	router
+	// checks has nil for a case that matches every part.
+	checks []*bloblang.Executor
+	guard  *guard.Guard
+	log    *slog.Logger
+	// needsMatch fails a part that matches no case. needsChecks fails one for which a check cannot be evaluated.
+	needsMatch, needsChecks bool
+	untilSuccess            bool
+	// sortsDuplicates is set if a check reads the duplicate mark, and so is meant to give a repeat another route.
+	sortsDuplicates bool
+}
+
+// NewSwitch returns the producer for a valid step. files has the mappings that checks import.
+func NewSwitch(step *steptree.Step, members bridge.Members, needsChecks bool, files iofs.FS, log *slog.Logger) (*Switch, error) {
+	s := &Switch{
+		router: router{members, step}, checks: make([]*bloblang.Executor, len(members)), log: log.With("component", step.Path),
+		needsMatch: document.Flag(step.Options, "strict_mode"), needsChecks: needsChecks,
+		untilSuccess: document.Flag(step.Options, "retry_until_success"),
+	}
+	environment := bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) { return iofs.ReadFile(files, name) })
+	var nodes []*yaml.Node
+	for i, branch := range step.Branches {
+		check := branch.Case.Check
+		if check == nil {
+			continue
+		}
+		var err error
+		if s.checks[i], err = environment.Parse(check.Value); err != nil {
+			return nil, step.Fault(check.Line, "check: %v", err)
+		}
+		nodes, s.sortsDuplicates = append(nodes, check), s.sortsDuplicates || strings.Contains(check.Value, ports.MetaPossibleDuplicate)
+	}
+	s.guard = guard.ForChecks(nodes, files)
+	return s, nil
+}
+
+// Produce implements ports.Producer.
+func (s *Switch) Produce(ctx context.Context, batch ports.Batch) error {
+	for pause := 500 * time.Millisecond; ; pause = min(2*pause, 3*time.Second) { // the pauses of Benthos
+		a, err := s.begin(ctx, batch)
+		if err != nil {
+			return err
+		}
+		s.choose(a)
+		if err := a.choices.commit(); err != nil {
+			return err
+		}
+		temporary := a.sendToChosen(ctx)
+		if err = a.end(); temporary == nil || !s.untilSuccess || endsWork(err) {
+			return err
+		}
+		ports.CallOf(ctx).Retrying(temporary, pause)
+		select {
+		case <-time.After(pause):
+		case <-ports.CallOf(ctx).Stopping.Done():
+			return err
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// choose binds each part to its branches, or fails it.
+func (s *Switch) choose(a *attempt) {
+	messages := a.batch.LendRange(0, a.batch.Parts(), message.WritesInside)
+	unreadable := s.guard.Refusals(messages)
+	checks := make([]*service.MessageBatchBloblangExecutor, len(s.checks))
+	for i, check := range s.checks {
+		if check != nil {
+			checks[i] = messages.BloblangExecutor(check)
+		}
+	}
+	for i, p := range a.progress {
+		if s.sortsDuplicates {
+			p.chosen, p.duplicate = nil, p.duplicate || a.isMarked(i)
+		}
+		chosen, err := p.chosen, unreadable[i]
+		if len(chosen) == 0 && err == nil {
+			chosen, err = s.match(checks, i)
+		}
+		if len(chosen) == 0 && message.IsUnreadable(messages[i]) {
+			err = messages[i].GetError()
+		}
+		if a.bind(i, chosen); len(chosen) == 0 && err != nil {
+			a.failed[i] = component.Content(fmt.Errorf("%s: %w", s.step.Path, err))
+		}
+	}
+}
+
+var errNoMatch = errors.New("no case of the switch matches the message; add a case, or a last one without a check")
+
+func (s *Switch) match(checks []*service.MessageBatchBloblangExecutor, part int) (chosen []int, err error) {
+	for i, branch := range s.step.Branches {
+		matches, err := evaluate(checks[i], part)
+		switch {
+		case err != nil && s.needsChecks:
+			return nil, fmt.Errorf("the check in line %d has failed: %w", branch.Case.Check.Line, err)
+		case err != nil:
+			s.log.Error("a check of the switch has failed, and counts as false", "line", branch.Case.Check.Line, "error", err)
+		case matches && branch.Case.Continues:
+			chosen = append(chosen, i)
+		case matches:
+			return append(chosen, i), nil
+		}
+	}
+	if len(chosen) == 0 && s.needsMatch {
+		return nil, errNoMatch
+	}
+	return chosen, nil
+}
+
+func evaluate(check *service.MessageBatchBloblangExecutor, part int) (bool, error) {
+	if check == nil {
+		return true, nil
+	}
+	result, err := check.Query(part)
+	if err != nil {
+		return false, err
+	}
+	if result != nil {
+		value, _ := result.AsStructured() // what cannot be parsed is no boolean
+		if matches, is := value.(bool); is {
+			return matches, nil
+		}
+	}
+	return false, errors.New("its result is neither true nor false")
+}
+
+// sendToChosen gives each branch the parts that it lacks, and returns one of the temporary failures. The branches run concurrently, so that
+// a receiver that is down does not use up the time of the others.
+func (a *attempt) sendToChosen(ctx context.Context) (temporary error) {
+	due, results := make([][]int, len(a.Members)), make([]error, len(a.Members))
+	for i, p := range a.progress {
+		for _, branch := range p.chosen {
+			if !slices.Contains(p.accepted, branch) {
+				due[branch] = append(due[branch], i)
+			}
+		}
+	}
+	var running sync.WaitGroup
+	for branch, parts := range due {
+		if len(parts) > 0 {
+			batch := a.batchFor(branch, parts)
+			running.Go(func() { results[branch] = a.send(ctx, branch, batch) })
+		}
+	}
+	running.Wait()
+	for branch, parts := range due {
+		for at, i := range parts {
+			switch reason := a.record(branch, i, at, results[branch]); {
+			case reason == nil, endsWork(a.failed[i]):
+			case component.IsContent(reason): // it ends the part only when no other branch still needs a retry
+				a.failed[i] = cmp.Or(a.failed[i], reason)
+			default:
+				a.failed[i], temporary = reason, reason
+			}
+		}
+	}
+	return temporary
+}
