@@ -215,6 +215,7 @@ sim: ## the simulations: N=1000000 schedules of the election, a 200th of the mir
 TIME ?= 20m
 .PHONY: chaos
 chaos: ## as root: every fault there is at a cluster under load, and every message counted; TIME=20m, SEED=7 draws the same faults
+	go test -count=1 -timeout=0 -run='TestOperators$$' -v ./test/e2e -operators.deployments=50 -operators.seed=$(SEED)
 	UNDERSTUDY_NETNS=1 go test -count=1 -timeout=0 -run='TestChaos$$' -v ./test/e2e/netns -chaos.time=$(TIME) -chaos.seed=$(SEED)
 
 FUZZTIME ?= 10s

@@ -22,6 +22,8 @@ import (
 type Options struct {
 	// AllNodes makes the adapter that each node runs regardless of its role; see allnodes.go.
 	AllNodes bool
+	// Cluster is what distinguishes the keys of this cluster from those of others.
+	Cluster Cluster
 	// RedeliveryWait is how long messages in flight wait for a source that cannot report when it has delivered its backlog; 0
 	// means 30 s.
 	RedeliveryWait time.Duration

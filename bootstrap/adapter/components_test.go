@@ -25,6 +25,10 @@ type batch struct {
 
 func (*batch) DropCredentials(map[string]bool) bool { return false }
 func (*batch) Responder() func(component.Response)  { return nil }
+func (*batch) Name(int) ports.PartName              { return 0 }
+func (*batch) SetNames([]ports.PartName)            {}
+func (*batch) SetKeyScope(ports.KeyScope)           {}
+func (b *batch) Digest(i int) ports.Digest          { return ports.DigestOf(b.texts()[i]) }
 func (*batch) Unreadable() error                    { return nil }
 func (*batch) ByReference() bool                    { return false }
 
@@ -82,6 +86,8 @@ func (b *batch) Copy() ports.Batch {
 type codec struct{}
 
 func (codec) WithOriginal(payload, _ []byte) []byte             { return payload }
+func (codec) WithEnvelope(payload, _ []byte) []byte             { return payload }
+func (codec) Envelope([]byte) []byte                            { return nil }
 func (codec) Original([]byte) []byte                            { return nil }
 func (codec) WithoutCredentials(payload []byte) ([]byte, error) { return payload, nil }
 

@@ -97,7 +97,7 @@ func TestStopAndStartOneWorkflow(t *testing.T) {
 	})
 }
 
-// The deadline passes: what is under way is given back to its source; what no source has waits in the mirror for the
+// The deadline passes: deliveries are given back to their sources. A message that a service has got waits in the mirror for the
 // workflow's next start.
 func TestStopOneWorkflowFirmly(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
@@ -115,7 +115,7 @@ func TestStopOneWorkflowFirmly(t *testing.T) {
 		if took := time.Since(began); took != time.Second { // both at once would be better; the second finds the time over
 			t.Errorf("took %s", took)
 		}
-		if w.number("settle late failed") != 1 || w.has("settle early failed") || !w.has("mirror released late") {
+		if w.number("settle late failed") != 1 || w.has("settle early failed") || w.has("mirror released late") {
 			t.Error(w.calls())
 		}
 		if _, mirrored := w.entries["early"]; !mirrored {

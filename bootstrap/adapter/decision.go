@@ -24,6 +24,7 @@ func (r *run) decide(record flow.Record) decision {
 	if l := r.loops.get(record.WorkflowID); l != nil {
 		policy = &l.Workflow.Policy
 	}
+	record.Route = r.RouteOf(record.Payload)
 	d.verdict, d.reason = flow.TakeOver(&record, policy, d.unit != nil)
 	if d.unit != nil && record.Parts == 0 && d.verdict != flow.KeepFailed && d.verdict != flow.Conclude {
 		d.record.Parts = r.Codec.Parts(record.Payload)

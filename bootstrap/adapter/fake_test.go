@@ -50,6 +50,7 @@ type world struct {
 	entries map[string]ports.Entry
 
 	factory *factory
+	cluster adapter.Cluster
 	// failed is the failed-message store; nil: there is none.
 	failed *failedStore
 	log    strings.Builder
@@ -274,7 +275,7 @@ func (w *world) build(t *testing.T, text string) *adapter.Adapter {
 
 func (w *world) options() adapter.Options {
 	if w.failed == nil {
-		return adapter.Options{}
+		return adapter.Options{Cluster: w.cluster}
 	}
 	return adapter.Options{Failed: w.failed}
 }

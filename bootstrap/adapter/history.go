@@ -88,5 +88,7 @@ func (r *run) copyOf(payload []byte, id, original string) (_ []byte, err error) 
 		b.SetMeta(ports.MetaMessageID, id)
 		b.SetMeta(ports.MetaResentFrom, original)
 	}
-	return r.Codec.Marshal(batches, r.Understood())
+	format := r.Understood()
+	worker.NameReceived(batches, format)
+	return r.Codec.Marshal(batches, format)
 }

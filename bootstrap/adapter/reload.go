@@ -228,8 +228,8 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	}
 	for _, u := range n.built {
 		var moved error
-		if a.run != nil && !n.rollsBack {
-			moved = a.run.checkMovedSteps(ctx, n.retired, u.cfg)
+		if i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID }); i >= 0 && a.run != nil && !n.rollsBack {
+			moved = a.run.forecast(ctx, n.retired[i], &u.workflow.Policy).Refusal
 		}
 		switch {
 		case stuck[u.cfg.ID] != nil:

@@ -234,9 +234,9 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 	}
 	// The mirror has the entry as held, so the next produce has to be recorded again.
 	record.State, record.PossibleDuplicate = cluster.EntryHeld, record.PossibleDuplicate || flow.MayBeSent(&m.Entry.Entry)
-	if _, known := l.Workflow.Policy.After(record.Step); !known {
-		return nil, nil, fmt.Errorf("workflow %s has no service %q, after which the message would continue: give the service its id back, "+
-			"or drop the message", m.WorkflowID, record.Step)
+	at := flow.Bookmark{Route: r.RouteOf(record.Payload), Step: record.Step, Failed: m.Status == flow.InStore}
+	if _, _, err := l.Workflow.Policy.Locate(at); err != nil {
+		return nil, nil, fmt.Errorf("the message cannot continue in workflow %s: %w; change the adapter file back and try again, or drop the message", m.WorkflowID, err)
 	}
 	return l, retry, nil
 }

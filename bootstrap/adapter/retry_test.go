@@ -241,7 +241,7 @@ func TestRenamedStep(t *testing.T) {
 			t.Error(w.logged())
 		}
 		_, err = a.RetryFailed(t.Context(), "m")
-		if err == nil || err.Error() != `workflow w has no service "stamp", after which the message would continue: give the service its id back, or drop the message` {
+		if err == nil || !strings.Contains(err.Error(), `no service "stamp", which was the last to finish; change the adapter file back`) {
 			t.Error(err)
 		}
 		if err := a.DropFailed(t.Context(), "m"); err != nil || !w.done["m"] {

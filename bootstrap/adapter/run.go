@@ -45,6 +45,9 @@ func newRun(a *Adapter, with ports.Run) *run {
 			return r.writer().Write(ctx, id, "remembered", func(ctx context.Context) error { return ports.WriteMark(ctx, r.Mirror, id, text) })
 		})
 	}
+	if r.Cluster == nil {
+		r.Cluster = r.identify(a.options.Cluster)
+	}
 	return r
 }
 

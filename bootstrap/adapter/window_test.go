@@ -219,6 +219,7 @@ func TestWindowKeepsTheOrderOverAStop(t *testing.T) {
 // A stop gives the messages of a window back to their source in order, after one round trip.
 func TestStopReleasesAWindowAtOnce(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
+		w.factory.pure = true
 		w.factory.services = map[string]serviceFunc{"s": slowly}
 		w.source().put("a", "b", "c", "d")
 		a := w.startWindowed(t, w.factory, nil, nil, "services: [{id: s, do: x}]")

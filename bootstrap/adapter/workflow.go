@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -37,9 +38,9 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 			continue // b has the error
 		}
 		w.Services = append(w.Services, built)
-		w.Policy.Services = append(w.Policy.Services,
-			flow.Service{ID: s.ID, Checkpoint: s.Checkpoint, Pure: built.Pure(), Merges: built.Merges()})
+		w.Policy.Services = append(w.Policy.Services, b.describeService(s, built.Pure(), built.Merges()))
 	}
+	w.Policy.Route = flow.NewRoute(w.Policy.Services)
 	w.Policy.Agents = w.Producer.Hook != nil || len(w.Services) == 0 && w.Step.Hook != nil
 	consumer := cfg.Consumer
 	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
@@ -52,6 +53,18 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	w.Tracker = b.tracker(cfg)
 	labelSteps(w)
 	return &workflow{Workflow: w, node: n}
+}
+
+// mayVary matches the settings of a service that reads the clock, a counter or a random source.
+var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|random_int|counter|count|hostname)\(`)
+
+// describeService returns a service as the core knows it.
+func (b *builder) describeService(s spec.ServiceConfig, pure, merges bool) flow.Service {
+	settings := spec.Canonical(s.Node)
+	return flow.Service{
+		ID: s.ID, Type: s.Type, Digest: ports.DigestOf(settings).String(), Target: b.traits(s.Spec).Target,
+		Checkpoint: s.Checkpoint, Pure: pure, Merges: merges, Varies: pure && mayVary.MatchString(settings),
+	}
 }
 
 // labelSteps completes the step events and counters. Their order is that of a message: the workflow, its services, its producer, an on-error.

@@ -140,8 +140,15 @@ func (f *Factory) Types(kind profiler.Kind) []string { return f.types.names(kind
 // Steps returns a component with the steps inside it. Its nodes contain secrets.
 func (f *Factory) Steps(spec ports.Spec) *steptree.Step { return f.analyzer.tree(spec).Step }
 
-// Traits returns the properties of a component that follow from its configuration.
-func (f *Factory) Traits(spec ports.Spec) ports.Traits { return f.analyzer.traits(f.Steps(spec)) }
+// Traits implements ports.Factory.
+func (f *Factory) Traits(spec ports.Spec) ports.Traits {
+	root := f.Steps(spec)
+	traits := f.analyzer.traits(root)
+	if spec.Kind == profiler.KindService {
+		traits.Target = root.Target
+	}
+	return traits
+}
 
 // Consumer makes a consumer.
 func (f *Factory) Consumer(spec ports.Spec) (ports.Consumer, error) {

@@ -23,7 +23,7 @@ func (r *runner) WriteBackup(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	w, data := backup.NewWriter(to, r.setup.cluster(), r.nodeID, r.Host().Role().Term.Number), os.DirFS(r.setup.cfg.DataDir)
-	for _, path := range []string{versionsFolder, levelName, positionsFolder, tokensFolder} {
+	for _, path := range []string{versionsFolder, levelName, identityFile, positionsFolder, tokensFolder} {
 		if err := w.AddTree(data, path); err != nil {
 			return err
 		}

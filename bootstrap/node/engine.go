@@ -97,7 +97,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Failed: store, RemoveFinished: e.removeFinished, Edited: e.recordEdit, WithCredentials: e.withCredentials})
+	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Cluster: e.identity(), Failed: store, RemoveFinished: e.removeFinished, Edited: e.recordEdit, WithCredentials: e.withCredentials})
 	if err != nil {
 		return nil, err
 	}

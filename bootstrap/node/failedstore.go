@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -66,6 +67,7 @@ func (e *engine) mirroredCopy(ctx context.Context, id string) (ports.Failed, err
 	})
 	if err == nil {
 		f.Payload, err = message.Codec{}.WithoutCredentials(f.Payload)
+		f.Payload = worker.Seal(message.Codec{}, &f)
 	}
 	return f, err
 }

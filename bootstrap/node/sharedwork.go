@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
+	"github.com/understudy-ha/understudy/plugins/component"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -163,7 +164,13 @@ func (s *sharedWork) start(ctx context.Context, cfg *spec.Config, stopped []stri
 	starting, cancel := context.WithTimeout(ctx, r.setup.cfg.StopTimeout)
 	defer cancel()
 	if err = errors.Join(s.jobs.Start(starting, supervisor.Mastership{Context: life}), w.Init(starting)); err == nil {
-		err = w.Start(starting, ports.Run{Gate: gate.AlwaysOpen(life), Mirror: ports.NoMirror{}, Unmirrored: true, Stopped: stopped})
+		err = w.Start(starting, ports.Run{
+			Gate: gate.AlwaysOpen(life), Mirror: ports.NoMirror{}, Unmirrored: true, Stopped: stopped,
+			Cluster: func() string { return s.orders.Load().ClusterIdentity },
+			Format: func() ports.FormatVersion { // nodes: all began with FormatRows
+				return max(ports.FormatVersion(s.orders.Load().FormatVersion), component.FormatRows)
+			},
+		})
 	}
 	if err != nil {
 		return errors.Join(err, s.close(ctx, w))

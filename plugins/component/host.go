@@ -111,6 +111,14 @@ type Awaiter interface {
 	Awaits(id string) bool
 }
 
+// Verifier is implemented by the Host of a step that runs in the node's process. It serves a receiver that knows a part by a name made
+// of Message.ID, not by its Key. Another cluster, a reused id or an edit can lead to the same name.
+type Verifier interface {
+	// Exact reports whether something under that name is a repeat of this write only if it has the same content. Otherwise an earlier
+	// attempt may have written other content, such as an earlier time.
+	Exact() bool
+}
+
 // Reservation is a share of the memory budget.
 type Reservation interface {
 	// Grow waits until the budget has room for so many bytes more.

@@ -28,6 +28,7 @@ type Message struct {
 	// ID is the id of the message that this part belongs to.
 	ID string
 	// Key identifies this part at this step. It is the same for every attempt on every node, so receivers can remove duplicates by it.
+	// Different writes have different keys. Do not parse it.
 	Key string
 	// Index counts from 0 among the Total parts of the message. For a producer, both stay the same when other parts have been
 	// delivered and are left out. For a service, Total does not include the parts of later calls.

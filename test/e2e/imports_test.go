@@ -371,8 +371,8 @@ var importRules = []importRule{
 		why:      "the model of the mirror uses the real ledger, and everything else is its own",
 	},
 	{
-		packages: []string{"bootstrap/adapter/flow"},
-		ours:     []string{"bootstrap/adapter/ports", "plugins/component"},
+		packages: []string{"bootstrap/adapter/flow", "bootstrap/adapter/recovery"},
+		ours:     []string{"bootstrap/adapter/flow", "bootstrap/adapter/ports", "plugins/component"},
 		std:      append([]string{"context", "sync", "sync/...", "time"}, noIO...),
 		why:      "a core is pure: events in, requests and effects out",
 	},

@@ -135,6 +135,7 @@ func (s *Store) updateLocked(name string, f ports.Failed) error {
 	}
 	r := newRecord(f)
 	r.Step, r.Batches, r.Parts, r.Received, r.Source, r.Forms = old.Step, old.Batches, old.Parts, old.Received, old.Source, old.Forms
+	r.Envelope = old.Envelope
 	r.Receipt = cmp.Or(r.Receipt, old.Receipt)
 	r.PossibleDuplicate = r.PossibleDuplicate || old.PossibleDuplicate
 	r.Checksums = old.Checksums

@@ -58,6 +58,8 @@ type record struct {
 	Batches []int `json:"batches"`
 	// Forms is the format version of the payload.
 	Forms uint32 `json:"forms,omitempty"`
+	// Envelope is that of the payload.
+	Envelope string `json:"envelope,omitempty"`
 	// Parts has the data of each part that the properties file cannot hold.
 	Parts []partRecord `json:"parts"`
 	// Checksums are those of the files, by their names.
@@ -73,7 +75,8 @@ type partRecord struct {
 	// Text is set if the content was UTF-8 without a byte order mark. It is converted back to that, whatever encoding an editor saves it
 	// in.
 	Text bool `json:"text,omitempty"`
-	// Place and Places are those of the payload.
+	// Name, Place and Places are those of the payload.
+	Name   uint64 `json:"name,omitempty,string"`
 	Place  uint32 `json:"place,omitempty"`
 	Places uint32 `json:"places,omitempty"`
 }
@@ -156,8 +159,8 @@ func files(f ports.Failed) ([]file, error) {
 		return nil, fmt.Errorf("payload: %w", err)
 	}
 	r := newRecord(f)
-	r.Forms = payload.GetForms()
 	created := creationTime()
+	r.Forms, r.Envelope = payload.GetForms(), string(payload.GetEnvelope())
 	var out []file
 	for _, batch := range payload.GetBatches() {
 		r.Batches = append(r.Batches, len(batch.GetParts()))
@@ -169,7 +172,7 @@ func files(f ports.Failed) ([]file, error) {
 			}
 			r.Parts = append(r.Parts, partRecord{
 				Failed: part.GetFailed(), Error: part.GetError(), Meta: rest, Types: part.GetTypes(), Text: isText(part.GetContent()),
-				Place: part.GetPlace(), Places: part.GetPlaces(),
+				Name: part.GetName(), Place: part.GetPlace(), Places: part.GetPlaces(),
 			})
 			r.Source = cmp.Or(r.Source, redact.Shorten(sourceOf(part.GetMeta()), redact.MaxError))
 			out = append(out, file{payloadFile + suffix + payloadExt, part.GetContent(), created},
@@ -279,7 +282,7 @@ func (p *partRecord) part(content, text []byte) (*mirrorv1.PayloadPart, error) {
 			return nil, fmt.Errorf("content: %w", err)
 		}
 	}
-	part := &mirrorv1.PayloadPart{Content: content, Failed: p.Failed, Error: p.Error, Types: p.Types, Place: p.Place, Places: p.Places}
+	part := &mirrorv1.PayloadPart{Content: content, Failed: p.Failed, Error: p.Error, Types: p.Types, Name: p.Name, Place: p.Place, Places: p.Places}
 	for key, value := range values {
 		part.Meta = append(part.Meta, &mirrorv1.PayloadMeta{
 			Key: []byte(key), Kind: mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_TEXT, Value: []byte(value),

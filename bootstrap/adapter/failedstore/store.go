@@ -272,7 +272,7 @@ func (s *Store) read(name string, r *record) (f ports.Failed, err error) {
 	if _, err := r.readChecked(dir, recordFile); err != nil {
 		return f, err
 	}
-	payload := mirrorv1.Payload{Forms: r.Forms}
+	payload := mirrorv1.Payload{Forms: r.Forms, Envelope: []byte(r.Envelope)}
 	i := 0
 	for _, n := range r.Batches {
 		batch := &mirrorv1.PayloadBatch{}

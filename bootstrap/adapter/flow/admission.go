@@ -59,6 +59,7 @@ func Delivered(p *Policy, a Arrival, known *Known) *Message {
 	m := newAdmission(p, a, known.Splits)
 	if known.Returned || a.Redelivered {
 		m.expose(MaybeSent)
+		m.replayed = true
 	}
 	if known.Status == NotWaiting {
 		return m.startWith(m.accept)
@@ -149,6 +150,7 @@ func (a admission) accept() {
 			return
 		}
 		a.loaded(e.Content)
+		a.checkSplits(false)
 		p := a.policy
 		ahead := p.Windowed || len(p.Services) == 0 && !p.Agents
 		a.awaitAny(Receive{Producing: ahead && !a.facts.Idempotent}, a.received)

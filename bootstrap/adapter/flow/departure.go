@@ -101,10 +101,10 @@ func (d departure) halted() {
 }
 
 // forNextStart ends an unfinished message whose workflow stops while this node continues to lead. The mirror keeps it if no source
-// has it, or if a receiver may have it.
+// has it, or if it may have had an effect: it must not start over in a workflow that has changed.
 func (d departure) forNextStart() {
 	d.note(NoteStopped, nil)
-	switch exposed := d.exposure > NotSent && !d.source.Shared; {
+	switch exposed := (d.exposure > NotSent || d.affected && !d.facts.Dropping) && !d.source.Shared; {
 	case !d.stage.isMirrored():
 		d.count(PartReturned, d.parts)
 	case d.owned, exposed && !d.source.deliversAgain():

@@ -15,10 +15,10 @@ type (
 		Batch int
 		Parts []int
 	}
-	// Advance makes the snapshot of the last Save the one that Rewind restores. Step is the service that has finished.
+	// Advance makes the snapshot of the last Save the one that Rewind restores. Step is the service that has finished, in Route.
 	Advance struct {
 		effect
-		Step string
+		Step, Route string
 	}
 	// ForgetOriginal discards the payload as it was received, because a retry must not begin with that: it contains a part which has been
 	// split off, or its sender has got a response.

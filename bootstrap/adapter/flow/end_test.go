@@ -10,6 +10,7 @@ import (
 // A sender's repeat can reach the adapter that is stopping. It must be marked if the first attempt has begun to produce.
 func TestMessageLeftAtAStopIsRememberedIfSent(t *testing.T) {
 	p := &Policy{Consumer: "in", Producer: "out", Services: []Service{{ID: "map"}}, Source: Source{Sender: SenderWaits}}
+	p.Route = NewRoute(p.Services)
 	var r Record
 	r.MessageID, r.Step, r.Payload = "a", "map", []byte("payload")
 	for _, attempted := range []bool{false, true} {

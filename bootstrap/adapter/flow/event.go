@@ -80,9 +80,12 @@ type Facts struct {
 type Content struct {
 	// Sizes has the number of parts of each batch.
 	Sizes []int
-	// Format and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
+	// Format, Envelope and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
 	Format       ports.FormatVersion
 	FirstAttempt string
+	Envelope     Envelope
+	// Exact says that the message has an id from its sender and is new here, or that an operator has edited it.
+	Exact bool
 	// Unreadable is filled by the Load of a record. It is the failure of content that its consumer could not read and that nobody has
 	// corrected. ByReference says that the content has stayed in the source.
 	Unreadable  error

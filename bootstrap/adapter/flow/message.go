@@ -19,6 +19,7 @@ type Message struct {
 	exposure Exposure
 	// parts is this message's share of the parts in flight, see Fate.
 	parts int
+	keys  keys
 	origin
 	position
 	cursor

@@ -30,6 +30,7 @@ func (w *walk) policy() *Policy {
 	for i := range w.random.IntN(3) {
 		p.Services = append(p.Services, Service{ID: fmt.Sprint("s", i), Checkpoint: w.chance(3), Pure: w.chance(2)})
 	}
+	p.Route = NewRoute(p.Services)
 	p.Errors = []ErrorPolicy{
 		{}, {HasStore: true, UntilSuccess: true, Handlers: []Handler{StoreHandler}}, {HasStore: w.chance(2), Handlers: []Handler{{ID: "errors"}}},
 		{HasStore: true, Whole: true, Handlers: []Handler{{ID: "errors", Original: true}}},

@@ -12,9 +12,11 @@ type Policy struct {
 	// Consumer and Producer are the ids of these steps.
 	Consumer, Producer string
 	Services           []Service
-	Source             Source
-	Retry              Retry
-	Errors             ErrorPolicy
+	// Route is NewRoute(Services).
+	Route  Route
+	Source Source
+	Retry  Retry
+	Errors ErrorPolicy
 	// Agents says that agents see each message before the produce.
 	Agents bool
 	// Windowed says that the mirror records the produce of several messages ahead.
@@ -32,7 +34,10 @@ type Policy struct {
 
 // Service is one service of a workflow.
 type Service struct {
-	ID string
+	// Digest is that of its settings, and Target is that of ports.Traits.
+	ID, Type, Digest, Target string
+	// Varies says that a pure service may make another result of the same message, as a mapping with now() does.
+	Varies bool
 	// Checkpoint says that the standbys get its result before the next step begins.
 	Checkpoint bool
 	// Pure says that it has no effect but its result, Merges that it may put several parts into one.
@@ -145,20 +150,13 @@ func (e *GivenUpError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *GivenUpError) Unwrap() error { return e.Err }
 
-// After returns the index of the service that follows a step; "" is the start of the workflow. known is false if the workflow has no
-// such service, for example because a reload has renamed it.
-func (p *Policy) After(step string) (next int, known bool) {
-	next = 1 + slices.IndexFunc(p.Services, func(s Service) bool { return s.ID == step })
-	return next, next > 0 || step == ""
-}
-
 // isPersistent reports whether the message is tried until it succeeds, unless its content is at fault. That is so if it is patient, and the
 // file has no on-error for it.
 func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m.isPatient() }
 
 // splits reports whether a failed part becomes a message of its own.
 func (m *Message) splits() bool {
-	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.renumbered, m.next+1)
+	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.renumbered, m.route.number(m.next))
 }
 
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor

@@ -1,9 +1,5 @@
 package flow
 
-import (
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-)
-
 // position is how far a message has come through the services.
 type position struct {
 	// step is the id of the last service that has finished, next the index of the one after it.
@@ -20,8 +16,9 @@ type position struct {
 	uncommitted bool
 	// correction is Record.Correction until a service has recorded its result.
 	correction int64
-	// format is the version that the cluster wrote when the message arrived. It decides the ids of its batches to the end.
-	format ports.FormatVersion
+	route      Route
+	// affected says that a service with an effect may have got the message.
+	affected bool
 }
 
 // mirroredPayload says whether the mirror has the payload of the last snapshot.

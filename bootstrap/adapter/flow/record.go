@@ -12,6 +12,8 @@ import (
 // Record is a message in flight that no worker has: its entry in the mirror, and what only this term knows of it.
 type Record struct {
 	ports.Entry
+	// Route is that of the Envelope in the payload. It is set for TakeOver.
+	Route string
 	// Parts is its share of the parts in flight; 0 if it has not been counted in this term.
 	Parts int
 	// SentHere says that a producer was given the message in this term.

@@ -71,6 +71,7 @@ type (
 	Save struct {
 		insert
 		Service     int
+		Route       string
 		Whole, Wait bool
 	}
 	// RecordProducing commits that a receiver may get the message.
@@ -108,15 +109,15 @@ type (
 	// Serve asks the agents and runs a service. It fills Made.
 	Serve struct {
 		call
-		Service int
-		Attempt ports.Attempt
+		Service  int
+		Attempt  ports.Attempt
+		Identity Identity
+		Naming   Naming
 	}
 	// ServePart runs a service again for a part that it has failed. With the result OK the new parts take its place in the draft.
 	ServePart struct {
-		call
-		Service int
-		Attempt ports.Attempt
-		Part    FailedPart
+		Serve
+		Part FailedPart
 	}
 	// Consult asks the agents before the produce, about the batches from this index on.
 	Consult struct {
@@ -131,10 +132,10 @@ type (
 		Batch int
 		// Original says that the message as it was received takes the place of the batch.
 		Original bool
-		// ID is the id of the batch. Place, if not nil, is that of its only part. Receivers derive the keys of parts from both.
-		ID     string
-		Place  *Place
-		Format ports.FormatVersion
+		// ID is the id of the batch. Place, if not nil, is that of its only part. File names are made of both.
+		ID    string
+		Place *Place
+		Identity
 		// Duplicate says that the batch is marked as a possible duplicate.
 		Duplicate bool
 		// MayLeave says that a stop of the workflow may end a wait for the connection.

@@ -96,7 +96,7 @@ func (s *sending) produced() {
 func (s *sending) leaveOut() bool {
 	var known []int
 	for i, number := range s.numbers {
-		if s.splitOff.has(len(s.policy.Services)+1, number) {
+		if s.splitOff.has(s.route.Producer, number) {
 			known = append(known, i)
 		}
 	}
@@ -129,9 +129,10 @@ func (s *sending) batchDone() {
 // send produces the batch. try is the number of retries so far.
 func (s *sending) send(try int) {
 	r := Produce{
-		Cause: s.cause, Batch: s.batch, ID: batchID(s.id, s.batch+1, s.format), Format: s.format,
+		Cause: s.cause, Batch: s.batch, ID: batchID(s.id, s.batch+1, s.keys.format), Identity: s.keys.identity(s.route, len(s.policy.Services)),
 		Duplicate: s.exposure.marks(s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
 	}
+	r.Exact = r.Exact && !s.isOnError()
 	switch {
 	case s.onError.Original:
 		r.Original, r.Batch, r.ID = true, 0, s.id
@@ -256,7 +257,7 @@ func (s *sending) splitFromBatch(parts []FailedPart, then func()) {
 		then()
 		return
 	}
-	r := SplitOff{Part: parts[0], Batch: s.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.batch+1, s.format)}}
+	r := SplitOff{Part: parts[0], Batch: s.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.batch+1, s.keys.format)}}
 	s.split(r, &Failure{Step: s.producer, Err: parts[0].Err}, func() { s.splitFromBatch(parts[1:], then) }, func(f *Failure) {
 		s.closeProduce()
 		s.refused(f)

@@ -50,10 +50,10 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 
 // newSeparation makes a message of a failed part. The mirror gets it first, so that it is not lost with this node.
 func newSeparation(parent *Message, number int, f *Failure) *separation {
-	place, p := PartID{Parent: parent.id, Step: parent.next + 1, Number: number}, parent.policy
+	place, p := PartID{Parent: parent.id, Step: parent.route.number(parent.next), Number: number}, parent.policy
 	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.isPatient()}
 	s.separation, s.owned, s.parts, s.sizes = s, true, 1, []int{1}
-	s.step, s.next, s.format = parent.step, parent.next, parent.format
+	s.step, s.next, s.route, s.keys = parent.step, parent.next, parent.route, parent.keys
 	if parent.exposure == MaybeSent || ports.IsPartlyDelivered(f.Err) {
 		s.expose(MaybeSent)
 	}

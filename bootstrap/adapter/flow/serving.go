@@ -16,19 +16,20 @@ type serving struct {
 	try int
 }
 
-// attempt returns what the service may pass to its receiver, so that the receiver recognises a repeat.
-func (s serving) attempt() ports.Attempt {
-	a := ports.Attempt{MessageID: s.id, Step: s.service.ID, Repeated: s.replayed || s.served}
-	if s.repeatsAt(s.service.ID) {
+// serve returns the call of the service, with what lets its receiver recognise a repeat.
+func (s serving) serve() Serve {
+	a := ports.Attempt{MessageID: s.id, Step: s.route.Stations[s.next].Name, Repeated: s.replayed || s.served}
+	if s.repeatsAt(a.Step) {
 		a.MessageID, a.Before = s.first.MessageID, s.first.Index
 	}
-	return a
+	return Serve{Service: s.next, Attempt: a, Identity: s.keys.identity(s.route, s.next), Naming: s.keys.naming(s.policy.Services[:s.next+1])}
 }
 
 // run calls the service.
 func (s serving) run() {
 	s.beginTrial(s.service.ID)
-	s.await(Serve{Service: s.next, Attempt: s.attempt()}, func(e Event) {
+	s.affected = s.affected || !s.service.Pure
+	s.await(s.serve(), func(e Event) {
 		if e.Result == OK {
 			s.served = true
 			s.review(e.Made)
@@ -57,13 +58,13 @@ func (s serving) retryOrFail(f *Failure) {
 // separated from it.
 func (s serving) review(made Made) {
 	s.multipart = s.multipart || made.Parts > 1
-	if known := s.splitOff.upTo(s.next+1, made.Parts); len(known) > 0 {
+	if known := s.splitOff.upTo(s.route.number(s.next), made.Parts); len(known) > 0 {
 		s.resize(made.Parts)
 		s.count(PartRepeated, len(known))
 		s.emit(Remove{Batch: Draft, Parts: known})
 		s.emit(ForgetOriginal{})
 		made.Parts -= len(known)
-		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.splitOff.has(s.next+1, p.Number) })
+		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.splitOff.has(s.route.number(s.next), p.Number) })
 	}
 	if len(made.Failed) > 0 && (!s.splits() || len(made.Failed) == made.Parts && oneKind(made.Failed)) {
 		s.await(Keep{}, func(e Event) { // an on-error gets the parts as the service left them
@@ -95,7 +96,7 @@ func (s serving) separate(failed []FailedPart, partTry int) {
 	f := &Failure{Step: s.service.ID, Err: part.Err}
 	if s.policy.ShouldRetry(f, partTry, s.isPersistent()) {
 		s.pauseBeforeRetry(f, partTry, s.mayLeave(), func() {
-			s.await(ServePart{Service: s.next, Attempt: s.attempt(), Part: *part}, func(e Event) {
+			s.await(ServePart{Serve: s.serve(), Part: *part}, func(e Event) {
 				if e.Result == OK {
 					s.separate(failed[1:], 0)
 					return
@@ -108,7 +109,7 @@ func (s serving) separate(failed []FailedPart, partTry int) {
 	}
 	r := SplitOff{Part: *part, Batch: Draft}
 	if !s.service.Pure {
-		r.First = &FirstAttempt{Step: s.service.ID, MessageID: s.id, Place: Place{Index: part.Index}}
+		r.First = &FirstAttempt{Step: s.route.Stations[s.next].Name, MessageID: s.id, Place: Place{Index: part.Index}}
 	}
 	s.split(r, f, func() {
 		s.emit(Remove{Batch: Draft, Parts: []int{part.Number}})
@@ -127,9 +128,16 @@ func (s serving) keep() {
 			s.advance()
 			return
 		}
-		r := Save{Service: s.next, Whole: s.mirrored != payloadCurrent, Wait: s.service.Checkpoint || s.respondsEarly()}
+		r := Save{Service: s.next, Route: s.route.text, Whole: s.mirrored != payloadCurrent}
+		r.Wait = s.service.Checkpoint || s.respondsEarly() || s.precedesEffect()
 		s.await(r, func(e Event) { s.saved(e, r.Wait) })
 	})
+}
+
+// precedesEffect reports whether the next service has an effect, and would get other content or parts if the next master made them again.
+func (s serving) precedesEffect() bool {
+	passed, rest := s.policy.Services[:s.next+1], s.policy.Services[s.next+1:]
+	return len(rest) > 0 && !rest[0].Pure && (s.parts > 1 || slices.ContainsFunc(passed, varies))
 }
 
 func (s serving) saved(e Event, waited bool) {
@@ -151,7 +159,7 @@ func (s serving) saved(e Event, waited bool) {
 			s.emit(ForgetCorrection{})
 		}
 	}
-	s.emit(Advance{Step: s.service.ID})
+	s.emit(Advance{Step: s.service.ID, Route: s.route.text})
 	s.close(Close{Span: SpanTrial})
 	s.step, s.next, s.served, s.uncommitted = s.service.ID, s.next+1, false, !waited
 	// An earlier master began no later service before this checkpoint was committed. A message from the store starts before its checkpoints.

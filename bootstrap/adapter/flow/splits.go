@@ -49,16 +49,11 @@ func ParseFailedStep(text string) FailedStep {
 	return FailedStep{ID: id, OrEarlier: vague}
 }
 
-// hasNumber reports whether the step can be the one with this number in a workflow.
-func (f FailedStep) hasNumber(number int, p *Policy) bool {
-	if f.ID == "" || f.ID == p.Consumer {
-		return true
-	}
-	now, _ := p.After(f.ID)
-	if f.ID == p.Producer {
-		now = len(p.Services) + 1
-	}
-	return now == number || f.OrEarlier && now > number
+// hasNumber reports whether the step can be the one with this number in a route.
+func (f FailedStep) hasNumber(number int, route Route, p *Policy) bool {
+	fits := func(now int) bool { return now == number || f.OrEarlier && now > number }
+	return f.ID == "" || f.ID == p.Consumer || f.ID == p.Producer && fits(route.Producer) ||
+		slices.ContainsFunc(route.Stations, func(s Station) bool { return (s.ID == f.ID || s.Name == f.ID) && fits(s.Number) })
 }
 
 func (s Splits) has(step, number int) bool { return s[step].numbers[number] }
@@ -117,15 +112,13 @@ func (s Splits) Clone() Splits {
 	return clone
 }
 
-// inheritSplits takes over the parts that earlier attempts have split off. If another step now has the recorded step number, the recorded
-// part numbers do not apply to it, and no part is left out. That step splits off no part either: the new part could get an old part's id.
-func (m *Message) inheritSplits(splits Splits) {
-	if m.splitOff = splits; len(splits) > 0 {
-		m.expose(Deduplicated)
-	}
-	for step, at := range splits {
-		if !at.by.hasNumber(step, m.policy) {
-			splits[step] = stepSplits{by: at.by}
+// checkSplits is called when the route of the message is known. The recorded part numbers do not apply if another step has the recorded
+// step number, or if changed says that other services may have made the parts. No part is left out then. That step splits off no part
+// either: the new part could get an old part's id.
+func (m *Message) checkSplits(changed bool) {
+	for step, at := range m.splitOff {
+		if changed || !at.by.hasNumber(step, m.route, m.policy) {
+			m.splitOff[step] = stepSplits{by: at.by}
 			m.renumbered = append(m.renumbered, step)
 			m.expose(MaybeSent)
 		}

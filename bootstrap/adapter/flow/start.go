@@ -1,6 +1,8 @@
 package flow
 
 import (
+	"slices"
+
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -22,13 +24,15 @@ const reasonNoSource = "the message is a streamed file, and that file is gone or
 func newMessage(p *Policy, id string, splits Splits) *Message {
 	m := &Message{id: id, policy: p, origin: origin{source: &p.Source}}
 	m.effects = make([]Effect, 0, 4)
-	m.inheritSplits(splits)
+	if m.route, m.splitOff = p.Route, splits; len(splits) > 0 {
+		m.expose(Deduplicated)
+	}
 	return m
 }
 
 // loaded counts the parts of the payload that are not in the account yet.
 func (m *Message) loaded(c Content) {
-	m.sizes, m.format, m.byReference = c.Sizes, c.Format, c.ByReference
+	m.sizes, m.keys, m.byReference = c.Sizes, newKeys(m.id, &c), c.ByReference
 	m.multipart = m.multipart || sum(c.Sizes) > 1
 	m.count(PartReceived, max(0, sum(c.Sizes)-m.parts))
 }
@@ -94,10 +98,9 @@ func (m *Message) resume(r *Record) {
 	m.replayed, m.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)
-		var known bool
-		switch m.next, known = m.policy.After(r.Step); {
-		case !known:
-			m.hold(noSuchStep(r.Step))
+		switch err := m.locate(r, &e.Content); {
+		case err != nil:
+			m.hold(err.Error())
 			return
 		case e.Result == Failed:
 			m.hold(e.Err.Error())
@@ -116,6 +119,22 @@ func (m *Message) resume(r *Record) {
 		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.exposure == MaybeSent})
 		m.work()
 	})
+}
+
+// locate finds the next step of a record in the workflow as it is now.
+func (m *Message) locate(r *Record, c *Content) (err error) {
+	p, failed := m.policy, m.order != nil && m.order.From == InStore
+	if m.route, m.next, err = p.Locate(Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed}); err != nil {
+		return err
+	}
+	m.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return !s.Pure })
+	m.checkSplits(failed && c.Envelope.Route != "" && c.Envelope.Route != m.route.text)
+	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
+	m.keys.failedAt = slices.IndexFunc(m.route.Stations, func(s Station) bool { return s.Name == c.Envelope.FailedAt })
+	if c.Envelope.FailedAt == p.Producer {
+		m.keys.failedAt = len(p.Services)
+	}
+	return nil
 }
 
 func sum(sizes []int) (n int) {

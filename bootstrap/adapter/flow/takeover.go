@@ -52,8 +52,8 @@ func TakeOver(r *Record, p *Policy, exists bool) (v Verdict, reason string) {
 	case p.HoldOnTakeover && (!r.Released || r.State == cluster.EntryProducing): // an operator has released it, but not allowed a repeat
 		return PutOnHold, "on-takeover is hold"
 	}
-	if _, known := p.After(r.Step); !known {
-		return PutOnHold, noSuchStep(r.Step)
+	if _, _, err := p.Locate(Bookmark{Route: r.Route, Step: r.Step}); err != nil {
+		return PutOnHold, err.Error()
 	}
 	if p.Source.deliversAgain() && !r.Released && !IsPart(r.MessageID) {
 		return AwaitSource, ""
@@ -83,10 +83,6 @@ func InsertionMark(failed *ports.Entry) ports.Entry {
 func IsHalfInserted(e *ports.Entry, mark string) bool {
 	_, inserting := ParseReason(mark)
 	return inserting && e.State != cluster.EntryHeld && !e.FinishedElsewhere
-}
-
-func noSuchStep(step string) string {
-	return fmt.Sprintf("the workflow has no service %q, which was the last to finish", step)
 }
 
 // A poison message crashes every node that takes it over. A message is suspect when several masters have ended while they had it, and

@@ -35,6 +35,8 @@ type Progress struct {
 	Workflow string
 	// At is the step that has the message now, Step the last service that has finished. Either may be empty.
 	At, Step string
+	// Route is the flow.Bookmark.Route of Step.
+	Route string
 	// Producing says that a produce is under way, or was.
 	Producing bool
 	// Reason is why the message makes no progress; empty if nothing hinders it.

@@ -25,11 +25,18 @@ type Batch interface {
 	ClearErr()
 	// Part returns a part as a batch of its own, which can be changed without changing this one.
 	Part(i int) Batch
-	// Place returns the index that a part had in its batch, and the size of that batch, before other parts were removed. Receivers derive
-	// the part's key from them. A batch that Part returns has the place 0 of 1.
+	// Place returns the index that a part had in its batch, and the size of that batch, before other parts were removed. File names
+	// contain the index. A batch that Part returns has the place 0 of 1.
 	Place(i int) (index, total int)
 	// SetPlace sets the place of a batch that has one part.
 	SetPlace(index, total int)
+	// Name returns the name of a part. What a service makes of a part inherits its name. SetNames takes one name for each part.
+	Name(i int) PartName
+	SetNames(names []PartName)
+	// Digest returns that of the content of a part.
+	Digest(i int) Digest
+	// SetKeyScope sets what a producer derives the keys of the parts from.
+	SetKeyScope(scope KeyScope)
 	// Replace replaces each part whose index is a key of with by all parts of the batches under that key; without batches the part is
 	// removed. Its cost is linear in the size of the batch, so pass all changes in one call.
 	Replace(with map[int][]Batch)
@@ -68,6 +75,9 @@ type Codec interface {
 	WithOriginal(payload, original []byte) []byte
 	// Original returns what WithOriginal has appended, or nil.
 	Original(payload []byte) []byte
+	// WithEnvelope appends the engine's notes about the message to a payload. Envelope returns the last ones, or nil.
+	WithEnvelope(payload, envelope []byte) []byte
+	Envelope(payload []byte) []byte
 	// WithoutCredentials returns a payload without the credentials of its sender.
 	WithoutCredentials(payload []byte) ([]byte, error)
 }

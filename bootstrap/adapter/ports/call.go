@@ -2,6 +2,7 @@ package ports
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -16,7 +17,7 @@ type FormatVersion = component.Format
 type Call struct {
 	// Leads checks the gate, for a component that cannot rely on the engine's earlier check.
 	Leads func() error
-	// Format returns, in Consumer.Open, the version that every node supports now; in Producer.Produce, the version of the message.
+	// Format returns, in Consumer.Open, the version that every node supports now; for a step with side effects, the version of the message.
 	Format func() FormatVersion
 
 	// History, Takeover and Memory are set for Consumer.Open. Memory is nil if there is no mirror.
@@ -29,6 +30,8 @@ type Call struct {
 
 	// Attempt is set for a service with side effects.
 	Attempt Attempt
+	// Exact is component.Verifier.Exact.
+	Exact bool
 	// RetriesServices is set in a workflow with retry: {steps: all}. A service that cannot classify a failure treats it as temporary there.
 	RetriesServices bool
 	// Stopping ends when the workflow begins to stop and another node can continue the message. The context of the call ends later, because
@@ -69,14 +72,30 @@ func WithCall(ctx context.Context, change func(*Call)) context.Context {
 
 // Attempt is what a service with side effects can send along with a message, so that its receiver can detect a duplicate.
 type Attempt struct {
-	// MessageID is the id of the message, and Step the id of the service.
+	// MessageID is the id of the message, and Step the id that the service had when the message was received.
 	MessageID, Step string
 	// Before is the number of parts of the message that precede this batch in the service's input. It is the same in every attempt.
 	Before int
+	// Scope and Names, those of the parts in the batch, make the keys.
+	Scope KeyScope
+	Names []PartName
 	// Repeated is set if the service may have processed this message before.
 	Repeated bool
 	// Term is the current term, as in MetaTerm.
 	Term string
+}
+
+// PartID returns the id under which the service passes on the part with this index in its input, for example in a file name.
+func (a Attempt) PartID(index int) string {
+	return a.MessageID + "!" + a.Step + "/" + strconv.Itoa(index+1)
+}
+
+// Key returns the key of that part.
+func (a Attempt) Key(index int) string {
+	if a.Scope.IsZero() {
+		return a.PartID(index)
+	}
+	return a.Scope.Key(a.Names[index-a.Before])
 }
 
 // In returns a context whose Call has the attempt.

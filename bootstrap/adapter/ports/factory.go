@@ -51,6 +51,8 @@ type Traits struct {
 	Gathers int
 	// Streams is set for a consumer whose messages leave their content in the source, and for a producer that can read it from there.
 	Streams bool
+	// Target describes what a service writes, such as a statement or a topic, but not to which server. It stands for a missing id in keys.
+	Target string
 	// Uses is free text that describes what the component depends on besides its own configuration, such as a shared cache. A reload
 	// rebuilds the component if this text changes.
 	Uses string

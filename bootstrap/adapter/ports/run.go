@@ -17,6 +17,8 @@ type Run struct {
 	// Format returns the newest format version that every node of the cluster currently supports. nil means that there are no other nodes.
 	// It may be called at any time, from any goroutine.
 	Format func() FormatVersion
+	// Cluster is the identity of the cluster for an adapter with nodes: all, which gets it from the master.
+	Cluster func() string
 	// InFlight is what the mirror held when the term was sealed.
 	InFlight []Entry
 	// Stopped are workflows that must not start, in addition to those that have a mark in InFlight.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -20,6 +21,9 @@ type part struct {
 	Lines []part
 	Meta  map[string]string
 	Place *[2]int
+	// Stamp is what a mapping with now() has added.
+	Stamp int            `json:",omitempty"`
+	Part  ports.PartName `json:",omitempty"`
 	err   error
 }
 
@@ -27,6 +31,7 @@ type part struct {
 type batch struct {
 	List    []part
 	respond func(component.Response)
+	scope   ports.KeyScope
 }
 
 func (*batch) DropCredentials(map[string]bool) bool { return false }
@@ -39,6 +44,20 @@ func (b *batch) Size() int64                        { return int64(b.Parts()) <<
 
 func (b *batch) Parts() int { return len(b.List) }
 func (b *batch) Err() error { return nil }
+
+func (b *batch) Name(i int) ports.PartName        { return b.List[i].Part }
+func (b *batch) SetKeyScope(scope ports.KeyScope) { b.scope = scope }
+
+func (b *batch) SetNames(names []ports.PartName) {
+	for i, name := range names {
+		b.List[i].Part = name
+	}
+}
+
+func (b *batch) Digest(i int) ports.Digest {
+	p := b.List[i]
+	return ports.DigestOf(p.Name, p.Trail, p.Bad, fmt.Sprint(p.Stamp, p.Lines))
+}
 
 func (b *batch) Meta(key string) string {
 	if len(b.List) == 0 {
@@ -100,10 +119,10 @@ func (b *batch) Replace(with map[int][]ports.Batch) {
 	b.List = list
 }
 
-func (b *batch) Copy() ports.Batch { return &batch{List: slices.Clone(b.List)} }
+func (b *batch) Copy() ports.Batch { return &batch{List: slices.Clone(b.List), scope: b.scope} }
 
 // codec is a ports.Codec. With forgets it loses the key of a part's first attempt.
-type codec struct{ forgets, losesOriginal bool }
+type codec struct{ forgets, losesOriginal, losesEnvelope bool }
 
 func (codec) WithoutCredentials(payload []byte) ([]byte, error) { return payload, nil }
 
@@ -114,8 +133,7 @@ func (codec) Format([]byte) ports.FormatVersion { return component.FormatNewest 
 
 func (c codec) Unmarshal(payload []byte) (batches []ports.Batch, err error) {
 	var all []*batch
-	payload, _, _ = bytes.Cut(payload, []byte("\n"))
-	err = json.Unmarshal(payload, &all)
+	err = json.NewDecoder(bytes.NewReader(payload)).Decode(&all)
 	for _, b := range all {
 		if c.forgets {
 			b.SetMeta(flow.MetaFirstAttempt, "")
@@ -123,6 +141,21 @@ func (c codec) Unmarshal(payload []byte) (batches []ports.Batch, err error) {
 		batches = append(batches, b)
 	}
 	return batches, err
+}
+
+// WithEnvelope implements ports.Codec. JSON has no tab.
+func (c codec) WithEnvelope(payload, envelope []byte) []byte {
+	if c.losesEnvelope {
+		return payload
+	}
+	return slices.Concat(payload, []byte("\t"), envelope)
+}
+
+func (codec) Envelope(payload []byte) []byte {
+	if i := bytes.LastIndexByte(payload, '\t'); i >= 0 {
+		return payload[i+1:]
+	}
+	return nil
 }
 
 func (codec) Parts(payload []byte) int { return len(partsIn(payload)) }

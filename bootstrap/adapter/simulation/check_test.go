@@ -41,6 +41,10 @@ func (w *world) check() {
 	for _, a := range w.arrivals {
 		byOrder[a.name] = append(byOrder[a.name], a)
 	}
+	if w.releases != nil {
+		w.checkReceiver(byOrder)
+		return
+	}
 	for _, name := range names(w.messages) {
 		w.checkOrder(name, byOrder[name])
 	}

@@ -25,7 +25,7 @@ func (f factory) ChangeOver(context.Context) error { return nil }
 func (f factory) Close(context.Context) error      { return nil }
 
 func (f factory) Codec() ports.Codec {
-	return codec{forgets: f.world.mutation == newKeys, losesOriginal: f.world.mutation == lostOriginal}
+	return codec{forgets: f.world.mutation == newKeys, losesOriginal: f.world.mutation == lostOriginal, losesEnvelope: f.world.mutation == lostRoute}
 }
 
 func (f factory) Traits(s ports.Spec) (t ports.Traits) {
@@ -49,6 +49,9 @@ func (f factory) Consumer(ports.Spec) (ports.Consumer, error) {
 func (f factory) Service(s ports.Spec) (ports.Service, error) {
 	if f.Traits(s).Responds {
 		return responder{master: f.master, name: s.Type}, nil
+	}
+	if f.world.releases != nil {
+		return newDeployedService(f.master, s)
 	}
 	return service{master: f.master, id: s.Type}, nil
 }
@@ -267,6 +270,9 @@ func (p *producer) send(ctx context.Context, b *batch, losesAnswers bool) error 
 			}
 		}
 		index, _ := b.Place(i)
+		if !p.onError && w.releases != nil {
+			w.write("producer", line, b.scope.Key(line.Part), fmt.Sprint(id, "/", index), line.Meta[ports.MetaPossibleDuplicate] != "")
+		}
 		for _, name := range names([]part{line}) {
 			w.arrivals = append(w.arrivals, arrival{
 				name: name, key: fmt.Sprint(id, "/", index), trail: line.Trail, onError: p.onError,

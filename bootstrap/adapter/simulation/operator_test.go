@@ -32,10 +32,14 @@ func (w *world) act(t *testing.T, cfg *spec.Config, event string) {
 	case "handover":
 		w.retire(m)
 		w.promote(t, cfg)
+	case "deploy":
+		w.deploy(t, cfg)
 	case "restart":
 		w.restart(m)
 	case "retry":
 		w.operators.Go(func() { w.retryAll(m) })
+	case "fail":
+		w.operators.Go(func() { w.failOne(m) })
 	case "drop":
 		w.operators.Go(func() { w.dropOne(m) })
 	case "correct":
@@ -83,6 +87,15 @@ func (w *world) retryAll(m *master) {
 		} else {
 			_, _ = m.adapter.RetryFailed(ctx, f.MessageID)
 		}
+	}
+}
+
+// failOne moves a message in flight to the store.
+func (w *world) failOne(m *master) {
+	if ids := slices.Sorted(maps.Keys(m.adapter.Flights())); len(ids) > 0 {
+		ctx, cancel := context.WithTimeout(m.ctx, time.Second)
+		defer cancel()
+		_, _ = m.adapter.Fail(ctx, ids[w.drawLocked("fail")%uint64(len(ids))], "it blocks the others")
 	}
 }
 
@@ -147,7 +160,7 @@ func (w *world) settle(t *testing.T, cfg *spec.Config) {
 	}
 	m := w.master
 	_, _ = m.adapter.StartWorkflows(m.ctx, "w") // a crash may have left it stopped
-	for range 12 {
+	for range 12 + 2*len(w.releases) {
 		time.Sleep(70 * time.Second)
 		unlock := w.lock()
 		waiting := slices.ContainsFunc(w.messages, func(p part) bool { return !w.acknowledged[p.Name] })
@@ -158,5 +171,8 @@ func (w *world) settle(t *testing.T, cfg *spec.Config) {
 		}
 		w.correctAll(m)
 		w.retryAll(m)
+		if w.releases != nil { // a held message needs a release in which its step is known
+			w.reload(t, (w.release+1)%len(w.releases))
+		}
 	}
 }

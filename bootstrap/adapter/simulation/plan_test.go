@@ -43,6 +43,12 @@ type plan struct {
 	// fullFor is how long the stores are full at the start. blackout is the round at whose end both nodes lose power; 0 for none.
 	fullFor  time.Duration
 	blackout int
+	// releases are the versions of the services, for a plan with deployments. receiver is shared with the other sites.
+	releases [][]deployed
+	receiver *receiver
+	site     string
+	// memory is the memory budget; 0 for none.
+	memory int64
 	// mutation is the fault that the model has put back in, if any.
 	mutation string
 }
@@ -105,8 +111,12 @@ func (p *plan) drawMessages(r *rand.Rand) {
 }
 
 // file returns the adapter file.
-func (p *plan) file() string {
-	return "adapter: {id: sim, channels: [{workflows: [{id: w, consumer: {in: {}}, producer: {out: {}}, " + strings.Join(p.settings, ", ") + "}]}]}"
+func (p *plan) file(release int) string {
+	settings := p.settings
+	if p.releases != nil {
+		settings = append(slices.Clone(settings), servicesOf(p.releases[release]))
+	}
+	return "adapter: {id: sim, channels: [{workflows: [{id: w, consumer: {in: {}}, producer: {out: {}}, " + strings.Join(settings, ", ") + "}]}]}"
 }
 
 // isFiltered reports whether the workflow removes an order.

@@ -29,7 +29,7 @@ func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 		w := simulate(t, p, file)
 		arrivals += len(w.arrivals)
 		if *seed != 0 {
-			t.Logf("%s\n%+v\n%s", p.file(), *p, strings.Join(w.trace, "\n"))
+			t.Logf("%s\n%+v\n%s", p.file(0), *p, strings.Join(w.trace, "\n"))
 		}
 		if len(w.violations) > 0 {
 			failures++

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -25,6 +26,9 @@ type world struct {
 	mirror mirror
 	stores [2]map[string]ports.Failed
 	master *master
+	// path is that of the adapter file, and release the index of the one that is deployed.
+	path    string
+	release int
 	// sharing is the cluster around a broker.
 	sharing sharing
 	// operators counts the goroutines that act as operators, and those that stop a master which has crashed.
@@ -146,20 +150,30 @@ func (w *world) noteRefusal(name string) {
 	}
 }
 
-// simulate runs a plan, and returns the world with its violations.
-func simulate(t *testing.T, p *plan, file string) *world {
+// load reads a release of the adapter file.
+func (p *plan) load(t *testing.T, file string, release int) *spec.Config {
 	t.Helper()
-	if err := os.WriteFile(file, []byte(p.file()), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(p.file(release)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cfg, err := spec.Load(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return cfg
+}
+
+// simulate runs a plan, and returns the world with its violations.
+func simulate(t *testing.T, p *plan, file string) *world {
+	t.Helper()
+	cfg := p.load(t, file, 0)
+	if p.site == south {
+		simulate(t, p.atOtherSite(), file)
+	}
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{
-			plan: p, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)), draws: map[string]uint64{}, began: time.Now(),
+			plan: p, path: file, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)), draws: map[string]uint64{}, began: time.Now(),
 			acknowledged: map[string]bool{}, givenBack: map[string]bool{}, dropped: map[string]bool{},
 			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{},
 			responses: map[string]string{}, refusals: map[string][]cluster.Term{},
@@ -206,7 +220,17 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	w.excuseUnmirrored()
 	unlock()
 	log := slog.New(slog.NewTextHandler(m, &slog.HandlerOptions{Level: map[bool]slog.Level{true: slog.LevelInfo, false: slog.LevelError}[*seed != 0]}))
-	a, err := adapter.New(cfg, factory{m}, nil, log, adapter.Options{Failed: store{m, w.stores[m.term.Number%2]}})
+	options := adapter.Options{Failed: store{m, w.stores[m.term.Number%2]}}
+	if w.mutation != namelessCluster {
+		options.Cluster.Name = w.site
+	}
+	if w.memory > 0 {
+		options.Memory = budget.New(w.memory, log)
+	}
+	if w.release > 0 {
+		cfg = w.load(t, w.path, w.release)
+	}
+	a, err := adapter.New(cfg, factory{m}, nil, log, options)
 	if err == nil {
 		err = a.Init(t.Context())
 	}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -15,6 +16,8 @@ type content struct {
 	// message may have to go back, as rewinds says.
 	encodes, rewinds bool
 	format           ports.FormatVersion
+	// envelope belongs to saved.
+	envelope flow.Envelope
 	// batches are the message. shared says that a snapshot refers to them: call unshare before changing them. Only the metadata of a
 	// produce is set without that, since each produce sets it again.
 	batches []ports.Batch
@@ -41,43 +44,56 @@ func (s *snapshot) none() bool { return s.encoded == nil && s.batches == nil }
 func (t *task) load(r flow.Load) flow.Event {
 	c := &t.content
 	if !r.FromRecord {
-		if err := t.loadDelivery(); err != nil {
+		exact, err := t.loadDelivery()
+		if err != nil {
 			return failed(err)
 		}
-		return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Format: c.format, ByReference: c.batches[0].ByReference()}}
+		return flow.Event{Content: flow.Content{
+			Sizes: sizes(c.batches), Format: c.format, Envelope: c.envelope, Exact: exact, ByReference: c.batches[0].ByReference(),
+		}}
 	}
 	c.rewinds, c.format, c.step = true, c.term.Codec.Format(t.record.Payload), t.record.Step
 	if c.saved = (snapshot{encoded: t.record.Payload}); c.step == "" {
 		c.original = c.saved
 	}
 	t.progress.setReceived(t.record.Received)
-	t.progress.step.Store(&t.record.Step)
-	if err := c.restore(); err != nil {
+	var err error
+	c.envelope, err = flow.ParseEnvelope(c.term.Codec.Envelope(t.record.Payload))
+	if err = cmp.Or(c.restore(), err); err != nil {
 		return failed(err)
 	}
+	stored := c.envelope.Stored
+	c.envelope.Stored = nil
 	t.setScope()
 	loaded := flow.Content{Sizes: sizes(c.batches), Format: c.format, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
 	loaded.OriginalLost = !c.loadOriginal(t.loop.Workflow, t.record.Payload)
 	if b := c.batches[0]; c.step == "" {
 		loaded.Unreadable, loaded.ByReference = b.Unreadable(), b.ByReference()
 	}
+	if loaded.Exact, err = c.applyEdit(stored); err != nil {
+		return failed(err)
+	}
+	loaded.Envelope = c.envelope
 	return flow.Event{Content: loaded}
 }
 
-func (t *task) loadDelivery() (err error) {
+func (t *task) loadDelivery() (exact bool, err error) {
 	defer ports.Recover("reading of the delivery", &err)
 	c, batch := &t.content, t.delivery.Batch
 	if batch == nil {
-		return errors.New("the delivery has no content")
+		return false, errors.New("the delivery has no content")
 	}
 	t.findParent(batch) // before the id of the sender is replaced
 	batch.SetMeta(ports.MetaMessageID, t.id)
 	t.loop.Workflow.Credentials.dropUnread(0, batch)
-	if err := c.begin(batch, c.term.Understood()); err != nil {
-		return fmt.Errorf("encode for the mirror: %w", err)
+	format := c.term.Understood()
+	c.envelope, exact = t.newEnvelope(format)
+	NameReceived([]ports.Batch{batch}, format)
+	if err := c.begin(batch, format); err != nil {
+		return false, fmt.Errorf("encode for the mirror: %w", err)
 	}
 	c.original = c.saved
-	return c.keepOriginal(t.loop.Workflow)
+	return exact, c.keepOriginal(t.loop.Workflow)
 }
 
 // begin makes a batch the payload, and takes the first snapshot.
@@ -110,21 +126,26 @@ func (c *content) snapshot() (snapshot, error) {
 
 // takeSnapshot sets latest. A result that the mirror would refuse is kept without encoding it, and the error is ErrPayloadTooLarge: each
 // part has its own copy of the metadata in a payload, so that of a large split is many times larger than the message.
-func (c *content) takeSnapshot() (err error) {
+func (c *content) takeSnapshot(route string) (err error) {
+	defer func(saved string) { c.envelope.Route = saved }(c.envelope.Route) // until advance
+	c.envelope.Route = route
 	if c.term.Unmirrored || c.term.MaxMirrored == 0 {
 		c.latest, err = c.snapshot()
 		return err
 	}
 	defer ports.Recover("encoding for the mirror", &err)
 	c.latest = snapshot{}
-	payload, err := c.term.Codec.MarshalUpTo(c.batches, c.format, c.term.MaxMirrored-int64(len(c.forOnError)))
-	if c.latest.encoded = c.withOriginal(payload); errors.Is(err, ports.ErrPayloadTooLarge) {
+	envelope := c.envelope.Encode()
+	payload, err := c.term.Codec.MarshalUpTo(c.batches, c.format, c.term.MaxMirrored-int64(len(c.forOnError)+len(envelope)))
+	if c.latest.encoded = c.complete(payload, envelope); errors.Is(err, ports.ErrPayloadTooLarge) {
 		c.latest, c.shared = snapshot{batches: c.batches}, true
 	}
 	return err
 }
 
-func (c *content) advance(step string) { c.saved, c.latest, c.step = c.latest, snapshot{}, step }
+func (c *content) advance(e flow.Advance) {
+	c.saved, c.latest, c.step, c.envelope.Route = c.latest, snapshot{}, e.Step, e.Route
+}
 
 // encode returns a snapshot as the mirror would have it; nil if it is empty.
 func (c *content) encode(s snapshot) (payload []byte, err error) {
@@ -133,7 +154,18 @@ func (c *content) encode(s snapshot) (payload []byte, err error) {
 	}
 	defer ports.Recover("encoding for the mirror", &err)
 	payload, err = c.term.Codec.Marshal(s.batches, c.format)
-	return c.withOriginal(payload), err
+	return c.complete(payload, c.envelope.Encode()), err
+}
+
+// complete adds the envelope and, if it is kept, the original to encoded batches.
+func (c *content) complete(payload, envelope []byte) []byte {
+	if payload == nil {
+		return nil
+	}
+	if c.forOnError != nil {
+		payload = c.term.Codec.WithOriginal(payload, c.forOnError)
+	}
+	return c.term.Codec.WithEnvelope(payload, envelope)
 }
 
 // size is that of the encoded message, 0 if it has not been encoded.

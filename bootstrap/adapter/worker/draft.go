@@ -27,8 +27,8 @@ type draft struct {
 // partOrigin is the place of a failed part in the draft and, if from is not negative, in the batches that the service got.
 type partOrigin struct{ batch, part, given, from int }
 
-// process runs a service over every batch, or over copies if a snapshot shares the batches. attempt is zero for a pure service.
-func process(ctx context.Context, s ports.Service, attempt ports.Attempt, batches []ports.Batch, shared bool) (d draft, err error) {
+// process runs a service over every batch, or over copies if a snapshot shares the batches. r.Attempt is zero for a pure service.
+func process(ctx context.Context, s ports.Service, r flow.Serve, batches []ports.Batch, shared bool) (d draft, err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			d, err = draft{}, &component.ContentError{Err: fmt.Errorf("panicked: %v", fault)}
@@ -43,15 +43,19 @@ func process(ctx context.Context, s ports.Service, attempt ports.Attempt, batche
 		if shared {
 			b = b.Copy()
 		}
-		parts, batchCtx := b.Parts(), ctx // the service takes the batch over
-		if attempt.MessageID != "" {
-			batchCtx = attempt.In(ctx)
-			attempt.Before += parts
+		parts, names, batchCtx := b.Parts(), namesOf(b), ctx // the service takes the batch over
+		if r.Attempt.MessageID != "" {
+			batchCtx = ports.WithCall(ctx, func(c *ports.Call) {
+				identify(c, r.Identity)
+				c.Attempt = r.Attempt
+				c.Attempt.Before, c.Attempt.Scope, c.Attempt.Names = r.Attempt.Before+before, r.Identity.Scope, names
+			})
 		}
 		made, err := s.Process(batchCtx, b)
 		if err != nil {
 			return draft{}, err
 		}
+		nameParts(names, made, s.Merges(), r.Naming)
 		for _, b := range made {
 			for _, f := range b.Failures() {
 				number := d.Parts + f.Part + 1
@@ -66,6 +70,10 @@ func process(ctx context.Context, s ports.Service, attempt ports.Attempt, batche
 		before += parts
 	}
 	return d, nil
+}
+
+func identify(c *ports.Call, id flow.Identity) {
+	c.Format, c.Exact = func() ports.FormatVersion { return id.Format }, id.Exact
 }
 
 func (d *draft) addFailed(part flow.FailedPart, origin partOrigin) {

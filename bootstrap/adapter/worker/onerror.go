@@ -36,14 +36,6 @@ func (c *content) loadOriginal(w *Workflow, payload []byte) (found bool) {
 	return c.forOnError != nil
 }
 
-// withOriginal adds the original, if it is kept, to an encoded snapshot.
-func (c *content) withOriginal(payload []byte) []byte {
-	if c.forOnError != nil && payload != nil {
-		return c.term.Codec.WithOriginal(payload, c.forOnError)
-	}
-	return payload
-}
-
 // originalBatch returns a new copy of the message as it was received.
 func (c *content) originalBatch() (ports.Batch, error) {
 	batches, err := c.term.Codec.Unmarshal(c.forOnError)
@@ -66,7 +58,10 @@ func (p produceCall) serveAndProduce(ctx context.Context, given ports.Batch) err
 			return err
 		}
 		start := p.watch.Start(&s.Probe)
-		made, err := process(ctx, s.Service, ports.Attempt{MessageID: p.order.ID, Step: s.ID, Repeated: p.order.Duplicate, Term: p.loop.term.name}, batches, false)
+		r := flow.Serve{Identity: p.order.Identity, Naming: byNumber(p.order.Format, s.ID)}
+		r.Attempt = ports.Attempt{MessageID: p.order.ID, Step: s.ID, Repeated: p.order.Duplicate, Term: p.loop.term.name}
+		r.Identity.Scope = r.Identity.Scope.Within(s.ID)
+		made, err := process(ctx, s.Service, r, batches, false)
 		if err == nil && len(made.Failed) > 0 {
 			err = made.Reason()
 		}

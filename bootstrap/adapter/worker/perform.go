@@ -13,6 +13,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	l := t.loop
 	switch r := request.(type) {
 	case flow.Load:
+		defer t.showBookmark()
 		return t.load(r)
 	case flow.Keep:
 		return t.content.keep()
@@ -46,6 +47,9 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		_, err := l.writer.Done(l.ctx, t.id)
 		return halted(err)
 	case flow.Release:
+		if occurrence := t.content.envelope.Occurrence; occurrence != "" {
+			l.term.returned.add(t.id, occurrence)
+		}
 		return t.mirror.release(r.AtStop)
 	case flow.Withdraw:
 		return t.mirror.withdraw()
@@ -83,8 +87,8 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.Remove:
 		t.content.remove(e)
 	case flow.Advance:
-		t.content.advance(e.Step)
-		t.progress.step.Store(&e.Step)
+		t.content.advance(e)
+		t.showBookmark()
 	case flow.ForgetOriginal:
 		t.content.original = snapshot{}
 

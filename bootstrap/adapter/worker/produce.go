@@ -39,7 +39,7 @@ func (p produceCall) produce() flow.Event {
 
 // describe sets what a producer may ask of the engine.
 func (p produceCall) describe(c *ports.Call) {
-	c.Format = func() ports.FormatVersion { return p.order.Format }
+	identify(c, p.order.Identity)
 	c.Notes = messageNotes{p.task}
 	if p.order.MayLeave {
 		c.Stopping = p.loop.waiting
@@ -90,6 +90,7 @@ func (p produceCall) label() (b ports.Batch, err error) {
 // stamp sets the metadata by which a receiver recognises a repeat and an old master.
 func (p produceCall) stamp(b ports.Batch, id string, duplicate bool) {
 	b.SetMeta(ports.MetaMessageID, id)
+	b.SetKeyScope(p.order.Scope)
 	b.SetMeta(ports.MetaTerm, p.loop.term.name)
 	if duplicate {
 		b.SetMeta(ports.MetaPossibleDuplicate, "true")

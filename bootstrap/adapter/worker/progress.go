@@ -5,13 +5,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 )
 
 // progress is the part of a task that other goroutines may read at any time.
 type progress struct {
-	// at is the step that has the message now, step the last service that has finished; nil for none.
-	at, step  atomic.Pointer[string]
+	// at is the step that has the message now, or nil. bookmark is nil until the message is loaded.
+	at        atomic.Pointer[string]
+	bookmark  atomic.Pointer[flow.Bookmark]
 	producing atomic.Bool
 	// since is when the message came in, in Unix nanoseconds; 0 before that is known.
 	since atomic.Int64
@@ -54,6 +56,10 @@ func (p *progress) received() time.Time {
 	return time.Time{}
 }
 
+func (t *task) showBookmark() {
+	t.progress.bookmark.Store(&flow.Bookmark{Route: t.content.envelope.Route, Step: t.content.step})
+}
+
 // Digest implements inflight.Owner.
 func (t *task) Digest() string { return t.digest }
 
@@ -64,8 +70,8 @@ func (t *task) Progress() inflight.Progress {
 	if at := t.progress.at.Load(); at != nil {
 		p.At = *at
 	}
-	if step := t.progress.step.Load(); step != nil {
-		p.Step = *step
+	if b := t.progress.bookmark.Load(); b != nil {
+		p.Step, p.Route = b.Step, b.Route
 	}
 	if retry := t.progress.retry.Load(); retry != nil {
 		p.Reason = retry.String()

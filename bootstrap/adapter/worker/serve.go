@@ -28,7 +28,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	}
 	t.progress.setStep(&s.ID)
 	start := t.watch.Start(&s.Probe)
-	made, err := process(t.source.response.in(t.worker.ctx), s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)
+	made, err := t.process(r, c.batches, c.shared)
 	if w.Policy.Errors.Pass {
 		made.Failed = nil // failed parts continue with their errors on them
 	}
@@ -47,14 +47,14 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	return flow.Event{Made: made.Made}
 }
 
-// attempt completes the Attempt of a service. A pure service gets none.
-func (t *task) attempt(service int, a ports.Attempt) ports.Attempt {
-	if t.loop.Workflow.Policy.Services[service].Pure {
-		return ports.Attempt{}
+// process runs a service of the workflow. A pure one gets no Attempt.
+func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft, error) {
+	w := t.loop.Workflow
+	if r.Attempt.Term = t.loop.term.name; w.Policy.Services[r.Service].Pure {
+		r.Attempt = ports.Attempt{}
 	}
-	a.Term = t.loop.term.name
-	a.Repeated = a.Repeated || t.mayPrecedeRestore()
-	return a
+	r.Attempt.Repeated = r.Attempt.Repeated || t.mayPrecedeRestore()
+	return process(t.source.response.in(t.worker.ctx), w.Services[r.Service].Service, r, batches, shared)
 }
 
 // servePart performs flow.ServePart.
@@ -64,7 +64,7 @@ func (t *task) servePart(r flow.ServePart) flow.Event {
 	}
 	r.Attempt.Before += r.Part.Index
 	part := []ports.Batch{t.content.failedPart(r.Part.Number)}
-	made, err := process(t.source.response.in(t.worker.ctx), t.loop.Workflow.Services[r.Service].Service, t.attempt(r.Service, r.Attempt), part, false)
+	made, err := t.process(r.Serve, part, false)
 	if err == nil && len(made.Failed) == 0 {
 		t.content.draft.replace(r.Part.Number, made.batches)
 		return flow.Event{}
@@ -82,7 +82,7 @@ func (t *task) save(r flow.Save) flow.Event {
 	if l.Workflow.Credentials.dropUnread(r.Service+1, c.batches...) {
 		c.original = snapshot{}
 	}
-	switch err := c.takeSnapshot(); {
+	switch err := c.takeSnapshot(r.Route); {
 	case errors.Is(err, ports.ErrPayloadTooLarge):
 		return flow.Event{Result: flow.Refused, Err: fmt.Errorf("the result has more than %d bytes with the metadata of its parts", l.term.MaxMirrored)}
 	case err != nil || l.term.Unmirrored:
@@ -120,6 +120,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	part.SetMeta(ports.MetaMessageID, id)
 	child := l.newTask(id)
 	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, t.content.step
+	child.content.envelope = t.content.envelope
 	child.progress.setReceived(t.progress.received())
 	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)

@@ -96,7 +96,11 @@ func (t *task) tryClaim() (claimed bool, released <-chan struct{}) {
 func (t *task) arrival() flow.Arrival {
 	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.source.settle != nil, Redelivered: t.delivery.Redelivered}
 	if t.delivery.Batch != nil {
-		a.Parts = t.delivery.Batch.Parts()
+		b := t.delivery.Batch
+		a.Parts = b.Parts()
+		// The mark of an earlier workflow is passed on, unless the mirror recognises the repeat by its sender's key.
+		recognised := t.digest != "" && !t.loop.term.Unmirrored
+		a.Redelivered = a.Redelivered || !recognised && (b.Meta("Understudy-Possible-Duplicate") == "true" || b.Meta("Possible-Duplicate") == "true")
 	}
 	return a
 }

@@ -45,9 +45,10 @@ type Term struct {
 	Background sync.WaitGroup
 
 	// name is the gate's term.
-	name   string
-	trials trials
-	notes  noteTable
+	name     string
+	trials   trials
+	returned returnedMessages
+	notes    noteTable
 }
 
 // NewTerm begins a term. It does not keep run.InFlight.
@@ -89,5 +90,6 @@ func (t *Term) StoreFailed(ctx context.Context, f ports.Failed) (err error) {
 	if f.Payload, err = t.Codec.WithoutCredentials(f.Payload); err != nil {
 		return err
 	}
+	f.Payload = Seal(t.Codec, &f)
 	return t.Store.Put(ctx, f)
 }

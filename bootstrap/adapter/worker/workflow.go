@@ -72,10 +72,11 @@ func (w *Workflow) producer(span flow.Begin) *Producer {
 }
 
 // mayRewind reports whether any message may have to go back to its state before a step: to be tried again, to be given to an on-error as
-// it was, or because no source has it.
+// it was, or because it must not start over.
 func (w *Workflow) mayRewind() bool {
 	p := &w.Policy
 	hooked := w.Step.Hook != nil || w.Producer.Hook != nil || // the changes of an agent must not get into the snapshot
 		slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
-	return hooked || p.Retry.Services || p.Source.EarlyAck || p.Source.EarlyResponse || p.Source.Transient || len(p.Errors.Handlers) > 0
+	affects := slices.ContainsFunc(p.Services, func(s flow.Service) bool { return !s.Pure })
+	return hooked || affects || p.Retry.Services || p.Source.EarlyAck || p.Source.EarlyResponse || p.Source.Transient || len(p.Errors.Handlers) > 0
 }

@@ -123,10 +123,10 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 	if err != nil {
 		return component.Content(err)
 	}
-	name = join(o.dir, name)
+	name, part.Answer = join(o.dir, name), ""
 	defer func() {
 		if err == nil {
-			part.Answer = "file " + name
+			part.Answer = "file " + name + part.Answer
 		}
 	}()
 	if o.config.IfExists.notesOwners() || o.reusesMarkers() {
@@ -219,6 +219,9 @@ func (o *output) create(ctx context.Context, part *component.Message, name strin
 		return err
 	}
 	if o.config.Idempotent {
+		if err := o.verify(ctx, part, name); err != nil {
+			return err
+		}
 		return o.repeat(ctx, part, name)
 	}
 	switch unmarked, err := o.lacksMarker(ctx, part, name); {
@@ -228,6 +231,18 @@ func (o *output) create(ctx context.Context, part *component.Message, name strin
 		return o.repeat(ctx, part, name)
 	}
 	return o.occupied(part, name)
+}
+
+// verify fails if the file that is named after the id of a part belongs to another write.
+func (o *output) verify(ctx context.Context, part *component.Message, name string) error {
+	if host, can := component.HostFrom(ctx).(component.Verifier); !can || !host.Exact() {
+		return nil
+	}
+	if same, err := holds(ctx, o.storage, name, contentOf(part), o.inPlace()); same || err != nil {
+		return unless(err, fs.ErrPermission) // a partner may allow only writing
+	}
+	return component.Content(fmt.Errorf("%s already exists with other content, because its message id was used before, here or by another "+
+		"cluster, or the message was changed: move the file away and retry", name))
 }
 
 // occupied returns the failure of a part whose name another message has.
@@ -263,6 +278,7 @@ func (o *output) repeat(ctx context.Context, part *component.Message, name strin
 			return o.write(ctx, part, name, true)
 		}
 	}
+	part.Answer = ", written before"
 	o.config.Logger.Info("message was produced before, nothing is written", "message-id", part.ID, "path", name)
 	return nil
 }

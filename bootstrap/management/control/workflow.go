@@ -142,6 +142,11 @@ func (s *workflowHandler) recordShare(_ context.Context, request *controlv1.Repo
 	s.shares.record(request)
 	cfg := s.engine.Config()
 	orders, shared := &controlv1.ReportShareResponse{MasterId: s.nodeID, AdapterDigest: cfg.Digest, Stopped: a.Stopped()}, cfg.OnAllNodes()
+	identity, format, err := a.KeyBasis()
+	if err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	orders.ClusterIdentity, orders.FormatVersion = identity, uint32(format)
 	// A node with another file must not run a workflow that the master has removed, or runs alone.
 	for _, w := range request.GetShare().GetWorkflows() {
 		if !slices.Contains(shared, w.Id) && !slices.Contains(orders.Stopped, w.Id) {

@@ -226,5 +226,6 @@ func ForPiece(ctx context.Context, piece *service.Message, number int) context.C
 	}
 	attempt := ports.CallOf(ctx).Attempt
 	attempt.MessageID += fmt.Sprintf("!%s.%d.%d", attempt.Step, attempt.Before+message.Origin(piece, c.parts)+1, number)
+	attempt.Scope = attempt.Scope.Within(strconv.Itoa(number))
 	return attempt.In(ctx)
 }

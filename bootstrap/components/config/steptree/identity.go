@@ -27,6 +27,8 @@ type Identity struct {
 	Key string
 	// Receiver is a hash of the type, the targetOptions and the serverOptions.
 	Receiver string
+	// Target is the ports.Traits.Target of a root without nested services.
+	Target string
 }
 
 var (
@@ -56,6 +58,9 @@ func (o originals) of(node *yaml.Node) *yaml.Node { return cmp.Or(o[node], node)
 // identify sets the Identity, the ID and the Path of all steps below root.
 func (o originals) identify(root *Step) (faults []error) {
 	steps, labels := slices.Collect(root.All)[1:], map[string]*Step{}
+	if len(root.Services) == 0 {
+		root.Target = suffix(target(o.of(root.Node)))
+	}
 	for _, s := range steps {
 		s.Receiver = hash(s.Type, target(o.of(s.Node)), options(o.of(s.Node), serverOptions))
 		if s.Kind != profiler.KindProducer || s.Label == "" { // Benthos checks the labels of services

@@ -90,12 +90,12 @@ func parsePriority(text string) (uint8, error) {
 }
 
 // encode returns a message without its destination. replyTo has no name if there is none.
-func (e *encoder) encode(part *component.Message) (message *amqp.Message, replyTo destination, err error) {
+func (e *encoder) encode(part *component.Message, format component.Format) (message *amqp.Message, replyTo destination, err error) {
 	now := time.Now()
 	message = &amqp.Message{
 		Header:      &amqp.MessageHeader{Durable: e.durable, TTL: e.ttl},
 		Annotations: amqp.Annotations{},
-		Properties:  &amqp.MessageProperties{MessageID: e.messageID(part), CreationTime: &now},
+		Properties:  &amqp.MessageProperties{MessageID: e.messageID(part, format), CreationTime: &now},
 	}
 	if e.ttl > 0 {
 		message.Properties.AbsoluteExpiryTime = new(now.Add(e.ttl))
@@ -104,9 +104,13 @@ func (e *encoder) encode(part *component.Message) (message *amqp.Message, replyT
 	return message, replyTo, errors.Join(err, e.setProperties(message, part), e.setBody(message, part))
 }
 
-// messageID is the same for each attempt. It includes the path, because two producers may send parts with one key to the same address.
-func (e *encoder) messageID(part *component.Message) string {
-	sum := sha256.Sum256([]byte(e.path + "\x00" + part.Key))
+// messageID is the same for each attempt. Older formats include the path, which a deployment may change.
+func (e *encoder) messageID(part *component.Message, format component.Format) string {
+	key := part.Key
+	if format < component.FormatKeys {
+		key = e.path + "\x00" + key
+	}
+	sum := sha256.Sum256([]byte(key))
 	return "ID:" + hex.EncodeToString(sum[:16])
 }
 

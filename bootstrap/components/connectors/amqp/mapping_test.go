@@ -43,7 +43,7 @@ func TestValuesSurviveAWorkflow(t *testing.T) {
 	for _, id := range []any{"plain", uuidID + "no", uint64(7), []byte{0, 171}, amqp.UUID{9}} {
 		d := decode(marshal(t, &amqp.Message{Value: fields, ApplicationProperties: simpleValues(), Properties: &amqp.MessageProperties{CorrelationID: id}}))
 		must(t, d.fault)
-		sent, replyTo, err := testEncoder(t, "").encode(d.part)
+		sent, replyTo, err := testEncoder(t, "").encode(d.part, component.FormatNewest)
 		must(t, err)
 		var got amqp.Message
 		must(t, got.UnmarshalBinary(marshal(t, sent)))
@@ -83,7 +83,7 @@ func TestContentThatCannotBeSent(t *testing.T) {
 	} {
 		part := keyed("1", c.content)
 		part.Metadata[c.key] = c.value
-		if _, _, err := testEncoder(t, c.options).encode(part); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := testEncoder(t, c.options).encode(part, component.FormatNewest); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+.80v: got %v", c, err)
 		}
 	}
@@ -95,7 +95,7 @@ func TestMetadataCannotInstructTheBroker(t *testing.T) {
 		artemisDuplicateID: "x", "_AMQ_SCHED_DELIVERY": 1, metaEscaped + "_AMQ_LVQ_NAME": "x", propertyPossibleDuplicate: true, "JMSXUserID": "x",
 		component.MetaTerm: "1:a", metaMessageID: "x", "secret": "x", "order": []any{1, "<"},
 	}
-	message, _, err := testEncoder(t, "metadata: ['[^s]*']").encode(part)
+	message, _, err := testEncoder(t, "metadata: ['[^s]*']").encode(part, component.FormatNewest)
 	must(t, err)
 	if want := map[string]any{propertyMessageID: "1", "order": `[1,"<"]`}; !reflect.DeepEqual(message.ApplicationProperties, want) {
 		t.Errorf("got %v, want %v", message.ApplicationProperties, want)
@@ -138,7 +138,7 @@ func FuzzDecode(f *testing.F) {
 		if again := decode(raw); again.digest != d.digest {
 			t.Fatal("the digest is not stable")
 		}
-		if message, _, err := e.encode(d.part); err == nil {
+		if message, _, err := e.encode(d.part, component.FormatNewest); err == nil {
 			marshal(t, message)
 		}
 	})

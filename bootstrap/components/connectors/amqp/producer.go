@@ -147,7 +147,7 @@ func (p *producer) Produce(ctx context.Context, parts []*component.Message) erro
 }
 
 func (p *producer) produce(ctx context.Context, part *component.Message, to destination) error {
-	message, replyTo, err := p.encoder.encode(part)
+	message, replyTo, err := p.encoder.encode(part, component.HostFrom(ctx).Format())
 	if err != nil {
 		return component.Content(err)
 	}

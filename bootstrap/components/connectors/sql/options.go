@@ -81,6 +81,6 @@ var producerSpec = component.Spec{
 	Options: slices.Concat(connectionOptions, []component.Option{
 		{Name: "statement", Type: component.TypeString, Required: true, Example: "insert into orders (id, content) values ($1, $2)",
 			Doc: "Any statement that changes rows. It runs once for each part."},
-		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` is the id of the message with the number of the part."},
+		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` is the idempotency key of the part."},
 	}, writerOptions),
 }

@@ -60,6 +60,9 @@ func (s *Service) Process(ctx context.Context, messages []*component.Message) ([
 		return nil, fmt.Errorf("%s: %w", s.config.Path, classified(err))
 	}
 	for i, p := range parts {
+		if p.known {
+			messages[i].Answer = "committed before"
+		}
 		if p.err == nil {
 			p.err = s.fill(messages[i], p.rows)
 		}
@@ -84,7 +87,10 @@ func (s *Service) run(ctx context.Context, messages []*component.Message, parts 
 		return inPart(parts[failed].err, failed, len(parts))
 	}
 	for i, p := range parts {
-		if p.rows, p.err = nil, nil; messages[i].Key != "" {
+		if p.rows, p.err = nil, nil; messages[i].Key == "" {
+			continue
+		}
+		if p.key = w.partKey("", messages[i].Key); component.HostFrom(ctx).Format() < component.FormatKeys {
 			p.key = w.partKey("", s.config.Step, strconv.Itoa(messages[i].Index), messages[i].ID) // no id of a producer begins like this
 		}
 	}

@@ -134,3 +134,6 @@ func (h *host) SaveState(ctx context.Context, state string) error {
 	}
 	return nil
 }
+
+// Exact implements component.Verifier.
+func (h *host) Exact() bool { return ports.CallOf(h.ctx).Exact }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -90,7 +89,11 @@ func (s *Service) Run(
 	if err := s.ensureOpen(ctx); err != nil {
 		return nil, err
 	}
-	parts, err := s.exportAll(ports.CallOf(ctx).Attempt, given, indexes, total)
+	attempt := s.locate(ports.CallOf(ctx).Attempt)
+	if attempt.MessageID != "" {
+		ctx = attempt.In(ctx)
+	}
+	parts, err := s.exportAll(attempt, given, indexes, total)
 	if err != nil {
 		return nil, s.failure(err)
 	}
@@ -101,6 +104,17 @@ func (s *Service) Run(
 		return nil, s.failure(err)
 	}
 	return s.importAll(ctx, h, results, convert)
+}
+
+// locate returns the attempt of a step for this service, which may be nested in that step.
+func (s *Service) locate(a ports.Attempt) ports.Attempt {
+	switch {
+	case a.Scope.IsZero():
+		a.Step = cmp.Or(s.in.env.Step, a.Step)
+	case s.in.Key != "":
+		a.Step, a.Scope = a.Step+"."+s.in.Key, a.Scope.Within(s.in.Key)
+	}
+	return a
 }
 
 func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
@@ -117,7 +131,7 @@ func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, i
 		}
 		part.Term, part.PossibleDuplicate = term, attempt.Repeated
 		if attempt.MessageID != "" {
-			part.ID, part.Key = attempt.MessageID, attempt.MessageID+"!"+cmp.Or(s.in.env.Step, attempt.Step)+"/"+strconv.Itoa(part.Index+1)
+			part.ID, part.Key = attempt.MessageID, attempt.Key(part.Index)
 		}
 		parts[i] = part
 	}

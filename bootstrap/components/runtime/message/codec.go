@@ -26,9 +26,11 @@ var _ ports.Codec = Codec{}
 
 // The numbers of the fields of understudy.mirror.v1.Payload and PayloadBatch that are read and written without package proto.
 const (
-	fieldBatches = 1
-	fieldForms   = 2
-	fieldParts   = 1
+	fieldBatches  = 1
+	fieldForms    = 2
+	fieldOriginal = 3
+	fieldEnvelope = 10
+	fieldParts    = 1
 )
 
 func marshalPart(message *service.Message, format ports.FormatVersion) (*mirrorv1.PayloadPart, error) {
@@ -40,7 +42,7 @@ func marshalPart(message *service.Message, format ports.FormatVersion) (*mirrorv
 	if err != nil {
 		return nil, fmt.Errorf("content: %w", err)
 	}
-	part := &mirrorv1.PayloadPart{Content: content, Types: typesOf(message, format)}
+	part := &mirrorv1.PayloadPart{Content: content, Name: uint64(nameOf(message)), Types: typesOf(message, format)}
 	if failure := message.GetError(); failure != nil {
 		part.Failed, part.Error = true, []byte(redact.ErrorText(failure))
 	}
@@ -192,6 +194,9 @@ func unmarshalPart(part *mirrorv1.PayloadPart) (*service.Message, error) {
 	if part.GetFailed() {
 		message.SetError(restoreError(string(part.GetError())))
 	}
+	if part.GetName() != 0 {
+		message = withValue(message, nameKey{}, ports.PartName(part.GetName()))
+	}
 	if part.GetPlace() > 0 {
 		message = withValue(message, placeKey{}, place{int(part.GetPlace()) - 1, int(part.GetPlaces())})
 	}
@@ -223,4 +228,31 @@ func plainNumber(number json.Number) any {
 		}
 	}
 	return number
+}
+
+// WithOriginal implements ports.Codec.
+func (Codec) WithOriginal(payload, original []byte) []byte {
+	return append(appendLength(payload, fieldOriginal, len(original)), original...)
+}
+
+// Original implements ports.Codec.
+func (Codec) Original(payload []byte) []byte { return lastField(payload, fieldOriginal) }
+
+// WithEnvelope implements ports.Codec.
+func (Codec) WithEnvelope(payload, envelope []byte) []byte {
+	if len(envelope) == 0 {
+		return payload
+	}
+	return append(appendLength(payload, fieldEnvelope, len(envelope)), envelope...)
+}
+
+// Envelope implements ports.Codec.
+func (Codec) Envelope(payload []byte) []byte { return lastField(payload, fieldEnvelope) }
+
+func lastField(payload []byte, number protowire.Number) (last []byte) {
+	_ = fields(payload, number, func(value []byte) error { // Unmarshal reports a damaged payload
+		last = value
+		return nil
+	})
+	return last
 }

@@ -108,5 +108,6 @@ func (c Codec) editCredentials(payload []byte, edit func(part *service.Message, 
 			setMarks(part, marks)
 		}
 	}
-	return c.Marshal(batches, c.Format(payload))
+	edited, err := c.Marshal(batches, c.Format(payload))
+	return c.WithEnvelope(edited, c.Envelope(payload)), err
 }

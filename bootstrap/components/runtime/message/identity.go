@@ -13,16 +13,17 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// PartID returns the idempotency key of a part, which is the same in every attempt, even after other parts of its batch are done. It
-// consists of the message id, the part number from the second part on, and "!error" for an on-error, which may have the same receiver. It
-// is empty if the message has no id. i counts from 0. format is the message's format version for a receiver that 0.1.0 can write to, and
-// otherwise the newest.
+// PartID returns the idempotency key of a part, which is the same in every attempt, even after other parts of its batch are done. It is
+// the key of its ports.KeyScope, with a suffix for what the producer has made of the part, and "!error" for an on-error, which may have the
+// same receiver. Before component.FormatKeys it begins with the message id and the number of the part. It is empty without a message id.
 func PartID(messages service.MessageBatch, i int, format ports.FormatVersion) string {
 	id := MetaText(messages[i], ports.MetaMessageID)
 	if id == "" {
 		return ""
 	}
-	if place, _ := PlaceOf(messages, i); place > 0 {
+	if scope, found := messages[i].Context().Value(scopeKey{}).(ports.KeyScope); found {
+		id = scope.Key(nameOf(messages[i]))
+	} else if place, _ := PlaceOf(messages, i); place > 0 {
 		id += filename.PartSeparator(id, format) + strconv.Itoa(place+1)
 	}
 	if members, joined := messages[i].Context().Value(joinedKey{}).(string); joined {

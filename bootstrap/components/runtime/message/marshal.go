@@ -15,6 +15,9 @@ import (
 // kilobyte, which for a large split would be many times the payload.
 const keptParts = 1024
 
+// envelopeRoom saves the copy of a large payload when its envelope is appended.
+const envelopeRoom = 2048
+
 // Marshal gives the payload of a message.
 func (c Codec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
 	return c.MarshalUpTo(batches, format, math.MaxInt64)
@@ -62,7 +65,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 		return nil, ports.ErrPayloadTooLarge
 	}
 
-	payload := make([]byte, 0, total)
+	payload := make([]byte, 0, total+min(total, envelopeRoom))
 	for _, batch := range all {
 		payload = appendLength(payload, fieldBatches, batch.size)
 		for _, message := range batch.messages {

@@ -1,6 +1,12 @@
 package message
 
-import "github.com/redpanda-data/benthos/v4/public/service"
+import (
+	"slices"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
 
 // Place implements ports.Batch.
 func (b *Batch) Place(i int) (index, total int) { return PlaceOf(b.messages, i) }
@@ -10,4 +16,51 @@ func (b *Batch) SetPlace(index, total int) {
 	if i, n := b.Place(0); i != index || n != total {
 		b.messages = service.MessageBatch{withValue(b.messages[0], placeKey{}, place{index, total})}
 	}
+}
+
+// The keys of a part's ports.PartName and ports.KeyScope.
+type (
+	nameKey  struct{}
+	scopeKey struct{}
+)
+
+func nameOf(m *service.Message) ports.PartName {
+	name, _ := m.Context().Value(nameKey{}).(ports.PartName)
+	return name
+}
+
+// Name implements ports.Batch.
+func (b *Batch) Name(i int) ports.PartName { return nameOf(b.messages[i]) }
+
+// SetNames implements ports.Batch.
+func (b *Batch) SetNames(names []ports.PartName) {
+	b.attach(nameKey{}, func(i int) any { return names[i] })
+}
+
+// SetKeyScope implements ports.Batch.
+func (b *Batch) SetKeyScope(scope ports.KeyScope) {
+	var shared any
+	if !scope.IsZero() {
+		shared = scope
+	}
+	b.attach(scopeKey{}, func(int) any { return shared })
+}
+
+func (b *Batch) attach(key any, value func(i int) any) {
+	b.messages = slices.Clone(b.messages) // the old list may be that of a snapshot
+	for i, m := range b.messages {
+		if v := value(i); m.Context().Value(key) != v {
+			b.messages[i] = withValue(m, key, v)
+		}
+	}
+}
+
+// Digest implements ports.Batch.
+func (b *Batch) Digest(i int) ports.Digest {
+	m := b.messages[i]
+	if !m.HasBytes() {
+		m = m.Copy() // or it would keep the bytes beside the parsed content
+	}
+	content, _ := m.AsBytes() // Benthos never returns an error
+	return ports.DigestOfContent(content)
 }

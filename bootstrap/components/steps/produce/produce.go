@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -52,7 +53,7 @@ type Service struct {
 func (s *Service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
 	given := make([]*component.Message, len(parts))
 	for i, part := range parts {
-		given[i] = s.asMessage(part)
+		given[i] = s.asMessage(ports.CallOf(ctx).Attempt, part)
 	}
 	err := s.Produce(ctx, given)
 	failures, named := errors.AsType[*component.PartErrors](err)
@@ -67,11 +68,14 @@ func (s *Service) Process(ctx context.Context, parts []*component.Message) ([]*c
 	return parts, nil
 }
 
-// asMessage makes a whole message of a part. Its id is the part's key, so that the receiver can distinguish this step's write from any
+// asMessage makes a whole message of a part. Its id names the step and the part, so that the receiver can distinguish this step's write from any
 // other.
-func (s *Service) asMessage(part *component.Message) *component.Message {
+func (s *Service) asMessage(attempt ports.Attempt, part *component.Message) *component.Message {
 	whole := *part
 	whole.ID, whole.Index, whole.Total = part.Key, 0, 1
+	if attempt.MessageID != "" {
+		whole.ID = attempt.PartID(part.Index)
+	}
 	whole.Evaluated = map[string]component.Evaluation{}
 	for option, result := range part.Evaluated {
 		if name, own := strings.CutPrefix(option, s.prefix); own {

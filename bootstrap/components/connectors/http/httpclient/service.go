@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"hash/fnv"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -74,8 +75,7 @@ func (c *Client) ask(ctx context.Context, parts []*component.Message) []*compone
 	return parts
 }
 
-// requestKey names a request by the message, the step, the number of the part if it is not the first, and what is sent where: a step may
-// have several requests, and a message several identical parts. Releases 0.1.0 and 0.2.0 send the same key.
+// requestKey names a request by the key of its part, and by what it sends: a step may make several requests for a part, in a loop.
 func (c *Client) requestKey(ctx context.Context, parts []*component.Message) string {
 	first := parts[0]
 	if first.Key == "" {
@@ -84,9 +84,16 @@ func (c *Client) requestKey(ctx context.Context, parts []*component.Message) str
 	sum := fnv.New64a()
 	address, _ := component.Render(ctx, c.url, parts) // what is wrong shows when the request is made
 	verb, _ := component.Render(ctx, c.verb, parts)
+	keyed := component.HostFrom(ctx).Format() >= component.FormatKeys
+	if parsed, err := url.Parse(address); err == nil && keyed {
+		address = parsed.RequestURI() // the host may be corrected
+	}
 	_, _ = sum.Write([]byte(verb + " " + address + "\n")) // never fails
 	for _, part := range parts {
 		_, _ = sum.Write(part.Content)
+	}
+	if keyed {
+		return first.Key + "/" + hex.EncodeToString(sum.Sum(nil))
 	}
 	stepAndNumber := strings.TrimPrefix(first.Key, first.ID+"!")
 	return first.ID + "/" + strings.TrimSuffix(stepAndNumber, "/1") + "/" + hex.EncodeToString(sum.Sum(nil))

@@ -2386,9 +2386,12 @@ type ReportShareResponse struct {
 	// That of the master's adapter file.
 	AdapterDigest string `protobuf:"bytes,2,opt,name=adapter_digest,json=adapterDigest,proto3" json:"adapter_digest,omitempty"`
 	// The workflows that an operator has stopped.
-	Stopped       []string `protobuf:"bytes,3,rep,name=stopped,proto3" json:"stopped,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stopped []string `protobuf:"bytes,3,rep,name=stopped,proto3" json:"stopped,omitempty"`
+	// What the keys of messages depend on. A master up to 0.3.0 sends neither.
+	ClusterIdentity string `protobuf:"bytes,10,opt,name=cluster_identity,json=clusterIdentity,proto3" json:"cluster_identity,omitempty"`
+	FormatVersion   uint32 `protobuf:"varint,11,opt,name=format_version,json=formatVersion,proto3" json:"format_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReportShareResponse) Reset() {
@@ -2440,6 +2443,20 @@ func (x *ReportShareResponse) GetStopped() []string {
 		return x.Stopped
 	}
 	return nil
+}
+
+func (x *ReportShareResponse) GetClusterIdentity() string {
+	if x != nil {
+		return x.ClusterIdentity
+	}
+	return ""
+}
+
+func (x *ReportShareResponse) GetFormatVersion() uint32 {
+	if x != nil {
+		return x.FormatVersion
+	}
+	return 0
 }
 
 // The master has the message, or the message is done.
@@ -6579,11 +6596,14 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\tin_flight\x18\x06 \x01(\x04R\binFlight\"b\n" +
 	"\x12ReportShareRequest\x122\n" +
 	"\x05share\x18\x01 \x01(\v2\x1c.understudy.control.v1.ShareR\x05share\x12\x18\n" +
-	"\aleaving\x18\x02 \x01(\bR\aleaving\"s\n" +
+	"\aleaving\x18\x02 \x01(\bR\aleaving\"\xc5\x01\n" +
 	"\x13ReportShareResponse\x12\x1b\n" +
 	"\tmaster_id\x18\x01 \x01(\tR\bmasterId\x12%\n" +
 	"\x0eadapter_digest\x18\x02 \x01(\tR\radapterDigest\x12\x18\n" +
-	"\astopped\x18\x03 \x03(\tR\astopped\"\x15\n" +
+	"\astopped\x18\x03 \x03(\tR\astopped\x12)\n" +
+	"\x10cluster_identity\x18\n" +
+	" \x01(\tR\x0fclusterIdentity\x12%\n" +
+	"\x0eformat_version\x18\v \x01(\rR\rformatVersion\"\x15\n" +
 	"\x13AdoptFailedResponse\"\xbc\x03\n" +
 	"\x0fInflightMessage\x12\x1d\n" +
 	"\n" +

@@ -80,10 +80,12 @@ func (PayloadMetaKind) EnumDescriptor() ([]byte, []int) {
 type Payload struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Batches []*PayloadBatch        `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
-	// The forms (bootstrap/adapter/ports/forms.go) with which the message began: it keeps its ids. Absent for those of version 0.1.0.
+	// The format version with which the message began: it keeps its ids. Absent for those of version 0.1.0.
 	Forms uint32 `protobuf:"varint,2,opt,name=forms,proto3" json:"forms,omitempty"`
 	// An encoded Payload with the message as it was received. It is present after a service if an on-error of the workflow wants it.
-	Original      []byte `protobuf:"bytes,3,opt,name=original,proto3" json:"original,omitempty"`
+	Original []byte `protobuf:"bytes,3,opt,name=original,proto3" json:"original,omitempty"`
+	// What the engine needs to resume the message with its keys, as JSON (bootstrap/adapter/flow/envelope.go).
+	Envelope      []byte `protobuf:"bytes,10,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +137,13 @@ func (x *Payload) GetForms() uint32 {
 func (x *Payload) GetOriginal() []byte {
 	if x != nil {
 		return x.Original
+	}
+	return nil
+}
+
+func (x *Payload) GetEnvelope() []byte {
+	if x != nil {
+		return x.Envelope
 	}
 	return nil
 }
@@ -197,8 +206,10 @@ type PayloadPart struct {
 	// indexes. Absent if there are none.
 	Types []byte `protobuf:"bytes,5,opt,name=types,proto3" json:"types,omitempty"`
 	// Which part of how many it was, from 1, before others left the message: receivers know it by that. Absent if none has left.
-	Place         uint32 `protobuf:"varint,6,opt,name=place,proto3" json:"place,omitempty"`
-	Places        uint32 `protobuf:"varint,7,opt,name=places,proto3" json:"places,omitempty"`
+	Place  uint32 `protobuf:"varint,6,opt,name=place,proto3" json:"place,omitempty"`
+	Places uint32 `protobuf:"varint,7,opt,name=places,proto3" json:"places,omitempty"`
+	// Identifies the part among all parts of its message, for its keys. Absent for an undivided message.
+	Name          uint64 `protobuf:"fixed64,10,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,6 +293,13 @@ func (x *PayloadPart) GetPlaces() uint32 {
 	return 0
 }
 
+func (x *PayloadPart) GetName() uint64 {
+	if x != nil {
+		return x.Name
+	}
+	return 0
+}
+
 // PayloadMeta is one metadata value. Keys and texts are bytes, because file names need not be UTF-8.
 type PayloadMeta struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -347,13 +365,15 @@ var File_understudy_mirror_v1_payload_proto protoreflect.FileDescriptor
 
 const file_understudy_mirror_v1_payload_proto_rawDesc = "" +
 	"\n" +
-	"\"understudy/mirror/v1/payload.proto\x12\x14understudy.mirror.v1\"y\n" +
+	"\"understudy/mirror/v1/payload.proto\x12\x14understudy.mirror.v1\"\x95\x01\n" +
 	"\aPayload\x12<\n" +
 	"\abatches\x18\x01 \x03(\v2\".understudy.mirror.v1.PayloadBatchR\abatches\x12\x14\n" +
 	"\x05forms\x18\x02 \x01(\rR\x05forms\x12\x1a\n" +
-	"\boriginal\x18\x03 \x01(\fR\boriginal\"G\n" +
+	"\boriginal\x18\x03 \x01(\fR\boriginal\x12\x1a\n" +
+	"\benvelope\x18\n" +
+	" \x01(\fR\benvelope\"G\n" +
 	"\fPayloadBatch\x127\n" +
-	"\x05parts\x18\x01 \x03(\v2!.understudy.mirror.v1.PayloadPartR\x05parts\"\xd0\x01\n" +
+	"\x05parts\x18\x01 \x03(\v2!.understudy.mirror.v1.PayloadPartR\x05parts\"\xe4\x01\n" +
 	"\vPayloadPart\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\x125\n" +
 	"\x04meta\x18\x02 \x03(\v2!.understudy.mirror.v1.PayloadMetaR\x04meta\x12\x16\n" +
@@ -361,7 +381,9 @@ const file_understudy_mirror_v1_payload_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\fR\x05error\x12\x14\n" +
 	"\x05types\x18\x05 \x01(\fR\x05types\x12\x14\n" +
 	"\x05place\x18\x06 \x01(\rR\x05place\x12\x16\n" +
-	"\x06places\x18\a \x01(\rR\x06places\"p\n" +
+	"\x06places\x18\a \x01(\rR\x06places\x12\x12\n" +
+	"\x04name\x18\n" +
+	" \x01(\x06R\x04name\"p\n" +
 	"\vPayloadMeta\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x129\n" +
 	"\x04kind\x18\x02 \x01(\x0e2%.understudy.mirror.v1.PayloadMetaKindR\x04kind\x12\x14\n" +

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A message waits after service-2. A reload must not make it repeat or skip a service.
+// A message without a route, as 0.3.0 records it, waits after service-2. A reload must not make it repeat or skip a service.
 func TestReloadThatMovesAServiceID(t *testing.T) {
 	const before = "services: [{do: a}, {do: b}, {do: c}]"
 	for name, c := range map[string]struct {
@@ -78,6 +78,29 @@ func TestRefusedReloadLeavesAWorkflowStopped(t *testing.T) {
 		}
 		if _, _, err := w.reload(t, a, workflowText("services: [{do: new}, {do: a}]")); err == nil || states(a) != "w stopped" {
 			t.Error(err, states(a))
+		}
+		stop(t, a)
+	})
+}
+
+func TestForecastNamesAMessageThatWouldBeHeld(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.factory.services = map[string]serviceFunc{"call": newTurnstile().pass}
+		w.source().put("m")
+		a := w.start(t, workflowText("services: [{do: a}, {id: call, do: b}]"))
+		synctest.Wait()
+		for services, want := range map[string]string{
+			"[{do: new}, {do: a}, {id: call, do: corrected}]": "",
+			"[{id: call, do: b}, {do: a}]": "workflow w: message m would be held: the message has yet to pass the service call, " +
+				"which now comes before one that it has passed",
+		} {
+			cfg, err := load(t, workflowText("services: "+services))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Join(a.Forecast(t.Context(), cfg, w.factory), "\n"); got != want {
+				t.Errorf("%s: got %q, want %q", services, got, want)
+			}
 		}
 		stop(t, a)
 	})

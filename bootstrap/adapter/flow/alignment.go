@@ -1,0 +1,116 @@
+package flow
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+const unmatched = -1
+
+// alignment says which service of an old route is which of the current one.
+type alignment struct {
+	old, now Route
+	// to has the current index of each old service, and then that of the producer. from has the old index of each current service.
+	to, from []int
+}
+
+// align identifies services by an id that the file has given them, then by their settings, and then by their type and their neighbours.
+func align(old, now Route) *alignment {
+	a := &alignment{old: old, now: now, from: slices.Repeat([]int{unmatched}, len(now.Stations))}
+	a.to = append(slices.Repeat([]int{unmatched}, len(old.Stations)), len(now.Stations))
+	was, is := old.Stations, now.Stations
+	a.match(func(i, k int) bool { return was[i].ID == is[k].ID && (was[i].isNamed(i) || is[k].isNamed(k)) })
+	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest && i == k && len(was) == len(is) })
+	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
+	a.match(a.isEdited)
+	return a
+}
+
+// match pairs each unmatched old service with the first unmatched current one that is the same.
+func (a *alignment) match(same func(old, now int) bool) {
+	for i := range a.old.Stations {
+		for k := range a.now.Stations {
+			if a.to[i] == unmatched && a.from[k] == unmatched && same(i, k) {
+				a.to[i], a.from[k] = k, i
+			}
+		}
+	}
+}
+
+// isEdited reports whether two services lie between the same matched ones, and no service of their type was added or removed there.
+func (a *alignment) isEdited(i, k int) bool {
+	was, is := a.old.Stations[i], a.now.Stations[k]
+	oldStart, oldEnd := gap(a.to, i)
+	start, end := gap(a.from, k)
+	sameGap := a.to[oldEnd] == end && (oldStart == 0 && start == 0 || oldStart > 0 && a.to[oldStart-1] == start-1)
+	return sameGap && was.Type == is.Type && (!was.isNamed(i) || !is.isNamed(k)) &&
+		countType(a.old.Stations[oldStart:oldEnd], was.Type) == countType(a.now.Stations[start:end], was.Type)
+}
+
+// gap returns the run of unmatched services around an index.
+func gap(matches []int, index int) (start, end int) {
+	start, end = index, index
+	for start > 0 && matches[start-1] == unmatched {
+		start--
+	}
+	for end < len(matches) && matches[end] == unmatched {
+		end++
+	}
+	return start, end
+}
+
+func countType(stations []Station, typ string) (n int) {
+	for _, s := range stations {
+		if s.Type == typ {
+			n++
+		}
+	}
+	return n
+}
+
+// check returns why a message that has finished so many old services cannot continue at the index next.
+func (a *alignment) check(done, next int, services []Service) error {
+	for i, was := range a.old.Stations {
+		if at := a.to[i]; at != unmatched {
+			if i >= done && at < next {
+				return fmt.Errorf("the message has yet to pass the service %s, which now comes before one that it has passed", was.ID)
+			}
+			continue
+		}
+		for k, is := range services {
+			repeated := k >= next && (i < done || i == done && is.Type == was.Type && !is.Pure)
+			skipped := k < next && i >= done && is.Type == was.Type
+			if a.from[k] == unmatched && (repeated || skipped) {
+				return fmt.Errorf("the workflow no longer has the service %s (%s), and the new %s (%s) may be the same, so the message could skip or "+
+					"repeat it", was.ID, was.Type, is.ID, is.Type)
+			}
+		}
+	}
+	return nil
+}
+
+// route returns the current services with the numbers, names and keys that the message knows them by. A new service gets unused ones.
+func (a *alignment) route() Route {
+	r, last := Route{Stations: slices.Clone(a.now.Stations), Producer: a.old.Producer}, a.old.Producer
+	for _, was := range a.old.Stations {
+		last = max(last, was.Number)
+	}
+	for k, i := range a.from {
+		s := &r.Stations[k]
+		if i != unmatched {
+			s.Number, s.Name, s.Key = a.old.Stations[i].Number, a.old.Stations[i].Name, a.old.Stations[i].Key
+			continue
+		}
+		last++
+		s.Number = last
+		if slices.ContainsFunc(a.old.Stations, func(was Station) bool { return was.Name == s.Name }) {
+			s.Name += "+" + strconv.Itoa(last)
+		}
+		if slices.ContainsFunc(a.old.Stations, func(was Station) bool { return was.Key == s.Key }) {
+			s.Key += "+" + strconv.Itoa(last)
+		}
+	}
+	r.text = r.encode()
+	return r
+}

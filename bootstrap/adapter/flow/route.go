@@ -1,0 +1,134 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// Route is the services of a workflow as one message knows them. It is recorded with the message, so that the message finds its place, and
+// keeps its keys, in any later version of the adapter file. Default ids are positions, so they cannot serve for that.
+type Route struct {
+	Stations []Station
+	// Producer is the Station.Number of the producer.
+	Producer int
+	text     string
+}
+
+// Station is one service of a Route.
+type Station struct {
+	// ID and Type are those of the adapter file, and Digest is that of the service's settings.
+	ID, Type, Digest string
+	// The remaining fields never change for a message. Number is in the ids of split-off parts, Name in file names, and Key in keys.
+	Number    int
+	Name, Key string
+}
+
+const defaultIDPrefix = "service-"
+
+// NewRoute returns the route of a new message.
+func NewRoute(services []Service) Route {
+	r, equal := Route{Producer: len(services) + 1}, map[string]int{}
+	for i, s := range services {
+		at := Station{ID: s.ID, Type: s.Type, Digest: s.Digest, Number: i + 1, Name: s.ID, Key: s.ID}
+		if !at.isNamed(i) { // a message that starts over without a record has to find the same keys after a deployment
+			target := ports.DigestOf(s.Type, s.Target).String()[:8]
+			equal[target]++
+			at.Key = target + "#" + strconv.Itoa(equal[target])
+		}
+		r.Stations = append(r.Stations, at)
+	}
+	r.text = r.encode()
+	return r
+}
+
+// isNamed reports whether the station with this index has an id other than its default.
+func (s Station) isNamed(index int) bool { return s.ID != defaultIDPrefix+strconv.Itoa(index+1) }
+
+// String returns the route as it is recorded.
+func (r Route) String() string { return r.text }
+
+func (r Route) encode() string {
+	lines := []string{strconv.Itoa(r.Producer)}
+	for _, s := range r.Stations {
+		lines = append(lines, strings.Join([]string{strconv.Itoa(s.Number), s.ID, s.Digest, s.Name, s.Key, s.Type}, " "))
+	}
+	return strings.Join(lines, "\n")
+}
+
+var errDamagedRoute = errors.New("the list of services that is recorded with the message is damaged")
+
+func parseRoute(text string) (r Route, err error) {
+	lines := strings.Split(text, "\n")
+	if r.Producer, err = strconv.Atoi(lines[0]); err != nil {
+		return r, errDamagedRoute
+	}
+	for _, line := range lines[1:] {
+		f := strings.SplitN(line, " ", 6)
+		number, err := strconv.Atoi(f[0])
+		if err != nil || len(f) != 6 {
+			return r, errDamagedRoute
+		}
+		r.Stations = append(r.Stations, Station{Number: number, ID: f[1], Digest: f[2], Name: f[3], Key: f[4], Type: f[5]})
+	}
+	return r, nil
+}
+
+// number returns the Station.Number of the step with this index. The producer follows the last service.
+func (r Route) number(index int) int {
+	if index == len(r.Stations) {
+		return r.Producer
+	}
+	return r.Stations[index].Number
+}
+
+// after returns the index of the step that follows a service; "" is the start of the workflow.
+func (r Route) after(step string) (int, error) {
+	next := 1 + slices.IndexFunc(r.Stations, func(s Station) bool { return s.ID == step })
+	if next == 0 && step != "" {
+		return 0, fmt.Errorf("the workflow has no service %q, which was the last to finish", step)
+	}
+	return next, nil
+}
+
+// Bookmark is where a message without a worker is.
+type Bookmark struct {
+	// Route is the recorded one; empty if a version up to 0.3.0 has recorded the message. Step is its last finished service.
+	Route, Step string
+	// Failed is set for a message that an operator retries. It also passes the services that were added before its step, which may be
+	// the correction.
+	Failed bool
+}
+
+// Locate returns the route of a message through this workflow, and the index of its next step. The error says why the message could skip or
+// repeat a service.
+func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
+	if b.Route == "" || b.Route == p.Route.text {
+		next, err = p.Route.after(b.Step)
+		return p.Route, next, err
+	}
+	old, err := parseRoute(b.Route)
+	if err != nil {
+		return p.Route, 0, err
+	}
+	done, err := old.after(b.Step)
+	if err != nil {
+		return p.Route, 0, err
+	}
+	a := align(old, p.Route)
+	for _, at := range a.to[:done] {
+		next = max(next, at+1)
+	}
+	if b.Failed && done == 0 {
+		return a.route(), 0, nil
+	}
+	// A step with an effect may have got the message already, and has to get the same content again.
+	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || !p.Services[own].Pure) && slices.Max(a.from[next:own]) == unmatched {
+		next = own
+	}
+	return a.route(), next, a.check(done, next, p.Services)
+}

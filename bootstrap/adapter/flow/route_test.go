@@ -1,0 +1,76 @@
+package flow
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// policyOf reads services such as "map:x100 save=sql:insert": an optional id, the type and the settings. Only maps and logs are pure.
+func policyOf(services string) *Policy {
+	p := &Policy{Consumer: "in", Producer: "out"}
+	for i, text := range strings.Fields(services) {
+		id, settings, named := strings.Cut(text, "=")
+		if !named {
+			id, settings = fmt.Sprint("service-", i+1), text
+		}
+		typ, _, _ := strings.Cut(settings, ":")
+		p.Services = append(p.Services, Service{ID: id, Type: typ, Digest: settings, Pure: typ == "map" || typ == "log"})
+	}
+	p.Route = NewRoute(p.Services)
+	return p
+}
+
+// The bar is where the message is. Without one in the new services it is held.
+func TestLocate(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after string
+		failed        bool
+	}{
+		"added at the top":              {before: "map:x100 |", after: "log map:x100 |"},
+		"same type added at the top":    {before: "map:x100 | map:b", after: "map:new map:x100 | map:b"},
+		"passed one removed":            {before: "log map:a | sql:a", after: "map:a | sql:a"},
+		"passed one edited":             {before: "map:a | sql:a", after: "map:b | sql:a"},
+		"URL corrected":                 {before: "map:a | http:typo", after: "map:a | http:right"},
+		"URL corrected, one added":      {before: "map:a | http:typo", after: "log map:b | http:right"},
+		"own step removed":              {before: "map:a | http:a sql:a", after: "map:a | sql:a"},
+		"renamed":                       {before: "a=map:a | b=sql:a", after: "c=map:a | d=sql:a"},
+		"old ids kept":                  {before: "map:a | sql:a", after: "new=map:new service-1=map:b | service-2=sql:b"},
+		"added before a write":          {before: "map:a | sql:a", after: "map:a map:new | sql:a"},
+		"added before a mapping":        {before: "map:a | map:b", after: "map:a | map:new map:b"},
+		"added before the failed step":  {before: "map:a | sql:a", after: "map:a | map:fix sql:a", failed: true},
+		"later ones swapped":            {before: "log | sql:a sql:b", after: "log | sql:b sql:a"},
+		"swapped with a passed one":     {before: "map:a | sql:a", after: "sql:a map:a"},
+		"passed one edited and moved":   {before: "map:x100 | sql:a", after: "sql:a map:x1000"},
+		"passed one edited or replaced": {before: "map:x100 | log", after: "map:new map:x1000 log"},
+		"own step renamed and edited":   {before: "| a=sql:a", after: "b=sql:b"},
+		"later one edited and moved":    {before: "log | sql:a map:a", after: "map:b log sql:a"},
+	} {
+		before, after := policyOf(strings.ReplaceAll(c.before, "|", "")), policyOf(strings.ReplaceAll(c.after, "|", ""))
+		at := Bookmark{Route: before.Route.String(), Failed: c.failed}
+		if done := slices.Index(strings.Fields(c.before), "|"); done > 0 {
+			at.Step = before.Services[done-1].ID
+		}
+		_, next, err := after.Locate(at)
+		if want := slices.Index(strings.Fields(c.after), "|"); (want < 0) != (err != nil) || err == nil && next != want {
+			t.Errorf("%s: continues at %d (%v), want %d", name, next, err, want)
+		}
+	}
+}
+
+func TestServicesKeepTheirKeysThroughDeployments(t *testing.T) {
+	route := policyOf("sql:a").Route
+	first := route.Stations[0]
+	for _, services := range []string{"sql:new sql:a", "log sql:new sql:edited"} {
+		var err error
+		if route, _, err = policyOf(services).Locate(Bookmark{Route: route.String()}); err != nil {
+			t.Fatal(err)
+		}
+		for i, s := range route.Stations {
+			if same := i == len(route.Stations)-1; (s.Key == first.Key) != same || (s.Name == first.Name) != same || (s.Number == first.Number) != same {
+				t.Errorf("%s: %+v, and the first service was %+v", services, s, first)
+			}
+		}
+	}
+}

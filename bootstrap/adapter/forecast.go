@@ -1,0 +1,88 @@
+package adapter
+
+import (
+	"context"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+// bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids.
+func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bookmark {
+	all, payloads := map[string]flow.Bookmark{}, map[string][]byte{}
+	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
+		if owner != nil {
+			if p := owner.Progress(); p.Workflow == workflow {
+				all[id] = flow.Bookmark{Route: p.Route, Step: p.Step}
+			}
+		} else if w != nil && w.WorkflowID == workflow {
+			all[id], payloads[id] = flow.Bookmark{Step: w.Step, Failed: w.Status == flow.InStore}, w.Payload
+		}
+	})
+	stored, _ := indexOf(ctx, r.Store) // the step of an unreadable message is that of its entry
+	for id, payload := range payloads {
+		b := all[id]
+		if at, found := stored.Position[id]; found && b.Failed { // a retry begins with the store's version
+			if b.Step, payload = stored.Messages[at].Step, nil; b.Step != "" {
+				f, _ := r.Store.Get(ctx, id) // as above
+				payload = f.Payload
+			}
+		}
+		b.Route = r.RouteOf(payload)
+		all[id] = b
+	}
+	return all
+}
+
+// forecast returns what becomes of the messages of a workflow under another policy; nil stands for its removal.
+func (r *run) forecast(ctx context.Context, u *unit, after *flow.Policy) recovery.Forecast {
+	before := &u.workflow.Policy
+	if after != nil && after.Route.String() == before.Route.String() {
+		return recovery.Forecast{}
+	}
+	return recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID))
+}
+
+// Forecast describes the messages that could not continue after a Reload now, with one line for each reason.
+func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.Factory) (lines []string) {
+	r, err := a.lockRun(ctx)
+	if err != nil {
+		return nil
+	}
+	defer a.unlock()
+	b, workflows := a.builder.withFactory(factory), map[string]*spec.WorkflowConfig{}
+	for _, c := range a.options.view(cfg).Channels {
+		for i := range c.Workflows {
+			workflows[c.Workflows[i].ID] = &c.Workflows[i]
+		}
+	}
+	for _, u := range a.units() {
+		var after *flow.Policy
+		if w := workflows[u.cfg.ID]; w != nil {
+			if a.builder.fingerprint(u.cfg) == b.fingerprint(w) {
+				continue
+			}
+			after = b.sketch(ctx, w)
+		}
+		for _, line := range r.forecast(ctx, u, after).Lines() {
+			lines = append(lines, "workflow "+u.cfg.ID+": "+line)
+		}
+	}
+	return lines
+}
+
+// sketch returns the services and the route of a workflow's policy. Only a service that is built reports whether it is pure.
+func (b *builder) sketch(ctx context.Context, cfg *spec.WorkflowConfig) *flow.Policy {
+	p := &flow.Policy{}
+	for _, s := range cfg.Services {
+		built, err := build(s.Spec, b.factory.Service)
+		if p.Services = append(p.Services, b.describeService(s, err == nil && built.Pure(), false)); err == nil {
+			_ = guarded(s.Spec, "close", built.Close)(ctx) // it has had no message
+		}
+	}
+	p.Route = flow.NewRoute(p.Services)
+	return p
+}

@@ -1,0 +1,100 @@
+package worker
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// This file writes and reads the flow.Envelope of a message.
+
+// newEnvelope returns the envelope of a delivery, and its flow.Content.Exact.
+func (t *task) newEnvelope(format ports.FormatVersion) (e flow.Envelope, exact bool) {
+	w, term := t.loop.Workflow, t.loop.term
+	e.Route = w.Policy.Route.String()
+	if format < component.FormatKeys || len(t.id) == 36 && uuid.Validate(t.id) == nil {
+		return e, false
+	}
+	earlier, returned := term.returned.take(t.id)
+	// With AnyContent a repeat may have other content, and only a mirror can tell it from a reused id.
+	content := t.digest
+	if content == "" || content == ports.AnyContent && !term.Unmirrored {
+		content = combine(digestsOf(t.delivery.Batch)).String()
+	}
+	if e.Occurrence = ports.DigestOf(term.Cluster(), content).String(); returned && (t.digest == "" || t.digest == ports.AnyContent) {
+		e.Occurrence = earlier
+	}
+	return e, (t.digest != "" || w.Config.Consumer.MessageID != nil) && !returned && !term.Unmirrored && !t.delivery.Redelivered
+}
+
+// maxReturned bounds returnedMessages: not every sender tries again.
+const maxReturned = 10_000
+
+// returnedMessages has the occurrences of the messages that went back to their sources, by their ids. The next delivery is the same
+// occurrence, even if its sender has put a new time into it.
+type returnedMessages struct {
+	mu   sync.Mutex
+	byID map[string]string
+}
+
+func (r *returnedMessages) add(id, occurrence string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byID == nil || len(r.byID) >= maxReturned {
+		r.byID = map[string]string{}
+	}
+	r.byID[id] = occurrence
+}
+
+func (r *returnedMessages) take(id string) (occurrence string, found bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	occurrence, found = r.byID[id]
+	delete(r.byID, id)
+	return occurrence, found
+}
+
+// RouteOf returns the flow.Bookmark.Route of a payload. A damaged envelope is reported when the message is loaded.
+func (t *Term) RouteOf(payload []byte) string {
+	e, _ := flow.ParseEnvelope(t.Codec.Envelope(payload))
+	return e.Route
+}
+
+// Seal returns the payload of a failed message with the digests of its parts, unless it has them from an earlier time in a store.
+func Seal(codec ports.Codec, f *ports.Failed) []byte {
+	e, err := flow.ParseEnvelope(codec.Envelope(f.Payload))
+	if err != nil || e.Stored != nil || codec.Format(f.Payload) < component.FormatKeys {
+		return f.Payload
+	}
+	batches, err := codec.Unmarshal(f.Payload)
+	if err != nil { // a retry reports that
+		return f.Payload
+	}
+	e.FailedAt, e.Stored = f.ErrorStep, digestsOf(batches...)
+	return codec.WithEnvelope(slices.Clip(f.Payload), e.Encode())
+}
+
+// applyEdit gives new keys to whatever differs from the message as it was stored, and reports whether anything does.
+func (c *content) applyEdit(stored []ports.Digest) (edited bool, err error) {
+	if stored == nil {
+		return false, nil
+	}
+	names, now := namesOf(c.batches...), digestsOf(c.batches...)
+	if slices.Equal(now, stored) {
+		return false, nil
+	}
+	c.envelope.Edit = ports.DigestOf(c.envelope.Edit, combine(now).String()).String()
+	for i, name := range names {
+		if name != 0 && (i >= len(stored) || now[i] != stored[i]) {
+			names[i] = ports.DigestOf(name.String(), now[i].String())
+		}
+	}
+	setNames(c.batches, names)
+	c.saved, err = c.snapshot()
+	return true, err
+}

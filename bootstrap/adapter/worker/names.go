@@ -1,0 +1,107 @@
+package worker
+
+import (
+	"strconv"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// This file gives parts the names that their keys are made of; see ports.KeyScope.
+
+func namesOf(batches ...ports.Batch) (names []ports.PartName) {
+	for _, b := range batches {
+		for i := range b.Parts() {
+			names = append(names, b.Name(i))
+		}
+	}
+	return names
+}
+
+func digestsOf(batches ...ports.Batch) (digests []ports.Digest) {
+	for _, b := range batches {
+		for i := range b.Parts() {
+			digests = append(digests, b.Digest(i))
+		}
+	}
+	return digests
+}
+
+func setNames(batches []ports.Batch, names []ports.PartName) {
+	for _, b := range batches {
+		b.SetNames(names[:b.Parts()])
+		names = names[b.Parts():]
+	}
+}
+
+// combine returns one digest for several.
+func combine(digests []ports.Digest) ports.Digest {
+	if len(digests) == 1 {
+		return digests[0]
+	}
+	var all ports.Digest
+	for _, d := range digests {
+		all = ports.DigestOf(all.String(), d.String())
+	}
+	return all
+}
+
+// nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
+// A merged part is named after all given parts.
+func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flow.Naming) {
+	if rule == (flow.Naming{}) {
+		return
+	}
+	names := namesOf(made...)
+	merged := merges && len(names) < len(given)
+	if !merged && isSubsequence(names, given) {
+		return
+	}
+	heirs, all := map[ports.PartName]int{}, combine(given)
+	for i := range names {
+		if merged || names[i] == 0 {
+			names[i] = all
+		}
+		heirs[names[i]]++
+	}
+	var contents []ports.Digest
+	if rule.ByContent && len(heirs) < len(names) {
+		contents = digestsOf(made...)
+	}
+	equal := map[[2]ports.Digest]int{} // equal parts are no duplicates, so they are numbered
+	for i, parent := range names {
+		if heirs[parent] == 1 {
+			continue
+		}
+		kind := [2]ports.Digest{parent, ports.Digest(heirs[parent])}
+		if rule.ByContent {
+			kind[1] = contents[i]
+		}
+		equal[kind]++
+		names[i] = ports.DigestOf(rule.Basis, parent.String(), kind[1].String(), strconv.Itoa(equal[kind]))
+	}
+	setNames(made, names)
+}
+
+func isSubsequence(some, all []ports.PartName) bool {
+	for _, name := range all {
+		if len(some) > 0 && some[0] == name {
+			some = some[1:]
+		}
+	}
+	return len(some) == 0
+}
+
+// byNumber returns the Naming for parts whose order is the same in every attempt.
+func byNumber(format ports.FormatVersion, basis string) flow.Naming {
+	if format < component.FormatKeys {
+		return flow.Naming{}
+	}
+	return flow.Naming{Basis: basis}
+}
+
+// NameReceived names the parts of a new message.
+func NameReceived(batches []ports.Batch, format ports.FormatVersion) {
+	nameParts([]ports.PartName{0}, batches, false, byNumber(format, "received"))
+}
