@@ -46,9 +46,9 @@ func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Fa
 	if failed := n.unstarted(); failed != nil {
 		err := n.rollBack(ctx, oldCfg, oldFactory)
 		if err == nil {
-			return change, nil, fmt.Errorf("the adapter works by the file of before again, because the new one does not start: %w", failed)
+			return change, nil, fmt.Errorf("the reload was rolled back, because the new file does not start: %w", failed)
 		}
-		failures = append(failures, fmt.Errorf("the adapter cannot go back to the file of before: %w", err))
+		failures = append(failures, fmt.Errorf("the reload cannot be rolled back: %w", err))
 	}
 	for _, fault := range append(failures, n.finish(ctx)...) {
 		if fault != nil {
@@ -72,7 +72,7 @@ func (n *reloadPlan) rollBack(ctx context.Context, cfg *spec.Config, factory por
 	}
 	back.rollsBack = true
 	if err := errors.Join(append(back.apply(ctx), back.finish(ctx)...)...); err != nil {
-		a.log.Warn("not all went well on the way back to the adapter file of before", "error", err)
+		a.log.Warn("the rollback of the reload had errors", "error", err)
 	}
 	return nil
 }

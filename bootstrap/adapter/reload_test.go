@@ -232,7 +232,7 @@ func TestReloadGoesBackIfAWorkflowDoesNotStart(t *testing.T) {
 		}
 		change, faults, err := w.reload(t, a, strings.Join(kept, "\n"))
 		if err == nil || faults != nil || !change.None() || err.Error() !=
-			"the adapter works by the file of before again, because the new one does not start: workflow three: orders/b/three/producer: no route" {
+			"the reload was rolled back, because the new file does not start: workflow three: orders/b/three/producer: no route" {
 			t.Errorf("%+v, %v, %v", change, faults, err)
 		}
 		if got := states(a); got != "one started, two started, three started" {

@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
-	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // ErrNotRunning is returned by operations that need running workflows.
@@ -213,27 +211,23 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 		return nil, nil, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", m.WorkflowID)
 	}
 	retry := &worker.Retry{
-		Replay: worker.Replay{Claim: m.claim, Record: m.Record}, Order: flow.Order{From: m.Status}, Was: m.Waiting, Outcome: make(chan flow.Outcome, 1),
+		Replay: worker.Replay{Claim: m.claim}, Order: flow.Order{From: m.Status}, Was: m.Waiting, Outcome: make(chan flow.Outcome, 1),
 	}
-	record := &retry.Record
+	var stored *ports.Failed
+	own := r.copyOfWaiting(m.Waiting)
 	if m.Status == flow.InStore && r.Store != nil {
-		switch f, err := r.corrections.sync(ctx, &retry.Was); {
-		case err == nil:
-			if retry.StoreBehind = r.storeSync.isBehind(&f, &m.Waiting); retry.StoreBehind {
-				f.Payload, f.Step, f.PossibleDuplicate = m.Payload, m.Step, true
-			}
-			if complete := r.adapter.options.WithCredentials; complete != nil {
-				f.Payload = complete(ctx, f.MessageID, f.Payload)
-			}
-			*record = flow.RecordOf(&f)
-			record.Correction = retry.Was.Correction
-			record.Receipt, retry.Order.Stored, retry.Order.Attempts = cmp.Or(m.Receipt, f.Receipt), true, f.Attempts
-		case m.Payload == nil:
+		if f, err := r.corrections.sync(ctx, &retry.Was); err == nil {
+			stored, own.Correction = &f, retry.Was.Correction
+			retry.StoreBehind, retry.Order.Stored, retry.Order.Attempts = own.Replaces(stored), true, f.Attempts
+		} else if m.Payload == nil {
 			return nil, nil, err
 		}
 	}
-	// The mirror has the entry as held, so the next produce has to be recorded again.
-	record.State, record.PossibleDuplicate = cluster.EntryHeld, record.PossibleDuplicate || flow.MayBeSent(&m.Entry.Entry)
+	retry.Record = own.Retry(stored)
+	record := &retry.Record
+	if complete := r.adapter.options.WithCredentials; complete != nil && stored != nil {
+		record.Payload = complete(ctx, m.MessageID, record.Payload)
+	}
 	at := flow.Bookmark{Route: r.RouteOf(record.Payload), Step: record.Step, Failed: m.Status == flow.InStore}
 	if _, _, err := l.Workflow.Policy.Locate(at); err != nil {
 		return nil, nil, fmt.Errorf("the message cannot continue in workflow %s: %w; change the adapter file back and try again, or drop the message", m.WorkflowID, err)

@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -10,10 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
-
-// At a takeover this node's store of failed messages and the mirror are brought into agreement, in both directions.
 
 const (
 	// storeWrites is how many messages of the mirror are written to the store at once. They share the flushes of the disk.
@@ -36,7 +33,7 @@ func eachFailed[T any](ctx context.Context, limit int, items []T, do func(T)) {
 	working.Wait()
 }
 
-// storeSync does that for one run, concurrently with its workflows. It is safe for concurrent use.
+// storeSync reconciles the failed-message store with the mirror for one term, while the workflows run. It is safe for concurrent use.
 type storeSync struct {
 	*run
 	// listed is closed when all messages of the store are idle messages of the run.
@@ -100,8 +97,7 @@ func (s *storeSync) storeAllAdopted(records []*flow.Record) {
 	}
 	index, _ := indexOf(s.Receiving, s.Store) // takeOverStored has logged the error
 	eachFailed(s.Receiving, storeWrites, records, func(record *flow.Record) {
-		reason, _ := flow.ParseReason(record.Reason)
-		if i, stored := index.Position[record.MessageID]; stored && index.Messages[i].Attempts >= reason.Attempts {
+		if i, stored := index.Position[record.MessageID]; stored && !recovery.IsLater(record, index.Messages[i]) {
 			s.withStored(record.MessageID, func(*inflight.Claim) { s.Table.DropPayload(record.MessageID) })
 		} else {
 			s.storeAdopted(record)
@@ -123,8 +119,8 @@ func (s *storeSync) copyToStore(record *flow.Record) {
 	if u := s.adapter.unit(record.WorkflowID); u != nil { // a reload may have removed it
 		adopted.Channel = u.channel.id
 	}
-	if known, err := s.Store.Get(s.Receiving, record.MessageID); err != nil || known.Attempts < adopted.Attempts {
-		adopted.Replace = s.replaces(&adopted, &known)
+	if known, err := s.Store.Get(s.Receiving, record.MessageID); err != nil || recovery.IsLater(record, &known) {
+		adopted.Replace = s.copyOfWaiting(inflight.Waiting{Record: *record}).Replaces(&known)
 		if err := s.StoreFailed(s.Receiving, adopted); err != nil {
 			s.Log.Error("a failed message of another node could not be stored here, the mirror alone has it",
 				"workflow", record.WorkflowID, "message-id", record.MessageID, "error", err)
@@ -134,19 +130,8 @@ func (s *storeSync) copyToStore(record *flow.Record) {
 	s.Table.DropPayload(record.MessageID)
 }
 
-// replaces reports whether the payload of a later attempt has to replace the stored one: a receiver may have its parts, which must keep
-// their numbers.
-func (s *storeSync) replaces(later, stored *ports.Failed) bool {
-	return stored.Step != later.Step && stored.Edited.IsZero() && later.PossibleDuplicate && s.Codec.Parts(later.Payload) > 1
-}
-
-// isBehind reports whether a waiting message has such a payload, and the store has not taken it yet. A later edit takes precedence.
-func (s *storeSync) isBehind(stored *ports.Failed, w *inflight.Waiting) bool {
-	if w.Payload == nil || stored.Step == w.Step {
-		return false
-	}
-	later := failedMessage(*w).Failed
-	return stored.Edited.Before(w.Unstored) || stored.Attempts < later.Attempts && s.replaces(later, stored)
+func (r *run) copyOfWaiting(w inflight.Waiting) *recovery.Copy {
+	return &recovery.Copy{Record: w.Record, PayloadParts: r.Codec.Parts(w.Payload), Unstored: unixNano(w.Unstored)}
 }
 
 // withStored runs do with the claim of a message, if the message is still stored.
@@ -181,15 +166,12 @@ func (s *storeSync) takeOverStored(entries map[string]*ports.Entry) (settle func
 		if s.hasStored(f.MessageID) {
 			continue // it failed just now, and is known
 		}
-		e, mirrored := entries[f.MessageID]
-		if mirrored {
-			f.Receipt, f.PossibleDuplicate = cmp.Or(e.Receipt, f.Receipt), f.PossibleDuplicate || e.PossibleDuplicate
-		} else if succeeds {
-			f.PossibleDuplicate = true
+		f, action := recovery.Reconcile(f, entries[f.MessageID], succeeds)
+		mirrored := action != recovery.Remirror
+		if !mirrored && succeeds {
 			s.noteUnproven(f.MessageID)
 		}
-		// It was tried again on another node, or its source has delivered it again before this node knew it.
-		if mirrored && e.State != cluster.EntryHeld || !s.putStored(&f, mirrored) {
+		if action == recovery.Forget || !s.putStored(&f, mirrored) {
 			rest = append(rest, func() { s.Background.Go(func() { s.forgetUnlessStored(f.MessageID) }) })
 		} else if !mirrored && s.adapter.unit(f.Workflow) != nil {
 			rest = append(rest, func() {
@@ -210,7 +192,7 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 	defer claim.Release()
 	was, record := s.Table.Get(f.MessageID), flow.RecordOf(f)
 	s.countLeft(was, flow.PartStored)
-	if mirrored && was.Status == flow.InStore && failedMessage(was).Attempts > f.Attempts { // a retry may need it before the store has it
+	if mirrored && was.Status == flow.InStore && recovery.IsLater(&was.Record, f) { // a retry may need it before the store has it
 		record.Payload, record.Step, record.Reason = was.Payload, was.Step, was.Reason
 	}
 	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored})

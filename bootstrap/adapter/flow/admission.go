@@ -50,7 +50,7 @@ type admission struct{ *Message }
 
 func newAdmission(p *Policy, a Arrival, splits Splits) admission {
 	m := newMessage(p, a.ID, splits)
-	m.open, m.owned, m.receipt, m.fault = a.Open, p.Source.Transient, Receipt(a.Digest), a.Fault
+	m.origin.open, m.origin.owned, m.entry.receipt, m.payload.fault = a.Open, p.Source.Transient, Receipt(a.Digest), a.Fault
 	return admission{m}
 }
 
@@ -59,7 +59,7 @@ func Delivered(p *Policy, a Arrival, known *Known) *Message {
 	m := newAdmission(p, a, known.Splits)
 	if known.Returned || a.Redelivered {
 		m.expose(MaybeSent)
-		m.replayed = true
+		m.at.replayed = true
 	}
 	if known.Status == NotWaiting {
 		return m.startWith(m.accept)
@@ -71,7 +71,7 @@ func Delivered(p *Policy, a Arrival, known *Known) *Message {
 // mirror gets it.
 func Untaken(p *Policy, a Arrival, why error, keep bool) *Message {
 	m := newAdmission(p, a, nil)
-	m.owned = keep
+	m.origin.owned = keep
 	return m.startWith(func() {
 		if !keep {
 			m.leave(why)
@@ -97,7 +97,7 @@ func (a admission) recognize(parts int, known *Known) {
 		}
 		if known.Record.Payload == nil { // it could not be encoded
 			a.expose(MaybeSent)
-			a.parts, a.mirrored = known.Record.Parts, payloadUnknown
+			a.parts, a.entry.payload = known.Record.Parts, payloadUnknown
 			a.accept()
 			return
 		}
@@ -114,8 +114,8 @@ func (a admission) recognize(parts int, known *Known) {
 	a.count(PartRepeated, parts)
 	if known.Status == InStore && !known.Elsewhere {
 		a.note(NoteAlreadyStored, nil)
-		if a.source.Sender == SenderWantsResult {
-			a.senderError = a.storedFailure(Receipt(known.Record.Receipt))
+		if a.policy.Source.Sender == SenderWantsResult {
+			a.origin.senderError = a.storedFailure(Receipt(known.Record.Receipt))
 		}
 		a.acknowledge(Outcome{Kind: Repeated})
 		return
@@ -139,7 +139,7 @@ func (a admission) storedFailure(first Receipt) error {
 }
 
 func (a admission) acknowledgesEarly() bool {
-	return a.source.EarlyAck && (a.source.AlwaysEarly || a.facts.Standby)
+	return a.policy.Source.EarlyAck && (a.policy.Source.AlwaysEarly || a.facts.Standby)
 }
 
 // accept commits a new message to the mirror.
@@ -150,7 +150,7 @@ func (a admission) accept() {
 			return
 		}
 		a.loaded(e.Content)
-		a.checkSplits(false)
+		a.expose(a.children.check(a.at.route, a.policy, false))
 		p := a.policy
 		ahead := p.Windowed || len(p.Services) == 0 && !p.Agents
 		a.awaitAny(Receive{Producing: ahead && !a.facts.Idempotent}, a.received)
@@ -169,7 +169,7 @@ func (a admission) received(e Event) {
 	case e.Result == OK:
 		a.become(stageReceived)
 		a.acknowledgeEarly()
-	case a.owned:
+	case a.origin.owned:
 		a.receiveAtStop(e.Err)
 	case e.Attempted:
 		a.leave(e.Err)
@@ -185,7 +185,7 @@ func (a admission) acknowledgeEarly() {
 		return
 	}
 	a.await(Acknowledge{}, func(Event) {
-		a.open, a.owned = false, true
+		a.origin.open, a.origin.owned = false, true
 		a.work()
 	})
 }
@@ -197,7 +197,7 @@ func (a admission) receiveAtStop(why error) {
 		case OK:
 			a.become(stageReceived)
 		case Repeat:
-			a.owned = false
+			a.origin.owned = false
 		}
 		a.leave(why)
 	})
@@ -209,18 +209,18 @@ func (a admission) answerRepeat() {
 		fate := PartReturned
 		switch {
 		case e.Result == Failed:
-			a.senderError = NotTaken(e.Err)
-		case Differ(a.receipt.Digest(), e.Receipt.Digest()):
-			a.senderError = component.ErrIDReused
+			a.origin.senderError = NotTaken(e.Err)
+		case Differ(a.entry.receipt.Digest(), e.Receipt.Digest()):
+			a.origin.senderError = component.ErrIDReused
 			a.note(NoteReused, nil)
 		default:
-			a.senderError, fate = e.Receipt.failure(), PartRepeated
+			a.origin.senderError, fate = e.Receipt.failure(), PartRepeated
 			a.note(NoteRepeat, nil)
 		}
 		a.count(fate, a.parts)
 		a.acknowledge(Outcome{Kind: Repeated})
 	}
-	if a.receipt == "" {
+	if a.entry.receipt == "" {
 		answer(Event{})
 		return
 	}
@@ -241,7 +241,7 @@ func (a admission) rejectUnmirrorable(why error) {
 	a.noteFailure(f)
 	notStored := func(err error) { a.refuse(fmt.Errorf("%w; and %w", why, err)) }
 	switch {
-	case a.source.Waits() && !a.source.Transient:
+	case a.policy.Source.Waits() && !a.policy.Source.Transient:
 		a.count(PartReturned, a.parts)
 		a.giveBack(Outcome{Kind: Returned, Err: why})
 	case a.policy.Errors.HasStore:

@@ -41,7 +41,7 @@ func (d departure) returnToSource() {
 			d.drop()
 		case e.Result == Halted:
 			d.leave(e.Err)
-		case d.exposure > NotSent && d.source.deliversAgain():
+		case d.exposure > NotSent && d.policy.Source.deliversAgain():
 			d.rest(Awaited, "")
 			d.giveBack(d.outcome)
 		default:
@@ -70,7 +70,7 @@ func (d departure) halted() {
 	why := d.outcome.Err
 	halt, isHalt := errors.AsType[*HaltError](why)
 	stopsAlone, refused := errors.Is(why, ports.ErrWorkflowStopping), errors.Is(why, ports.ErrRefused) || isHalt && halt.fenced
-	if d.owned && (d.stage == stageNew || d.facts.Unmirrored && !stopsAlone && !refused) {
+	if d.origin.owned && (d.entry.stage == stageNew || d.facts.Unmirrored && !stopsAlone && !refused) {
 		d.note(NoteLost, why)
 	}
 	if stopsAlone {
@@ -79,7 +79,7 @@ func (d departure) halted() {
 	}
 	d.note(NoteLeft, why)
 	if !refused {
-		if d.stage == stageNew && !d.owned { // only its source has it
+		if d.entry.stage == stageNew && !d.origin.owned { // only its source has it
 			d.count(PartReturned, d.parts)
 		}
 		if d.exposure == MaybeSent { // a stopping adapter still takes what its senders have sent, and that may be this message again
@@ -90,7 +90,7 @@ func (d departure) halted() {
 	}
 	// This node still works, so no takeover may come.
 	d.note(NoteError, why)
-	if d.owned && d.stage.isMirrored() {
+	if d.origin.owned && d.entry.stage.isMirrored() {
 		d.rest(OnHold, why.Error())
 		d.park()
 		d.end(d.outcome)
@@ -104,10 +104,10 @@ func (d departure) halted() {
 // has it, or if it may have had an effect: it must not start over in a workflow that has changed.
 func (d departure) forNextStart() {
 	d.note(NoteStopped, nil)
-	switch exposed := (d.exposure > NotSent || d.affected && !d.facts.Dropping) && !d.source.Shared; {
-	case !d.stage.isMirrored():
+	switch exposed := (d.exposure > NotSent || d.at.affected && !d.facts.Dropping) && !d.policy.Source.Shared; {
+	case !d.entry.stage.isMirrored():
 		d.count(PartReturned, d.parts)
-	case d.owned, exposed && !d.source.deliversAgain():
+	case d.origin.owned, exposed && !d.policy.Source.deliversAgain():
 		d.rest(Leftover, "")
 	case exposed:
 		d.rest(Awaited, "")
@@ -125,10 +125,10 @@ func (d departure) forNextStart() {
 
 // putBack lets a message wait for an operator as it did before it was sent.
 func (d departure) putBack() {
-	if d.order.From == InStore {
+	if d.origin.order.From == InStore {
 		d.count(PartStored, d.parts) // they count again at the next retry
 	}
-	d.emit(PutBack{Duplicate: d.keptAsSent(), AfterServices: d.order.From == InStore && d.mustKeepParts(), Parts: d.parts})
+	d.emit(PutBack{Duplicate: d.keptAsSent(), AfterServices: d.origin.order.From == InStore && d.mustKeepParts(), Parts: d.parts})
 	if errors.Is(d.outcome.Err, ports.ErrGateShut) || errors.Is(d.outcome.Err, ports.ErrStopping) || errors.Is(d.outcome.Err, ports.ErrNotLeading) {
 		d.settleFailed(d.outcome.Err)
 	}

@@ -45,8 +45,8 @@ func (d diversion) offer(handlers []Handler, i int, all error) {
 	}
 	f, h := d.failure, handlers[i]
 	d.discardResponse()
-	if d.senderError = nil; d.source.Sender == SenderWantsResult && !h.Answers {
-		d.senderError = f
+	if d.origin.senderError = nil; d.policy.Source.Sender == SenderWantsResult && !h.Answers {
+		d.origin.senderError = f
 	}
 	next := func(err error) {
 		all := fmt.Errorf("%w; and on-error failed: %s: %w", all, h.Path, err)
@@ -57,7 +57,7 @@ func (d diversion) offer(handlers []Handler, i int, all error) {
 	switch {
 	case h == StoreHandler:
 		d.store(f, next)
-	case h.Original && d.originalLost:
+	case h.Original && d.payload.originalLost:
 		next(errOriginalLost)
 	default:
 		s := &sending{Message: d.Message, producer: h.ID, onError: h, handler: i, cause: f, refused: func(f *Failure) { next(f) }, taken: func() {
@@ -75,11 +75,11 @@ func (d diversion) handlers() []Handler {
 	p := &d.policy.Errors
 	n := len(p.Handlers)
 	switch {
-	case d.facts.Failing && !d.byReference:
+	case d.facts.Failing && !d.payload.byReference:
 		return []Handler{StoreHandler}
-	case d.byReference, d.policy.Endless() && d.isWaitedFor() && !component.IsContent(d.failure.Err):
+	case d.payload.byReference, d.policy.Endless() && d.origin.isWaitedFor() && !component.IsContent(d.failure.Err):
 		return nil
-	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && d.isFromStore()):
+	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && d.origin.isFromStore()):
 		return append(slices.Clone(p.Handlers), StoreHandler)
 	}
 	return p.Handlers

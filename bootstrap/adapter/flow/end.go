@@ -17,10 +17,10 @@ func (m *Message) finish(o Outcome) {
 
 func (m *Message) finished(o Outcome) {
 	m.become(stageEnded)
-	if len(m.splitOff) > 0 {
+	if len(m.children.known) > 0 {
 		m.emit(ForgetSplits{})
 	}
-	if m.isFromStore() {
+	if m.origin.isFromStore() {
 		m.emit(RemoveStored{})
 	}
 	m.acknowledge(o)
@@ -29,7 +29,7 @@ func (m *Message) finished(o Outcome) {
 // acknowledge settles the delivery of a message that is safe, and ends it. If the source cannot be reached, it delivers the message
 // again, and the mirror recognises the id.
 func (m *Message) acknowledge(o Outcome) {
-	if !m.open {
+	if !m.origin.open {
 		m.conclude(o)
 		return
 	}
@@ -38,7 +38,7 @@ func (m *Message) acknowledge(o Outcome) {
 			m.note(NoteLeft, e.Err)
 			m.settleFailed(e.Err)
 		}
-		m.open = false
+		m.origin.open = false
 		m.conclude(o)
 	})
 }
@@ -57,20 +57,20 @@ func (m *Message) conclude(o Outcome) {
 	m.close(Close{Span: SpanTrial})
 	m.closeProduce()
 	switch {
-	case m.separation != nil:
-		m.separation.settle(o)
+	case m.origin.separation != nil:
+		m.origin.separation.settle(o)
 		return
-	case m.stage != stageEnded && (o.Kind == Dropped || o.Kind == Returned && m.facts.Dropping):
+	case m.entry.stage != stageEnded && (o.Kind == Dropped || o.Kind == Returned && m.facts.Dropping):
 		m.drop()
 		return
 	}
-	m.close(Close{Span: SpanWork, Failed: m.failed || o.Kind != Done && o.Kind != Dropped, Left: o.Kind == Left})
+	m.close(Close{Span: SpanWork, Failed: m.failures.failed || o.Kind != Done && o.Kind != Dropped, Left: o.Kind == Left})
 	switch {
-	case o.Kind == Left && m.order != nil:
+	case o.Kind == Left && m.origin.order != nil:
 		departure{m, o}.putBack()
 	case o.Kind == Left:
 		m.leave(o.Err)
-	case o.Kind == Returned && m.owned: // an operator has sent it, and does not wait for another attempt
+	case o.Kind == Returned && m.origin.owned: // an operator has sent it, and does not wait for another attempt
 		m.hold(o.Err.Error())
 	case o.Kind == Returned:
 		departure{m, o}.returnToSource()
@@ -88,15 +88,15 @@ func (m *Message) end(o Outcome) {
 func (m *Message) drop() {
 	m.await(Drop{}, func(Event) {
 		m.count(PartDropped, m.parts)
-		m.emit(ReportDrop{SentHere: m.sentHere, MaybeSent: m.sentHere || m.exposure == MaybeSent})
+		m.emit(ReportDrop{SentHere: m.cursor.sentHere, MaybeSent: m.cursor.sentHere || m.exposure == MaybeSent})
 		m.finished(Outcome{Kind: Dropped})
 	})
 }
 
 // park keeps an open delivery until an operator decides.
 func (m *Message) park() {
-	if m.open {
-		m.open = false
+	if m.origin.open {
+		m.origin.open = false
 		m.emit(Park{})
 	}
 }
@@ -108,12 +108,12 @@ func (m *Message) giveBack(o Outcome) {
 }
 
 func (m *Message) settleFailed(why error) {
-	if !m.open {
+	if !m.origin.open {
 		return
 	}
-	if source := m.source; (source.Transient || source.Waits()) && m.stage.isMirrored() && m.facts.Continues {
+	if source := m.policy.Source; (source.Transient || source.Waits()) && m.entry.stage.isMirrored() && m.facts.Continues {
 		why = fmt.Errorf("%w: %w", component.ErrContinues, why)
 	}
-	m.open = false
+	m.origin.open = false
 	m.emit(GiveBack{Err: m.policy.explain(why)})
 }

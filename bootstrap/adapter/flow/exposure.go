@@ -25,7 +25,7 @@ func (e Exposure) marks(toOnError bool) bool { return e == MaybeSent || e == Ded
 // reach is the exposure after a produce that may have arrived. A receiver identifies parts by their numbers, which can differ when a
 // message starts over, so it only recognises the repeat of a message with one part.
 func (m *Message) reach(toOnError bool) Exposure {
-	if m.facts.Idempotent && !m.multipart && !toOnError {
+	if m.facts.Idempotent && !m.payload.multipart && !toOnError {
 		return Deduplicated
 	}
 	return MaybeSent
@@ -51,5 +51,5 @@ func MayBeSent(e *cluster.Entry) bool {
 // keptAsSent reports whether a message that is kept for an operator is recorded as MaybeSent. That includes one whose content a producer
 // has refused: the producer may have several receivers, and the mirror cannot take its record of the produce back.
 func (m *Message) keptAsSent() bool {
-	return m.exposure == MaybeSent || m.stage == stageProducing && m.sentHere
+	return m.exposure == MaybeSent || m.entry.stage == stageProducing && m.cursor.sentHere
 }

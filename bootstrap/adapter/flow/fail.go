@@ -11,23 +11,11 @@ import (
 
 // failures is what has gone wrong with a message.
 type failures struct {
-	// fault is Delivery.Fault.
-	fault error
-	// byReference says that the content has stayed in the source, so no on-error can take the message.
-	byReference bool
 	// failed says that the message has been counted as failed. attempts counts its ways through the steps that no on-error has ended.
 	failed   bool
 	attempts int
-	// originalLost is Content.OriginalLost.
-	originalLost bool
 	// suspect says that it may be what crashes nodes.
 	suspect bool
-	// splitOff are its parts that have become messages of their own. diverted are the ids of those that an on-error has taken and that the
-	// mirror still has.
-	splitOff Splits
-	diverted []string
-	// renumbered are the numbers in splitOff that belong to other steps now, because the workflow has changed.
-	renumbered []int
 }
 
 // attemptsBeforeStore is how often an owned message goes through a failing service before it is stored. With the pauses between them the
@@ -37,8 +25,8 @@ const attemptsBeforeStore = 10
 // noteFailure counts a message once, however often it fails.
 func (m *Message) noteFailure(f *Failure) {
 	m.note(NoteError, f)
-	if !m.failed {
-		m.failed = true
+	if !m.failures.failed {
+		m.failures.failed = true
 		m.note(NoteFailed, f)
 	}
 }
@@ -57,8 +45,8 @@ func (m *Message) fail(f *Failure) {
 // keepsItsPlace reports whether a failed message waits for an on-error, as a split-off part does. That is so if it cannot split off parts,
 // and the receiver has some of them: another attempt would send those again.
 func (m *Message) keepsItsPlace(f *Failure) bool {
-	return m.policy.Errors.Whole && m.policy.Errors.HasStore && m.tracksParts() && m.isPatient() &&
-		f.Step == m.policy.Producer && !f.Rewind && !m.isWhole()
+	return m.policy.Errors.Whole && m.policy.Errors.HasStore && m.tracksParts() && m.origin.isPatient() &&
+		f.Step == m.policy.Producer && !f.Rewind && !m.cursor.isWhole()
 }
 
 // unhandled continues with a failed message that no on-error has taken. An owned message is tried again. If a service keeps failing it, it
@@ -68,11 +56,11 @@ func (m *Message) unhandled(f *Failure, err error) {
 	if atProducer && !f.ByAgent {
 		m.note(NoteProducerFailed, err)
 	}
-	m.attempts++
+	m.failures.attempts++
 	switch {
-	case !m.owned || m.order != nil:
+	case !m.origin.owned || m.origin.order != nil:
 		m.conclude(Outcome{Kind: Returned, Err: err})
-	case m.attempts >= attemptsBeforeStore && m.policy.Errors.HasStore && !atProducer:
+	case m.failures.attempts >= attemptsBeforeStore && m.policy.Errors.HasStore && !atProducer:
 		m.store(f, func(error) { m.attemptAgain(err) })
 	default:
 		m.attemptAgain(err)
@@ -83,11 +71,11 @@ func (m *Message) unhandled(f *Failure, err error) {
 func (m *Message) attemptAgain(failure error) {
 	m.await(Pause{Kind: BeforeAttempt, Err: failure}, func(Event) {
 		m.rewind(func() {
-			if m.next < len(m.policy.Services) { // an on-error may have taken batches, but the service makes new ones
-				m.batch, m.offset = 0, 0
+			if m.at.next < len(m.policy.Services) { // an on-error may have taken batches, but the service makes new ones
+				m.cursor.batch, m.cursor.offset = 0, 0
 			}
-			if m.partly { // the snapshot has parts that had left the account
-				m.count(PartReceived, max(0, sum(m.sizes[min(m.batch, len(m.sizes)):])-m.parts))
+			if m.cursor.partly { // the snapshot has parts that had left the account
+				m.count(PartReceived, max(0, sum(m.payload.sizes[min(m.cursor.batch, len(m.payload.sizes)):])-m.parts))
 			}
 			m.advance()
 		})
@@ -99,15 +87,15 @@ func (m *Message) attemptAgain(failure error) {
 func (m *Message) store(f *Failure, untaken func(error)) {
 	failed := ports.Failed{
 		MessageID: m.id, ErrorStep: f.Step, Error: f.Reason(), Attempts: 1, Receipt: string(m.result()),
-		PossibleDuplicate: m.keptAsSent() || len(m.splitOff) > 0, // the store outlives the knowledge of which parts to leave out
+		PossibleDuplicate: m.keptAsSent() || len(m.children.known) > 0, // the store outlives the knowledge of which parts to leave out
 	}
-	if m.order != nil {
-		failed.Attempts += m.order.Attempts
+	if m.origin.order != nil {
+		failed.Attempts += m.origin.order.Attempts
 	}
 	m.await(Store{Failed: failed, AfterServices: m.mustKeepParts()}, func(e Event) {
 		switch {
 		case e.Result == OK:
-		case m.isFromStore():
+		case m.origin.isFromStore():
 			m.note(NoteNotUpdated, e.Err)
 		default:
 			untaken(e.Err)
@@ -120,7 +108,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 // mustKeepParts reports whether a retry from the store has to skip the services. A receiver knows parts by their numbers, and a service with
 // an effect may make or fail other parts next time.
 func (m *Message) mustKeepParts() bool {
-	return !m.policy.AllNodes && m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) &&
+	return !m.policy.AllNodes && m.payload.multipart && m.exposure == MaybeSent && m.at.next == len(m.policy.Services) &&
 		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
 }
 
@@ -129,7 +117,7 @@ func (m *Message) holdFailed(f *Failure, reason FailedReason) {
 	m.await(HoldFailed{Reason: reason.String()}, func(e Event) {
 		m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: reason.Attempts})
 		m.count(PartStored, m.parts)
-		if !m.source.Shared {
+		if !m.policy.Source.Shared {
 			m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason.String()), StoreOnly: e.Result != OK})
 		}
 		m.become(stageEnded)
@@ -143,7 +131,7 @@ func (m *Message) hold(reason string) {
 	m.emit(Note{Kind: NoteHeld, Text: reason})
 	m.await(Hold{Reason: reason}, func(Event) {
 		status := OnHold
-		if m.isFromStore() {
+		if m.origin.isFromStore() {
 			status = InStore
 			m.count(PartStored, m.parts)
 		}

@@ -102,7 +102,7 @@ func parseFirstAttempt(id, meta string) *FirstAttempt {
 // repeatsAt reports whether the message is a split-off part that is back at the step which failed it. If a new service has split the
 // part since, its pieces cannot share one key, and the last one that is left keeps its own.
 func (m *Message) repeatsAt(step string) bool {
-	return m.first != nil && m.first.Step == step && m.isWhole() && len(m.sizes) == 1 && m.sizes[0] == 1
+	return m.cursor.first != nil && m.cursor.first.Step == step && m.cursor.isWhole() && len(m.payload.sizes) == 1 && m.payload.sizes[0] == 1
 }
 
 // HandledID names a batch that the services of an on-error have made of the batch with this id. number counts from 1.

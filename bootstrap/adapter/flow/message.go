@@ -4,38 +4,44 @@
 // It is a pure state machine without I/O, clock, randomness or goroutines, and it never sees a payload. [Message.Step] takes the result
 // of the last request and returns effects and the next request. Package worker carries them out.
 //
-// A Message has the state that lasts. Each phase of the work is a type with the state that ends with it: admission, serving, sending,
+// A Message has the state that lasts, in one type for each subject: its origin, its entry in the mirror, and so on.
+// Each phase of the work is a type with the state that ends with it: admission, serving, sending,
 // diversion, separation and departure.
 package flow
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Message is the state of one message in one workflow. It is made by [Delivered], [Untaken], [Replayed] or [Retried], and is not safe
 // for concurrent use.
 type Message struct {
 	id       string
 	policy   *Policy
-	stage    stage
 	exposure Exposure
 	// parts is this message's share of the parts in flight, see Fate.
 	parts int
-	keys  keys
-	origin
-	position
-	cursor
-	failures
+
+	origin   origin
+	entry    entry
+	payload  payload
+	at       position
+	cursor   cursor
+	keys     keys
+	children children
+	failures failures
 	machine
 }
 
 // origin is where a message comes from, and who waits for its end.
 type origin struct {
-	source *Source
+	// resends says that a sender waits for the result, and sends the message again after a failure.
+	resends bool
 	// open says that a delivery has not been settled yet.
 	open bool
 	// owned says that no source will deliver the message again, so the engine has to finish it.
 	owned bool
-	// receipt is what the mirror keeps with the id.
-	receipt Receipt
 	// senderError is what the sender gets in place of its answer when an on-error or the store has the message.
 	senderError error
 	// responded says that a service which has finished has made the response that waits to be sent.
@@ -46,14 +52,29 @@ type origin struct {
 }
 
 // isWaitedFor reports whether a sender waits for the result of the message, and will send it again if it fails.
-func (o *origin) isWaitedFor() bool {
-	return o.open && o.source.Waits() && !o.source.Transient
-}
+func (o *origin) isWaitedFor() bool { return o.open && o.resends }
 
 // isPatient reports whether neither a sender nor an operator waits for the result of the message.
 func (o *origin) isPatient() bool { return o.order == nil && !o.isWaitedFor() }
 
 func (o *origin) isFromStore() bool { return o.order != nil && o.order.Stored }
+
+// payload is what the core knows of the content of a message.
+type payload struct {
+	// sizes has the number of parts of each batch, before any were produced.
+	sizes []int
+	// multipart says that the message has had more than one part.
+	multipart bool
+	// fault is Delivery.Fault or Content.Unreadable.
+	fault error
+	// byReference says that the content has stayed in the source, so no on-error can take the message.
+	byReference, originalLost bool
+}
+
+func (p *payload) load(c *Content) {
+	p.sizes, p.byReference, p.originalLost = c.Sizes, c.ByReference, c.OriginalLost
+	p.multipart, p.fault = p.multipart || sum(c.Sizes) > 1, cmp.Or(p.fault, c.Unreadable)
+}
 
 // ID returns the id of the message.
 func (m *Message) ID() string { return m.id }
@@ -87,27 +108,41 @@ func (m *Message) startWith(first func()) *Message {
 	return m
 }
 
-// stage is what the mirror has recorded of a message.
-type stage uint8
+// machine connects one call of Step with the next.
+type machine struct {
+	facts   Facts
+	effects []Effect
+	request Request
+	// then continues with the result of the request. If interruptible is set, it is not called for Halted and DropOrdered.
+	then          func(Event)
+	interruptible bool
+	// spans are those that have begun and not ended.
+	spans Span
+}
 
-const (
-	// stageNew: only its source and its worker have it.
-	stageNew stage = iota
-	// stageReceived: the mirror has it.
-	stageReceived
-	// stageProducing: the mirror has recorded that a receiver may get it.
-	stageProducing
-	// stageEnded: it is done, dropped, stored, held or released. A retry makes a new Message.
-	stageEnded
-)
+// await makes a request. If that is interrupted, the message ends and then is not called.
+func (m *machine) await(r Request, then func(Event)) {
+	m.request, m.then, m.interruptible = r, then, true
+}
 
-// isMirrored reports whether the next master would continue with a message at this stage.
-func (s stage) isMirrored() bool { return s == stageReceived || s == stageProducing }
+// awaitAny is await for a continuation that handles interruptions itself.
+func (m *machine) awaitAny(r Request, then func(Event)) {
+	m.request, m.then, m.interruptible = r, then, false
+}
 
-// become moves to a later stage. Any other move is a bug of this package.
-func (m *Message) become(next stage) {
-	if next <= m.stage {
-		m.note(NoteIllegal, fmt.Errorf("stage %d follows stage %d", next, m.stage))
+func (m *machine) emit(e Effect) { m.effects = append(m.effects, e) }
+
+func (m *machine) note(kind NoteKind, err error) { m.emit(Note{Kind: kind, Err: err}) }
+
+func (m *machine) begin(b Begin) {
+	m.spans |= b.Span
+	m.emit(b)
+}
+
+// close ends a span if it is open.
+func (m *machine) close(c Close) {
+	if m.spans&c.Span != 0 {
+		m.spans &^= c.Span
+		m.emit(c)
 	}
-	m.stage = next
 }

@@ -49,7 +49,7 @@ func (w *walk) failure() error {
 func (w *walk) run(m *Message) Outcome {
 	var settled int
 	var made Made
-	open, sizes := m.open, []int{1}
+	open, sizes := m.origin.open, []int{1}
 	for e := (Event{}); ; {
 		before := m.exposure
 		e.Facts = Facts{Format: component.FormatNewest, Standby: w.chance(2), Idempotent: w.chance(2), Dropping: e.Result == DropOrdered}
@@ -170,11 +170,11 @@ func TestIllegalResult(t *testing.T) {
 // A new service has split a stored part, and the receiver has taken all pieces but one. That one was sent under a key of its own.
 func TestLastPieceDoesNotTakeTheKeyOfItsPart(t *testing.T) {
 	m := &Message{}
-	m.sizes, m.first = []int{1}, parseFirstAttempt("1001!2.2", "out 1 3 1001")
+	m.payload.sizes, m.cursor.first = []int{1}, parseFirstAttempt("1001!2.2", "out 1 3 1001")
 	if !m.repeatsAt("out") {
 		t.Error("a whole part does not get the key of its first attempt")
 	}
-	if m.partly = true; m.repeatsAt("out") {
+	if m.cursor.partly = true; m.repeatsAt("out") {
 		t.Error("the remaining piece changes its key")
 	}
 }

@@ -152,21 +152,21 @@ func (e *GivenUpError) Unwrap() error { return e.Err }
 
 // isPersistent reports whether the message is tried until it succeeds, unless its content is at fault. That is so if it is patient, and the
 // file has no on-error for it.
-func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m.isPatient() }
+func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m.origin.isPatient() }
 
 // splits reports whether a failed part becomes a message of its own.
 func (m *Message) splits() bool {
-	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.renumbered, m.route.number(m.next))
+	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.children.renumbered, m.at.number())
 }
 
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat a part with its parent.
 func (m *Message) tracksParts() bool {
-	return len(m.policy.Errors.Handlers) > 0 && !m.byReference && !m.policy.AllNodes && m.facts.Format >= component.FormatParts
+	return len(m.policy.Errors.Handlers) > 0 && !m.payload.byReference && !m.policy.AllNodes && m.facts.Format >= component.FormatParts
 }
 
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the
 // mirror lacks its last step, or its sender waits.
 func (m *Message) mayLeave() bool {
-	return m.stage.isMirrored() && m.isWhole() && m.mirrored != payloadRefused && (!m.open || !m.source.Waits())
+	return m.entry.isResumable() && m.cursor.isWhole() && (!m.origin.open || !m.policy.Source.Waits())
 }

@@ -1,35 +1,29 @@
 package flow
 
-// position is how far a message has come through the services.
+// position is how far a message has come on its route.
 type position struct {
-	// step is the id of the last service that has finished, next the index of the one after it.
+	route Route
+	// step is the id of the last service that has finished, next the index of the step that follows.
 	step string
 	next int
-	// sizes has the number of parts of each batch, before any were produced.
-	sizes []int
-	// multipart says that the message has had more than one part.
-	multipart bool
 	// replayed says that services may have got the message before it was resumed; served, that the next service has got it since.
 	replayed, served bool
-	mirrored         mirroredPayload
-	// uncommitted says that the result of the last service may not be committed yet.
-	uncommitted bool
-	// correction is Record.Correction until a service has recorded its result.
-	correction int64
-	route      Route
 	// affected says that a service with an effect may have got the message.
 	affected bool
 }
 
-// mirroredPayload says whether the mirror has the payload of the last snapshot.
-type mirroredPayload uint8
+// number returns the Station.Number of the next step. The producer follows the last service.
+func (p *position) number() int {
+	if p.next == len(p.route.Stations) {
+		return p.route.Producer
+	}
+	return p.route.Stations[p.next].Number
+}
 
-const (
-	payloadCurrent mirroredPayload = iota
-	payloadUnknown
-	// payloadRefused: the mirror has refused it, and has the state after an earlier service.
-	payloadRefused
-)
+// name returns the Station.Name of the next service.
+func (p *position) name() string { return p.route.Stations[p.next].Name }
+
+func (p *position) pass() { p.step, p.next, p.served = p.route.Stations[p.next].ID, p.next+1, false }
 
 // work begins the steps of a message that the mirror has.
 func (m *Message) work() {
@@ -44,14 +38,14 @@ func (m *Message) work() {
 // advance makes the next step.
 func (m *Message) advance() {
 	switch {
-	case m.fault != nil:
-		m.fail(&Failure{Step: m.policy.Consumer, Err: m.fault})
-	case len(m.sizes) == 0:
+	case m.payload.fault != nil:
+		m.fail(&Failure{Step: m.policy.Consumer, Err: m.payload.fault})
+	case len(m.payload.sizes) == 0:
 		m.finish(Outcome{Kind: Done})
-	case m.next < len(m.policy.Services):
-		serving{Message: m, service: &m.policy.Services[m.next]}.run()
+	case m.at.next < len(m.policy.Services):
+		serving{Message: m, service: &m.policy.Services[m.at.next]}.run()
 	case m.policy.Agents:
-		m.await(Consult{From: m.batch}, func(e Event) {
+		m.await(Consult{From: m.cursor.batch}, func(e Event) {
 			if e.Result == Failed {
 				m.fail(failureOf(m.policy.Producer, e.Err))
 				return
@@ -75,7 +69,7 @@ func (m *Message) rewind(then func()) {
 			m.hold(e.Err.Error())
 			return
 		}
-		m.sizes, m.numbers = e.Content.Sizes, nil
+		m.payload.sizes, m.cursor.numbers = e.Content.Sizes, nil
 		then()
 	})
 }

@@ -58,19 +58,19 @@ func Differ(a, b string) bool {
 
 // result returns the receipt of a message that is about to be stored or finished.
 func (m *Message) result() Receipt {
-	return newReceipt(m.receipt.Digest(), m.policy.explain(m.senderError))
+	return newReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError))
 }
 
 // recordResult updates the receipt in the mirror. It writes nothing for a message that succeeds at its first attempt.
 func (m *Message) recordResult(then func()) {
 	result := m.result()
-	if result == m.receipt || !m.stage.isMirrored() {
-		m.receipt = result
+	if result == m.entry.receipt || !m.entry.stage.isMirrored() {
+		m.entry.receipt = result
 		then()
 		return
 	}
 	m.await(WriteReceipt{Receipt: result}, func(Event) {
-		m.receipt = result
+		m.entry.receipt = result
 		then()
 	})
 }

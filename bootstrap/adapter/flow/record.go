@@ -51,9 +51,9 @@ func (s Status) ForOperator() bool { return s == OnHold || s == InStore }
 
 // record returns the message as a Record, without what the worker adds.
 func (m *Message) record(state cluster.EntryState, reason string) Record {
-	r := Record{Parts: m.parts, SentHere: m.sentHere, Suspect: m.suspect, Correction: m.correction, mirrored: m.mirrored}
-	r.MessageID, r.State, r.Step, r.Reason = m.id, state, m.step, reason
-	r.PossibleDuplicate, r.Receipt = m.exposure == MaybeSent, string(m.receipt)
+	r := Record{Parts: m.parts, SentHere: m.cursor.sentHere, Suspect: m.failures.suspect, Correction: m.entry.correction, mirrored: m.entry.payload}
+	r.MessageID, r.State, r.Step, r.Reason = m.id, state, m.at.step, reason
+	r.PossibleDuplicate, r.Receipt = m.exposure == MaybeSent, string(m.entry.receipt)
 	if state == cluster.EntryHeld {
 		r.PossibleDuplicate = m.keptAsSent()
 	}
@@ -66,11 +66,11 @@ func (m *Message) rest(status Status, reason string) {
 	switch {
 	case status.ForOperator():
 		state = cluster.EntryHeld
-	case m.stage == stageProducing && m.exposure == MaybeSent:
+	case m.entry.stage == stageProducing && m.exposure == MaybeSent:
 		state = cluster.EntryProducing
 	}
 	r := m.record(state, reason)
-	r.diverted, m.diverted = m.diverted, nil // the payload may still contain these parts
+	r.diverted, m.children.diverted = m.children.diverted, nil // the payload may still contain these parts
 	m.emit(Rest{Status: status, Record: r})
 }
 

@@ -11,11 +11,11 @@ import "errors"
 var errNobodyToAnswer = errors.New("no sender waits for its reply")
 
 // hasResponse reports whether a sender waits, and a step has made a response for it.
-func (m *Message) hasResponse() bool { return m.open && m.facts.Responded }
+func (m *Message) hasResponse() bool { return m.origin.open && m.facts.Responded }
 
 // discardResponse makes room for another response.
 func (m *Message) discardResponse() {
-	if m.responded = false; m.facts.Responded {
+	if m.origin.responded = false; m.facts.Responded {
 		m.facts.Responded = false
 		m.emit(DiscardResponse{})
 	}
@@ -23,23 +23,23 @@ func (m *Message) discardResponse() {
 
 // acknowledgement returns what the sender of a message gets at its end. The response of an on-error takes the place of the failure.
 func (m *Message) acknowledgement(o Outcome) Acknowledge {
-	if m.hasResponse() && (o.Kind == OnError || o.Kind == Done && m.senderError == nil) {
+	if m.hasResponse() && (o.Kind == OnError || o.Kind == Done && m.origin.senderError == nil) {
 		return Acknowledge{Response: true}
 	}
-	return Acknowledge{SenderError: m.policy.explain(m.senderError)}
+	return Acknowledge{SenderError: m.policy.explain(m.origin.senderError)}
 }
 
 // respondsEarly reports whether the response is sent as soon as the result of the current service is committed. It is not if a part has
 // failed, because the sender has to get that failure.
 func (s serving) respondsEarly() bool {
-	return s.hasResponse() && s.source.EarlyResponse && s.senderError == nil
+	return s.hasResponse() && s.policy.Source.EarlyResponse && s.origin.senderError == nil
 }
 
 // respond sends the response and continues with the next step. From now on the engine has to finish the message.
 func (s serving) respond() {
 	s.emit(ForgetOriginal{}) // an operator's retry must not run this service again either
 	s.await(Acknowledge{Response: true}, func(Event) {
-		s.open, s.owned = false, true
+		s.origin.open, s.origin.owned = false, true
 		s.advance()
 	})
 }

@@ -78,14 +78,6 @@ func parseRoute(text string) (r Route, err error) {
 	return r, nil
 }
 
-// number returns the Station.Number of the step with this index. The producer follows the last service.
-func (r Route) number(index int) int {
-	if index == len(r.Stations) {
-		return r.Producer
-	}
-	return r.Stations[index].Number
-}
-
 // after returns the index of the step that follows a service; "" is the start of the workflow.
 func (r Route) after(step string) (int, error) {
 	next := 1 + slices.IndexFunc(r.Stations, func(s Station) bool { return s.ID == step })

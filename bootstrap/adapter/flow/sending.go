@@ -34,7 +34,7 @@ func (m *Message) deliver() {
 
 // closeProduce ends a produce that has not delivered everything.
 func (m *Message) closeProduce() {
-	if m.spans&SpanProduce != 0 && !m.isWhole() {
+	if m.spans&SpanProduce != 0 && !m.cursor.isWhole() {
 		m.expose(MaybeSent) // the receiver has some of it, and the next attempt may begin anew
 	}
 	m.close(Close{Span: SpanProduce, Failed: true})
@@ -51,15 +51,12 @@ func (s *sending) start() {
 		}
 		s.nextBatch()
 	}
-	// The commit also covers the results of the services. They decide the numbers of the parts, so a window does not spare it then.
-	needed := s.stage == stageReceived && s.reach(s.isOnError()) == MaybeSent ||
-		s.stage == stageProducing && s.multipart && s.uncommitted
-	if !needed {
+	if !s.entry.needsCommit(s.reach(s.isOnError()), s.payload.multipart) {
 		send(Event{})
 		return
 	}
 	s.await(RecordProducing{}, func(e Event) {
-		if s.uncommitted = false; s.stage != stageProducing {
+		if s.entry.uncommitted = false; s.entry.stage != stageProducing {
 			s.become(stageProducing)
 		}
 		send(e)
@@ -68,11 +65,11 @@ func (s *sending) start() {
 
 // nextBatch begins the next batch, without the parts that an earlier attempt has split off.
 func (s *sending) nextBatch() {
-	for ; s.batch < len(s.sizes); s.passBatch(s.sizes[s.batch]) {
-		if s.numbers == nil {
-			s.numberBatch(s.sizes[s.batch])
+	for ; s.cursor.batch < len(s.payload.sizes); s.cursor.passBatch(s.payload.sizes[s.cursor.batch]) {
+		if s.cursor.numbers == nil {
+			s.cursor.numberBatch(s.payload.sizes[s.cursor.batch])
 		}
-		if !s.isOnError() && s.leaveOut() && len(s.numbers) == 0 {
+		if !s.isOnError() && s.leaveOut() && len(s.cursor.numbers) == 0 {
 			continue
 		}
 		if s.givenUp != nil {
@@ -95,8 +92,8 @@ func (s *sending) produced() {
 // leaveOut removes the parts from the batch that were split off at the producer before, and reports whether there were any.
 func (s *sending) leaveOut() bool {
 	var known []int
-	for i, number := range s.numbers {
-		if s.splitOff.has(s.route.Producer, number) {
+	for i, number := range s.cursor.numbers {
+		if s.children.known.has(s.at.route.Producer, number) {
 			known = append(known, i)
 		}
 	}
@@ -110,26 +107,26 @@ func (s *sending) removeFromBatch(indexes []int) {
 	if len(indexes) == 0 {
 		return
 	}
-	s.partly = true
-	s.emit(Remove{Batch: s.batch, Parts: indexes})
-	rest := make([]int, 0, len(s.numbers)-len(indexes))
-	for i, number := range s.numbers {
+	s.cursor.partly = true
+	s.emit(Remove{Batch: s.cursor.batch, Parts: indexes})
+	rest := make([]int, 0, len(s.cursor.numbers)-len(indexes))
+	for i, number := range s.cursor.numbers {
 		if _, removed := slices.BinarySearch(indexes, i); !removed {
 			rest = append(rest, number)
 		}
 	}
-	s.numbers = rest
+	s.cursor.numbers = rest
 }
 
 func (s *sending) batchDone() {
-	s.passBatch(s.sizes[s.batch])
+	s.cursor.passBatch(s.payload.sizes[s.cursor.batch])
 	s.nextBatch()
 }
 
 // send produces the batch. try is the number of retries so far.
 func (s *sending) send(try int) {
 	r := Produce{
-		Cause: s.cause, Batch: s.batch, ID: batchID(s.id, s.batch+1, s.keys.format), Identity: s.keys.identity(s.route, len(s.policy.Services)),
+		Cause: s.cause, Batch: s.cursor.batch, ID: batchID(s.id, s.cursor.batch+1, s.keys.format), Identity: s.keys.identity(s.at.route, len(s.policy.Services)),
 		Duplicate: s.exposure.marks(s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
 	}
 	r.Exact = r.Exact && !s.isOnError()
@@ -137,8 +134,8 @@ func (s *sending) send(try int) {
 	case s.onError.Original:
 		r.Original, r.Batch, r.ID = true, 0, s.id
 	case !s.isOnError() && s.repeatsAt(s.producer):
-		r.ID, r.Place = s.first.MessageID, &s.first.Place
-	case s.isOnError() && s.first != nil && len(s.numbers) == 1: // an on-error gets a split-off part under the part's own id
+		r.ID, r.Place = s.cursor.first.MessageID, &s.cursor.first.Place
+	case s.isOnError() && s.cursor.first != nil && len(s.cursor.numbers) == 1: // an on-error gets a split-off part under the part's own id
 		r.Place = &Place{Index: 0, Total: 1}
 	}
 	s.beginTrial(s.producer)
@@ -147,7 +144,7 @@ func (s *sending) send(try int) {
 
 func (s *sending) sent(e Event, try int) {
 	s.close(Close{Span: SpanTrial})
-	s.sentHere = s.sentHere || e.Attempted
+	s.cursor.sentHere = s.cursor.sentHere || e.Attempted
 	switch {
 	case e.interrupted():
 		if e.Attempted {
@@ -162,14 +159,14 @@ func (s *sending) sent(e Event, try int) {
 		s.refused(&Failure{Step: s.producer, Err: errNobodyToAnswer})
 	case e.Result == OK && s.onError.Original:
 		s.produced()
-	case e.Result == OK, !s.onError.Original && s.owned && e.Result == NobodyWaits:
+	case e.Result == OK, !s.onError.Original && s.origin.owned && e.Result == NobodyWaits:
 		if e.Result != OK {
 			s.emit(Note{Kind: NoteNobodyWaits, Step: s.producer})
 		}
 		if s.isOnError() {
-			s.count(PartOnError, min(len(s.numbers), s.parts)) // parts that a failed service has added were never counted
+			s.count(PartOnError, min(len(s.cursor.numbers), s.parts)) // parts that a failed service has added were never counted
 		} else {
-			s.count(PartProduced, len(s.numbers))
+			s.count(PartProduced, len(s.cursor.numbers))
 		}
 		s.batchDone()
 	case e.Result == Fenced:
@@ -188,26 +185,26 @@ func (s *sending) sortParts(f *Failure, try int) {
 	var refused []FailedPart
 	var leaving []int
 	stay := &component.PartErrors{Failed: map[int]error{}}
-	for i, reason := range s.reasons(f.Err) {
+	for i, reason := range s.cursor.reasons(f.Err) {
 		switch {
 		case reason == nil:
 			leaving = append(leaving, i)
 		case component.IsContent(reason) && s.splits():
-			leaving, refused = append(leaving, i), append(refused, FailedPart{Number: s.numbers[i], Index: i, Err: reason})
+			leaving, refused = append(leaving, i), append(refused, FailedPart{Number: s.cursor.numbers[i], Index: i, Err: reason})
 		default:
 			stay.Failed[len(stay.Failed)] = reason
 		}
 	}
-	allRefused := len(refused) == len(s.numbers) && s.isWhole() && len(s.sizes) == 1
+	allRefused := len(refused) == len(s.cursor.numbers) && s.cursor.isWhole() && len(s.payload.sizes) == 1
 	noneNamed := len(refused) == 0 && len(stay.Failed) == 0
 	if len(leaving) == 0 || allRefused || noneNamed {
 		s.sendFailed(f, try)
 		return
 	}
-	s.partly = true
+	s.cursor.partly = true
 	s.count(PartProduced, len(leaving)-len(refused))
 	s.splitFromBatch(refused, func() {
-		if s.removeFromBatch(leaving); len(s.numbers) == 0 {
+		if s.removeFromBatch(leaving); len(s.cursor.numbers) == 0 {
 			s.batchDone()
 			return
 		}
@@ -218,7 +215,7 @@ func (s *sending) sortParts(f *Failure, try int) {
 // sendFailed repeats the batch as long as that may help.
 func (s *sending) sendFailed(f *Failure, try int) {
 	// A receiver certainly has nothing only if it has refused the content of every part. An on-error may have got other parts than these.
-	reasons := s.reasons(f.Err)
+	reasons := s.cursor.reasons(f.Err)
 	if s.onError.Original || s.onError.HasServices ||
 		slices.ContainsFunc(reasons, func(reason error) bool { return !component.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
 		s.expose(s.reach(s.isOnError()))
@@ -231,7 +228,7 @@ func (s *sending) sendFailed(f *Failure, try int) {
 			s.note(NoteProducerFailed, f)
 		}
 		s.pauseBeforeRetry(f, try, !s.isOnError() && s.mayLeave(), func() { s.send(try + 1) })
-	case s.isOnError(), !s.splits(), s.isWhole():
+	case s.isOnError(), !s.splits(), s.cursor.isWhole():
 		s.closeProduce()
 		s.refused(f)
 	default:
@@ -242,8 +239,8 @@ func (s *sending) sendFailed(f *Failure, try int) {
 
 // splitRest splits off every part of the batch, with its own reason or else that of f.
 func (s *sending) splitRest(f *Failure, reasons []error) {
-	rest := make([]FailedPart, len(s.numbers))
-	for i, number := range s.numbers {
+	rest := make([]FailedPart, len(s.cursor.numbers))
+	for i, number := range s.cursor.numbers {
 		if rest[i] = (FailedPart{Number: number, Index: i, Err: f.Err}); reasons != nil && reasons[i] != nil {
 			rest[i].Err = reasons[i]
 		}
@@ -257,7 +254,7 @@ func (s *sending) splitFromBatch(parts []FailedPart, then func()) {
 		then()
 		return
 	}
-	r := SplitOff{Part: parts[0], Batch: s.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.batch+1, s.keys.format)}}
+	r := SplitOff{Part: parts[0], Batch: s.cursor.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.cursor.batch+1, s.keys.format)}}
 	s.split(r, &Failure{Step: s.producer, Err: parts[0].Err}, func() { s.splitFromBatch(parts[1:], then) }, func(f *Failure) {
 		s.closeProduce()
 		s.refused(f)

@@ -50,10 +50,10 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 
 // newSeparation makes a message of a failed part. The mirror gets it first, so that it is not lost with this node.
 func newSeparation(parent *Message, number int, f *Failure) *separation {
-	place, p := PartID{Parent: parent.id, Step: parent.route.number(parent.next), Number: number}, parent.policy
-	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.isPatient()}
-	s.separation, s.owned, s.parts, s.sizes = s, true, 1, []int{1}
-	s.step, s.next, s.route, s.keys = parent.step, parent.next, parent.route, parent.keys
+	place, p := PartID{Parent: parent.id, Step: parent.at.number(), Number: number}, parent.policy
+	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.origin.isPatient()}
+	s.origin.separation, s.origin.owned, s.parts, s.payload.sizes = s, true, 1, []int{1}
+	s.at, s.keys = parent.at, parent.keys
 	if parent.exposure == MaybeSent || ports.IsPartlyDelivered(f.Err) {
 		s.expose(MaybeSent)
 	}
@@ -95,7 +95,7 @@ func (s *separation) settle(o Outcome) {
 	case o.Kind == Stored, o.Kind == Held:
 		s.end(o)
 		return
-	case o.Kind == Left && s.stage.isMirrored() && !s.facts.Dropping:
+	case o.Kind == Left && s.entry.stage.isMirrored() && !s.facts.Dropping:
 		s.leave(o.Err)
 		return
 	}
@@ -120,21 +120,21 @@ func (s *separation) reportTo(parent *Message) Outcome {
 	if !s.recorded {
 		return end.Outcome
 	}
-	if parent.splitOff.AddFailed(s.place, FailedStep{ID: s.failure.Step}) {
+	if parent.children.known.AddFailed(s.place, FailedStep{ID: s.failure.Step}) {
 		parent.expose(MaybeSent)
 	}
-	if s.senderError != nil && parent.senderError == nil {
-		parent.senderError = &partError{number: s.place.Number, err: s.senderError}
+	if s.origin.senderError != nil && parent.origin.senderError == nil {
+		parent.origin.senderError = &partError{number: s.place.Number, err: s.origin.senderError}
 	}
 	if s.withdrawn {
-		parent.splitOff.Remove(s.place)
+		parent.children.known.Remove(s.place)
 		parent.expose(s.exposure) // an on-error may have it
 		return end.Outcome
 	}
 	parent.parts--
 	parent.expose(Deduplicated)
-	if end.Outcome.Kind == OnError && s.stage.isMirrored() {
-		parent.diverted = append(parent.diverted, s.id)
+	if end.Outcome.Kind == OnError && s.entry.stage.isMirrored() {
+		parent.children.diverted = append(parent.children.diverted, s.id)
 	}
 	return end.Outcome
 }
@@ -142,8 +142,8 @@ func (s *separation) reportTo(parent *Message) Outcome {
 // finishParts records the parts that an on-error has taken as done. Until the mirror has their parent without them, their entries are how
 // the next master knows to leave them out.
 func (m *Message) finishParts(contained bool) {
-	if len(m.diverted) > 0 {
-		m.emit(FinishParts{IDs: m.diverted, Contained: contained})
-		m.diverted = nil
+	if len(m.children.diverted) > 0 {
+		m.emit(FinishParts{IDs: m.children.diverted, Contained: contained})
+		m.children.diverted = nil
 	}
 }

@@ -18,25 +18,25 @@ type serving struct {
 
 // serve returns the call of the service, with what lets its receiver recognise a repeat.
 func (s serving) serve() Serve {
-	a := ports.Attempt{MessageID: s.id, Step: s.route.Stations[s.next].Name, Repeated: s.replayed || s.served}
+	a := ports.Attempt{MessageID: s.id, Step: s.at.name(), Repeated: s.at.replayed || s.at.served}
 	if s.repeatsAt(a.Step) {
-		a.MessageID, a.Before = s.first.MessageID, s.first.Index
+		a.MessageID, a.Before = s.cursor.first.MessageID, s.cursor.first.Index
 	}
-	return Serve{Service: s.next, Attempt: a, Identity: s.keys.identity(s.route, s.next), Naming: s.keys.naming(s.policy.Services[:s.next+1])}
+	return Serve{Service: s.at.next, Attempt: a, Identity: s.keys.identity(s.at.route, s.at.next), Naming: s.keys.naming(s.policy.Services[:s.at.next+1])}
 }
 
 // run calls the service.
 func (s serving) run() {
 	s.beginTrial(s.service.ID)
-	s.affected = s.affected || !s.service.Pure
+	s.at.affected = s.at.affected || !s.service.Pure
 	s.await(s.serve(), func(e Event) {
 		if e.Result == OK {
-			s.served = true
+			s.at.served = true
 			s.review(e.Made)
 			return
 		}
 		f := failureOf(s.service.ID, e.Err)
-		s.served = s.served || !f.ByAgent
+		s.at.served = s.at.served || !f.ByAgent
 		s.retryOrFail(f)
 	})
 }
@@ -44,7 +44,7 @@ func (s serving) run() {
 // retryOrFail repeats the service as long as that may help.
 func (s serving) retryOrFail(f *Failure) {
 	s.close(Close{Span: SpanTrial})
-	if !s.responded {
+	if !s.origin.responded {
 		s.discardResponse()
 	}
 	if !s.policy.ShouldRetry(f, s.try, s.isPersistent()) {
@@ -57,18 +57,18 @@ func (s serving) retryOrFail(f *Failure) {
 // review decides about the draft of a service: which parts are left out, whether the message has failed as a whole, and which parts are
 // separated from it.
 func (s serving) review(made Made) {
-	s.multipart = s.multipart || made.Parts > 1
-	if known := s.splitOff.upTo(s.route.number(s.next), made.Parts); len(known) > 0 {
+	s.payload.multipart = s.payload.multipart || made.Parts > 1
+	if known := s.children.known.upTo(s.at.number(), made.Parts); len(known) > 0 {
 		s.resize(made.Parts)
 		s.count(PartRepeated, len(known))
 		s.emit(Remove{Batch: Draft, Parts: known})
 		s.emit(ForgetOriginal{})
 		made.Parts -= len(known)
-		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.splitOff.has(s.route.number(s.next), p.Number) })
+		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.children.known.has(s.at.number(), p.Number) })
 	}
 	if len(made.Failed) > 0 && (!s.splits() || len(made.Failed) == made.Parts && oneKind(made.Failed)) {
 		s.await(Keep{}, func(e Event) { // an on-error gets the parts as the service left them
-			s.sizes = e.Content.Sizes
+			s.payload.sizes = e.Content.Sizes
 			s.retryOrFail(&Failure{Step: s.service.ID, Err: made.Reason()})
 		})
 		return
@@ -109,7 +109,7 @@ func (s serving) separate(failed []FailedPart, partTry int) {
 	}
 	r := SplitOff{Part: *part, Batch: Draft}
 	if !s.service.Pure {
-		r.First = &FirstAttempt{Step: s.route.Stations[s.next].Name, MessageID: s.id, Place: Place{Index: part.Index}}
+		r.First = &FirstAttempt{Step: s.at.name(), MessageID: s.id, Place: Place{Index: part.Index}}
 	}
 	s.split(r, f, func() {
 		s.emit(Remove{Batch: Draft, Parts: []int{part.Number}})
@@ -121,14 +121,14 @@ func (s serving) separate(failed []FailedPart, partTry int) {
 // keep makes the draft the payload, and records it in the mirror.
 func (s serving) keep() {
 	s.await(Keep{}, func(e Event) {
-		s.sizes = e.Content.Sizes
-		s.resize(sum(s.sizes))
-		if len(s.sizes) == 0 { // the mirror only needs to record that it is done
+		s.payload.sizes = e.Content.Sizes
+		s.resize(sum(s.payload.sizes))
+		if len(s.payload.sizes) == 0 { // the mirror only needs to record that it is done
 			s.close(Close{Span: SpanTrial})
 			s.advance()
 			return
 		}
-		r := Save{Service: s.next, Route: s.route.text, Whole: s.mirrored != payloadCurrent}
+		r := Save{Service: s.at.next, Route: s.at.route.text, Whole: s.entry.payload != payloadCurrent}
 		r.Wait = s.service.Checkpoint || s.respondsEarly() || s.precedesEffect()
 		s.await(r, func(e Event) { s.saved(e, r.Wait) })
 	})
@@ -136,7 +136,7 @@ func (s serving) keep() {
 
 // precedesEffect reports whether the next service has an effect, and would get other content or parts if the next master made them again.
 func (s serving) precedesEffect() bool {
-	passed, rest := s.policy.Services[:s.next+1], s.policy.Services[s.next+1:]
+	passed, rest := s.policy.Services[:s.at.next+1], s.policy.Services[s.at.next+1:]
 	return len(rest) > 0 && !rest[0].Pure && (s.parts > 1 || slices.ContainsFunc(passed, varies))
 }
 
@@ -146,27 +146,28 @@ func (s serving) saved(e Event, waited bool) {
 		s.retryOrFail(failureOf(s.service.ID, e.Err))
 		return
 	case Refused:
-		if s.mirrored = payloadRefused; s.service.Checkpoint {
+		if s.entry.payload = payloadRefused; s.service.Checkpoint {
 			refused := &component.ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", e.Err)}
 			s.retryOrFail(failureOf(s.service.ID, refused))
 			return
 		}
 	default:
-		s.mirrored = payloadCurrent
+		s.entry.payload = payloadCurrent
 		s.finishParts(false)
-		if s.correction != 0 {
-			s.correction = 0
+		if s.entry.correction != 0 {
+			s.entry.correction = 0
 			s.emit(ForgetCorrection{})
 		}
 	}
-	s.emit(Advance{Step: s.service.ID, Route: s.route.text})
+	s.emit(Advance{Step: s.service.ID, Route: s.at.route.text})
 	s.close(Close{Span: SpanTrial})
-	s.step, s.next, s.served, s.uncommitted = s.service.ID, s.next+1, false, !waited
+	s.at.pass()
+	s.entry.uncommitted = !waited
 	// An earlier master began no later service before this checkpoint was committed. A message from the store starts before its checkpoints.
-	if s.service.Checkpoint && (s.order == nil || s.order.Release) {
-		s.replayed = false
+	if s.service.Checkpoint && (s.origin.order == nil || s.origin.order.Release) {
+		s.at.replayed = false
 	}
-	if s.responded = s.facts.Responded; waited && s.mirrored == payloadCurrent && s.respondsEarly() {
+	if s.origin.responded = s.facts.Responded; waited && s.entry.payload == payloadCurrent && s.respondsEarly() {
 		s.respond()
 		return
 	}

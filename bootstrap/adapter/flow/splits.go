@@ -112,15 +112,24 @@ func (s Splits) Clone() Splits {
 	return clone
 }
 
-// checkSplits is called when the route of the message is known. The recorded part numbers do not apply if another step has the recorded
+// children are the parts of a message that have become messages of their own.
+type children struct {
+	known Splits
+	// diverted are the ids of those that an on-error has taken and that the mirror still has.
+	diverted []string
+	// renumbered are the step numbers in known that no longer apply.
+	renumbered []int
+}
+
+// check is called when the route of the message is known. The recorded part numbers do not apply if another step has the recorded
 // step number, or if changed says that other services may have made the parts. No part is left out then. That step splits off no part
 // either: the new part could get an old part's id.
-func (m *Message) checkSplits(changed bool) {
-	for step, at := range m.splitOff {
-		if changed || !at.by.hasNumber(step, m.route, m.policy) {
-			m.splitOff[step] = stepSplits{by: at.by}
-			m.renumbered = append(m.renumbered, step)
-			m.expose(MaybeSent)
+// It returns the exposure that follows for the parent.
+func (c *children) check(route Route, p *Policy, changed bool) (e Exposure) {
+	for step, at := range c.known {
+		if changed || !at.by.hasNumber(step, route, p) {
+			c.known[step], c.renumbered, e = stepSplits{by: at.by}, append(c.renumbered, step), MaybeSent
 		}
 	}
+	return e
 }

@@ -1,10 +1,6 @@
 package flow
 
-import (
-	"slices"
-
-	"github.com/understudy-ha/understudy/internal/cluster"
-)
+import "slices"
 
 // This file has how the work on a message begins with a record. For a delivery, see admission.
 
@@ -22,9 +18,9 @@ const reasonNoSource = "the message is a streamed file, and that file is gone or
 	"the message continues if the file returns unchanged, otherwise drop it"
 
 func newMessage(p *Policy, id string, splits Splits) *Message {
-	m := &Message{id: id, policy: p, origin: origin{source: &p.Source}}
+	m := &Message{id: id, policy: p, origin: origin{resends: p.Source.Waits() && !p.Source.Transient}}
 	m.effects = make([]Effect, 0, 4)
-	if m.route, m.splitOff = p.Route, splits; len(splits) > 0 {
+	if m.at.route, m.children.known = p.Route, splits; len(splits) > 0 {
 		m.expose(Deduplicated)
 	}
 	return m
@@ -32,23 +28,23 @@ func newMessage(p *Policy, id string, splits Splits) *Message {
 
 // loaded counts the parts of the payload that are not in the account yet.
 func (m *Message) loaded(c Content) {
-	m.sizes, m.keys, m.byReference = c.Sizes, newKeys(m.id, &c), c.ByReference
-	m.multipart = m.multipart || sum(c.Sizes) > 1
+	m.payload.load(&c)
+	m.keys = newKeys(m.id, &c)
 	m.count(PartReceived, max(0, sum(c.Sizes)-m.parts))
 }
 
 // Replayed begins with a record whose source will not deliver the message again.
 func Replayed(p *Policy, r *Record, splits Splits) *Message {
 	m := newMessage(p, r.MessageID, splits)
-	m.owned = true
+	m.origin.owned = true
 	return m.startWith(func() { m.resume(r) })
 }
 
 // Retried begins with a record that an operator has sent. open says that a delivery of the message is parked.
 func Retried(p *Policy, r *Record, splits Splits, order Order, open bool) *Message {
 	m := newMessage(p, r.MessageID, splits)
-	m.order, m.open, m.parts = &order, open, r.Parts
-	m.owned = !open || p.Source.forgets() // a sender that repeated a held message may be gone by now
+	m.origin.order, m.origin.open, m.parts = &order, open, r.Parts
+	m.origin.owned = !open || p.Source.forgets() // a sender that repeated a held message may be gone by now
 	return m.startWith(func() {
 		if order.Release {
 			m.emit(Note{Kind: NoteReleased, Step: r.Step, Text: r.Reason})
@@ -69,7 +65,7 @@ func (m *Message) reinserted(e Event, r *Record) {
 	switch e.Result {
 	case OK:
 		m.resume(r)
-		m.mirrored = payloadUnknown // the store has an earlier state than the mirror, or a correction
+		m.entry.payload = payloadUnknown // the store has an earlier state than the mirror, or a correction
 	case Repeat:
 		m.emit(RemoveStored{})
 		m.acknowledge(Outcome{Kind: Repeated})
@@ -81,21 +77,13 @@ func (m *Message) reinserted(e Event, r *Record) {
 // resume continues after the last service of a record.
 func (m *Message) resume(r *Record) {
 	m.note(NoteResumed, nil)
-	if r.State == cluster.EntryProducing {
-		m.become(stageProducing)
-	} else {
-		m.become(stageReceived)
-	}
 	m.expose(exposureOf(&r.Entry.Entry, m.facts.Idempotent))
 	if m.policy.AllNodes { // another node may have delivered it, whatever the mirror has recorded
 		m.expose(MaybeSent)
 	}
-	m.receipt, m.parts, m.sentHere = Receipt(r.Receipt), r.Parts, r.SentHere
-	m.step, m.mirrored, m.diverted = r.Step, r.mirrored, r.diverted
-	if m.correction = r.Correction; m.correction != 0 {
-		m.mirrored = payloadUnknown
-	}
-	m.replayed, m.multipart = true, r.Step != ""
+	m.entry, m.parts, m.cursor.sentHere = entryOf(r), r.Parts, r.SentHere
+	m.at.step, m.children.diverted = r.Step, r.diverted
+	m.at.replayed, m.payload.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)
 		switch err := m.locate(r, &e.Content); {
@@ -105,15 +93,12 @@ func (m *Message) resume(r *Record) {
 		case e.Result == Failed:
 			m.hold(e.Err.Error())
 			return
-		case e.Content.ByReference && !m.open:
+		case e.Content.ByReference && !m.origin.open:
 			m.hold(reasonNoSource)
 			return
 		}
-		if m.fault == nil {
-			m.fault = e.Content.Unreadable
-		}
-		m.first, m.originalLost = parseFirstAttempt(m.id, e.Content.FirstAttempt), e.Content.OriginalLost
-		if m.suspect = m.policy.IsSuspect(r); m.suspect {
+		m.cursor.first = parseFirstAttempt(m.id, e.Content.FirstAttempt)
+		if m.failures.suspect = m.policy.IsSuspect(r); m.failures.suspect {
 			m.emit(AwaitStandby{})
 		}
 		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.exposure == MaybeSent})
@@ -123,14 +108,14 @@ func (m *Message) resume(r *Record) {
 
 // locate finds the next step of a record in the workflow as it is now.
 func (m *Message) locate(r *Record, c *Content) (err error) {
-	p, failed := m.policy, m.order != nil && m.order.From == InStore
-	if m.route, m.next, err = p.Locate(Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed}); err != nil {
+	p, failed := m.policy, m.origin.order != nil && m.origin.order.From == InStore
+	if m.at.route, m.at.next, err = p.Locate(Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed}); err != nil {
 		return err
 	}
-	m.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return !s.Pure })
-	m.checkSplits(failed && c.Envelope.Route != "" && c.Envelope.Route != m.route.text)
+	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return !s.Pure })
+	m.expose(m.children.check(m.at.route, p, failed && c.Envelope.Route != "" && c.Envelope.Route != m.at.route.text))
 	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
-	m.keys.failedAt = slices.IndexFunc(m.route.Stations, func(s Station) bool { return s.Name == c.Envelope.FailedAt })
+	m.keys.failedAt = slices.IndexFunc(m.at.route.Stations, func(s Station) bool { return s.Name == c.Envelope.FailedAt })
 	if c.Envelope.FailedAt == p.Producer {
 		m.keys.failedAt = len(p.Services)
 	}

@@ -100,7 +100,7 @@ func (p *Policy) IsSuspect(r *Record) bool {
 
 // beginTrial is called before a component gets the message.
 func (m *Message) beginTrial(step string) {
-	if m.suspect {
+	if m.failures.suspect {
 		m.begin(Begin{Span: SpanTrial, Step: step})
 	}
 }

@@ -2,6 +2,7 @@
 package stats
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -166,4 +167,92 @@ func (w *Workflow) Counts() Counts {
 		c.LastError = *text
 	}
 	return c
+}
+
+// Account follows each part of a workflow's messages through one term. What has come in has left in one of these ways, or is in flight:
+//
+//	Received + Added = Produced + Filtered + Merged + Repeated + OnError + Stored + Dropped + Returned + InFlight
+type Account struct {
+	// Received parts came from the source, were taken over from the previous master, or were sent again from the store by an operator.
+	Received uint64 `json:"received"`
+	// Added parts were made by services, for example from a file with many lines. Merged parts were put into other parts by services.
+	Added  uint64 `json:"added"`
+	Merged uint64 `json:"merged"`
+	// Produced are with the receiver, Filtered were ended by a service.
+	Produced uint64 `json:"produced"`
+	Filtered uint64 `json:"filtered"`
+	// Repeated parts were dropped because they were finished before, or are under way already.
+	Repeated uint64 `json:"repeated"`
+	// OnError and Stored have failed, and are with an on-error or in the failed-message store.
+	OnError uint64 `json:"onError"`
+	Stored  uint64 `json:"stored"`
+	// Dropped by an operator, or as on-takeover says. Returned went back to their source.
+	Dropped  uint64 `json:"dropped"`
+	Returned uint64 `json:"returned"`
+	// InFlight is the rest: under way, waiting, or held for an operator.
+	InFlight uint64 `json:"inFlight"`
+}
+
+// account reads the leaving parts first, so that no part seems to leave before it has come.
+func (w *Workflow) account() Account {
+	var parts [flow.Fates]uint64
+	var left uint64
+	for i := len(parts) - 1; i >= 0; i-- {
+		if parts[i] = w.parts[i].Load(); flow.Fate(i) > flow.PartAdded {
+			left += parts[i]
+		}
+	}
+	return Account{
+		Received: parts[flow.PartReceived], Added: parts[flow.PartAdded], Produced: parts[flow.PartProduced], Filtered: parts[flow.PartFiltered],
+		Merged: parts[flow.PartMerged], Repeated: parts[flow.PartRepeated], OnError: parts[flow.PartOnError], Stored: parts[flow.PartStored],
+		Dropped: parts[flow.PartDropped], Returned: parts[flow.PartReturned], InFlight: parts[flow.PartReceived] + parts[flow.PartAdded] - left,
+	}
+}
+
+// Step counts the results of a consumer, a service or a producer. It is safe for concurrent use. A nil Step counts nothing.
+type Step struct {
+	done, errors atomic.Uint64
+	lastError    atomic.Pointer[string]
+}
+
+// Done counts a message that has passed the step.
+func (s *Step) Done() {
+	if s != nil {
+		s.done.Add(1)
+	}
+}
+
+// Failed counts an attempt that has failed.
+func (s *Step) Failed(err error) {
+	if s != nil {
+		s.errors.Add(1)
+		s.lastError.Store(new(redact.ErrorText(err)))
+	}
+}
+
+// Counts returns the counters, and the text of the last error.
+func (s *Step) Counts() (done, errors uint64, lastError string) {
+	if text := s.lastError.Load(); text != nil {
+		lastError = *text
+	}
+	return s.done.Load(), s.errors.Load(), lastError
+}
+
+// steps are the steps of a workflow by their ids.
+type steps struct {
+	mu   sync.Mutex
+	byID map[string]*Step // guarded by mu
+}
+
+// Step returns the counters of a step. They continue through restarts and reloads of the workflow.
+func (w *Workflow) Step(id string) *Step {
+	w.steps.mu.Lock()
+	defer w.steps.mu.Unlock()
+	if w.steps.byID == nil {
+		w.steps.byID = map[string]*Step{}
+	}
+	if w.steps.byID[id] == nil {
+		w.steps.byID[id] = &Step{}
+	}
+	return w.steps.byID[id]
 }

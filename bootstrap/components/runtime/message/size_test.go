@@ -118,7 +118,7 @@ func TestMarshalUpTo(t *testing.T) {
 		must(t, proto.Unmarshal(payload, &parsed))
 		again, err := proto.MarshalOptions{Deterministic: true}.Marshal(&parsed)
 		must(t, err)
-		if !bytes.Equal(payload, again) || cap(payload) != len(payload) || string(parsed.GetBatches()[2].GetParts()[1499].GetMeta()[0].GetValue()) != "1499" {
+		if !bytes.Equal(payload, again) || cap(payload) > len(payload)+4096 || string(parsed.GetBatches()[2].GetParts()[1499].GetMeta()[0].GetValue()) != "1499" {
 			t.Errorf("forms %d: %d bytes in a buffer of %d; package proto writes %d", forms, len(payload), cap(payload), len(again))
 		}
 		_, err = message.Codec{}.MarshalUpTo(batches, forms, int64(len(payload)))

@@ -1,0 +1,259 @@
+package flow
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+var update = flag.Bool("update", false, "rewrite the expected lines in testdata")
+
+// TestScenarios runs the files in testdata. Empty lines separate scenarios. Each has a comment, commands, the line ----, and what the
+// message then does: its requests, with their results unless those are OK, and its effects, indented. The commands are:
+//
+//	workflow WORD...     see scenario.set; the default is a folder, the store, and a receiver that takes duplicates
+//	services ...         see policyOf
+//	recorded ...         the services when the message was recorded, if they differ
+//	on REQUEST RESULT    the result of the next such request, see scenario.answer; they are used in order
+//	deliver, replay or retry, with more words for scenario.set
+func TestScenarios(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if len(files) == 0 {
+		t.Fatal("no scenarios:", err)
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(text), "\r", "")), "\n\n")
+		for i, block := range blocks {
+			commands, _, _ := strings.Cut(block, "\n----")
+			if blocks[i] = commands + "\n----\n" + play(t, commands); blocks[i] != block && !*update {
+				t.Errorf("%s: got\n%s\n\nwant\n%s", file, blocks[i], block)
+			}
+		}
+		if *update {
+			if err := os.WriteFile(file, []byte(strings.Join(blocks, "\n\n")+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// scenario is the world of one message.
+type scenario struct {
+	t        *testing.T
+	policy   *Policy
+	facts    Facts
+	arrival  Arrival
+	known    Known
+	envelope Envelope
+	// results are the request and the result of each unused "on".
+	results [][]string
+	trace   []string
+}
+
+func play(t *testing.T, commands string) string {
+	t.Helper()
+	s := &scenario{t: t, policy: policyOf(""), facts: Facts{Format: component.FormatNewest}, arrival: Arrival{ID: "m", Parts: 1, Open: true}}
+	s.policy.Source, s.policy.Errors = Source{Redelivers: true}, ErrorPolicy{HasStore: true, UntilSuccess: true, Handlers: []Handler{StoreHandler}}
+	s.known.Record.MessageID, s.known.Record.Payload = "m", []byte("payload")
+	for line := range strings.SplitSeq(commands, "\n") {
+		switch command, rest, _ := strings.Cut(line, " "); command {
+		case "#":
+		case "workflow":
+			s.set(rest)
+		case "services":
+			s.policy.Services, s.policy.Route = policyOf(rest).Services, policyOf(rest).Route
+		case "recorded":
+			s.envelope.Route = policyOf(rest).Route.String()
+		case "on":
+			s.results = append(s.results, strings.Fields(rest))
+		case "deliver":
+			s.set(rest)
+			s.run(Delivered(s.policy, s.arrival, &s.known), "", s.arrival.Parts)
+		case "replay":
+			s.set(rest)
+			s.run(Replayed(s.policy, &s.known.Record, s.known.Splits), "", s.arrival.Parts)
+		case "retry":
+			s.set(rest)
+			s.run(Retried(s.policy, &s.known.Record, s.known.Splits, Order{From: InStore, Stored: true, Attempts: 1}, false), "", s.arrival.Parts)
+		default:
+			t.Fatalf("unknown command: %s", line)
+		}
+	}
+	if len(s.results) > 0 {
+		t.Errorf("%s\nunused results: %v", commands, s.results)
+	}
+	return strings.Join(s.trace, "\n")
+}
+
+func (s *scenario) set(words string) {
+	p, r := s.policy, &s.known.Record
+	for word := range strings.FieldsSeq(words) {
+		name, value, _ := strings.Cut(word, "=")
+		number, _ := strconv.Atoi(value)
+		switch name {
+		case "sender":
+			p.Source = Source{Sender: SenderWantsResult}
+		case "early":
+			p.Source = Source{Sender: SenderWaits, EarlyAck: true}
+		case "standby":
+			s.facts.Standby = true
+		case "idempotent":
+			s.facts.Idempotent = true
+		case "retries":
+			p.Retry = Retry{Max: number, Explicit: true}
+		case "on-error":
+			if p.Errors = (ErrorPolicy{HasStore: true}); value != "source" {
+				p.Errors.Handlers = []Handler{{ID: value}}
+			}
+		case "checkpoint":
+			p.Services[number-1].Checkpoint = true
+		case "varies":
+			p.Services[number-1].Varies = true
+		case "parts":
+			s.arrival.Parts = number
+		case "redelivered":
+			s.arrival.Redelivered = true
+		case "known":
+			s.known.Status = Status(slices.Index(statusNames, value))
+		case "after":
+			r.Step = value
+		case "producing":
+			r.State = cluster.EntryProducing
+		case "without":
+			part, _ := ParsePartID(value)
+			s.known.Splits.Add(part, FailedStep{})
+		case "edited-at":
+			s.envelope.Edit, s.envelope.FailedAt = "edit", value
+		default:
+			s.t.Fatalf("unknown word: %s", word)
+		}
+	}
+}
+
+var (
+	statusNames  = strings.Fields("none awaited held stored leftover undecided")
+	outcomeNames = strings.Fields("done repeated on-error stored held dropped returned left")
+)
+
+// run takes a message with so many parts to its end.
+func (s *scenario) run(m *Message, indent string, parts int) {
+	for e := (Event{}); len(s.trace) < 100; {
+		e.Facts, e.Content = s.facts, Content{Sizes: []int{parts}, Format: s.facts.Format, Envelope: s.envelope}
+		effects, request := m.Step(e)
+		for _, effect := range effects {
+			if remove, is := effect.(Remove); is && remove.Batch == Draft {
+				parts -= len(remove.Parts)
+			}
+			if text := describeEffect(effect); text != "" {
+				s.trace = append(s.trace, indent+"  "+text)
+			}
+		}
+		text := s.describe(request)
+		if e = (Event{Attempted: true, Made: Made{Parts: parts}}); len(s.results) > 0 && s.results[0][0] == reflect.TypeOf(request).Name() {
+			text += " -> " + s.results[0][1]
+			s.answer(&e, request, s.results[0][1])
+			s.results = s.results[1:]
+		}
+		if text != "" {
+			s.trace = append(s.trace, indent+text)
+		}
+		switch r := request.(type) {
+		case SplitOff:
+			s.run(r.Child, indent+"| ", 1)
+		case End:
+			return
+		}
+	}
+}
+
+func (s *scenario) answer(e *Event, r Request, result string) {
+	bad := component.Content(errors.New("bad content"))
+	switch result {
+	case "timeout", "full":
+		e.Result, e.Err = Failed, errors.New(result)
+	case "bad-content":
+		e.Result, e.Err = Failed, bad
+	case "bad-part-2":
+		if _, serves := r.(Serve); serves {
+			e.Made.Failed = []FailedPart{{Number: 2, Index: 1, Err: bad}}
+		} else {
+			e.Result, e.Err = Failed, &component.PartErrors{Failed: map[int]error{1: bad}}
+		}
+	case "stopped":
+		e.Result, e.Err = Halted, Halt(ports.ErrWorkflowStopping)
+	case "gate-shut":
+		e.Result, e.Err = Halted, Halt(ports.ErrGateShut)
+	case "fenced":
+		e.Result, e.Err = Fenced, component.ErrFenced
+	case "refused":
+		e.Result, e.Err = Refused, ports.ErrRefused
+	case "done-before":
+		e.Result = Repeat
+	case "drop":
+		e.Result, s.facts.Dropping = DropOrdered, true
+	default:
+		s.t.Fatalf("unknown result: %s", result)
+	}
+}
+
+func when(condition bool, word string) string {
+	if condition {
+		return " " + word
+	}
+	return ""
+}
+
+// describe returns "" for a request that only moves the payload in memory.
+func (s *scenario) describe(request Request) string {
+	name := reflect.TypeOf(request).Name()
+	switch r := request.(type) {
+	case Load, Keep, Rewind:
+		return ""
+	case Serve:
+		service := s.policy.Services[r.Service]
+		return name + " " + service.Digest + when(!service.Pure, "as "+r.Attempt.Step+when(r.Attempt.Repeated, "marked")+when(r.Identity.Scope.Edit != "", "new-key"))
+	case Save:
+		return name + when(r.Whole, "whole") + when(r.Wait, "wait")
+	case Produce:
+		return name + " " + r.ID + when(r.Cause != nil, "to-on-error") + when(r.Duplicate, "marked") + when(r.Scope.Edit != "", "new-key")
+	case Store:
+		return name + " " + r.Failed.MessageID + when(r.Failed.PossibleDuplicate, "marked") + when(r.AfterServices, "after-services")
+	case Hold:
+		return name + ": " + r.Reason
+	case Acknowledge:
+		return name + when(r.SenderError != nil, "with-failure")
+	case End:
+		return name + " " + outcomeNames[r.Outcome.Kind]
+	}
+	return name
+}
+
+// describeEffect returns "" for an effect that only reports.
+func describeEffect(effect Effect) string {
+	switch e := effect.(type) {
+	case Begin, Close, Count, Advance:
+		return ""
+	case Note:
+		return when(e.Kind == NoteIllegal, "ILLEGAL") + when(e.Kind == NoteLost, "LOST")
+	case Remove:
+		return fmt.Sprint("Remove ", e.Parts)
+	case Rest:
+		return "Rest " + statusNames[e.Status] + when(e.Record.Step != "", "after "+e.Record.Step) + when(e.Record.PossibleDuplicate, "marked")
+	}
+	return reflect.TypeOf(effect).Name()
+}
