@@ -248,6 +248,8 @@ func (g *Guard) escalate(m *service.Message) *service.Message {
 	return g.fail(m, reason)
 }
 
+func init() { message.ConvertFunction("error_source_path", Hide) }
+
 // contentError marks a refusal as one that a retry cannot help, also if the component sends the part to a server.
 func contentError(reason error) error { return &component.ContentError{Err: reason} }
 

@@ -8,17 +8,18 @@ import (
 
 func TestFilesWithOneReading(t *testing.T) {
 	tableCases{
-		"a title above text": {"", "Order list\ncity,name\nUlm,Bolt\n", `[{"city":"Ulm","name":"Bolt"}]`},
-		"a short last row":   {"", "id,n\n1,x\n2\n", `[{"id":"1","n":"x"},{"id":"2","n":""}]`},
-		"sizes":              {"", "article,36,38\nShirt,1,2\n", `[{"36":"1","38":"2","article":"Shirt"}]`},
-		"missing figures":    {"", "n,a,b\nx,n/a,-\ny,1,2\n", `[{"a":"n/a","b":"-","n":"x"},{"a":"1","b":"2","n":"y"}]`},
-		"thousands":          {"numbers: [p]", "n\tp\na\t1,234\nb\t2.5\n", `[{"n":"a","p":1234},{"n":"b","p":2.5}]`},
-		"letter case":        {"numbers: [price]", "n,PRICE\na,1\n", `[{"PRICE":1,"n":"a"}]`},
-		"the exact name":     {"numbers: [p]", "P,p\n1,2\n", `[{"P":"1","p":2}]`},
-		"two other cases":    {"numbers: [ab]", "Ab,AB\n1,2\n", "error: there is no column"},
-		"backslashes":        {"quotes: backslash", "a,b\n" + `"5\", C:\x\\",6\"`, `[{"a":"5\", C:\\x\\","b":"6\""}]`},
-		"a quoted word":      {"quotes: loose", "a,b\nx, \"Best\" bolt\n", `[{"a":"x","b":"\"Best\" bolt"}]`},
-		"trim-quoted":        {"trim-quoted: true", "a,b\n\" x \",\"p\r\nq\"\n", `[{"a":"x","b":"p\nq"}]`},
+		"a title above text":  {"", "Order list\ncity,name\nUlm,Bolt\n", `[{"city":"Ulm","name":"Bolt"}]`},
+		"names in lower case": {"", "Staff\na,b\nX,y\nZ,y\n", `[{"a":"X","b":"y"},{"a":"Z","b":"y"}]`},
+		"a short last row":    {"", "id,n\n1,x\n2\n", `[{"id":"1","n":"x"},{"id":"2","n":""}]`},
+		"sizes":               {"", "article,36,38\nShirt,1,2\n", `[{"36":"1","38":"2","article":"Shirt"}]`},
+		"missing figures":     {"", "n,a,b\nx,n/a,-\ny,1,2\n", `[{"a":"n/a","b":"-","n":"x"},{"a":"1","b":"2","n":"y"}]`},
+		"thousands":           {"numbers: [p]", "n\tp\na\t1,234\nb\t2.5\n", `[{"n":"a","p":1234},{"n":"b","p":2.5}]`},
+		"letter case":         {"numbers: [price]", "n,PRICE\na,1\n", `[{"PRICE":1,"n":"a"}]`},
+		"the exact name":      {"numbers: [p]", "P,p\n1,2\n", `[{"P":"1","p":2}]`},
+		"two other cases":     {"numbers: [ab]", "Ab,AB\n1,2\n", "error: there is no column"},
+		"backslashes":         {"quotes: backslash", "a,b\n" + `"5\", C:\x\\",6\"`, `[{"a":"5\", C:\\x\\","b":"6\""}]`},
+		"a quoted word":       {"quotes: loose", "a,b\nx, \"Best\" bolt\n", `[{"a":"x","b":"\"Best\" bolt"}]`},
+		"trim-quoted":         {"trim-quoted: true", "a,b\n\" x \",\"p\r\nq\"\n", `[{"a":"x","b":"p\nq"}]`},
 	}.run(t)
 }
 

@@ -40,7 +40,7 @@ func (t *table) isFooter(last row, above int, regular bool) (bool, error) {
 	case t.footer == footerTotal:
 		return likely, nil
 	case t.guess:
-		return likely && !s.other, nil
+		return likely && !s.other && len(t.columns) == 0, nil
 	case s.plain && s.sum && !s.other:
 		return true, nil
 	case s.sum || s.zero || s.other && s.gap:

@@ -116,10 +116,10 @@ func (o *options) isClearHeader(head sampleRow, below []sampleRow) bool {
 	return dataColumn(head.row, below) < 0 && (isSetApart(head, below) || len(textOverFigures(head.row, below)) > 0)
 }
 
-// isNamedTable reports whether a row begins a regular table and has a usual name of a column, which the first row of the file has not.
+// isNamedTable reports whether a row begins a regular table and has names of columns, which the first row of the file has not.
 func isNamedTable(first, head sampleRow, below []sampleRow) bool {
 	regular := !slices.ContainsFunc(below, func(r sampleRow) bool { return len(r.cells) != len(head.cells) })
-	return regular && !columnWord.Match(first.at(0).trimmed()) && namesAnyColumn(head.row, below) && dataColumn(head.row, below) < 0
+	return regular && !columnWord.Match(first.at(0).trimmed()) && looksLikeNames(head.row, below) && dataColumn(head.row, below) < 0
 }
 
 // isSetApart reports whether a row follows a blank one, in a file that does not have one after each row.

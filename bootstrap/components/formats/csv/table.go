@@ -153,7 +153,7 @@ func (t *table) write(ctx context.Context, size extent) ([]byte, error) {
 // isEmptyRecord reports whether a blank row becomes an object. In a table of one column, "" is how an empty value is written.
 func (t *table) isEmptyRecord(r row) bool {
 	if len(t.names) == 1 {
-		return t.keepEmptyRows && !t.skipEmptyLines || r.cells[0].quoted
+		return t.keepEmptyRows && !t.skipEmptyLines || r.cells[0].quoted && !t.trimQuoted
 	}
 	return t.keepEmptyRows && len(r.cells) > 1
 }

@@ -25,11 +25,16 @@ func namesColumn(head row, below []sampleRow, column int) bool {
 	return matches(sampleRow{row: head}) && !slices.ContainsFunc(below, matches)
 }
 
-func namesAnyColumn(head row, below []sampleRow) bool {
-	for i := range head.cells {
+var lowerCaseWord, capitalized = regexp.MustCompile(`^\p{Ll}[\pL_]*$`), regexp.MustCompile(`^\p{Lu}`)
+
+// looksLikeNames reports whether a row has a usual name of a column, or only words in lower case above several capitalized rows.
+func looksLikeNames(head row, below []sampleRow) bool {
+	differs := len(below) > 1 && !slices.ContainsFunc(below, func(r sampleRow) bool { return !capitalized.Match(r.at(0).trimmed()) })
+	for i, c := range head.cells {
 		if namesColumn(head, below, i) {
 			return true
 		}
+		differs = differs && lowerCaseWord.Match(c.text)
 	}
-	return false
+	return differs
 }

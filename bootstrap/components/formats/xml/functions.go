@@ -34,8 +34,8 @@ func init() {
 			newParseXML,
 		},
 		"format_xml": {spec().Param(text("indent").Default("")), newFormatXML},
-		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(text("nan").Optional()), newXPath(false)},
-		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(text("nan").Optional()), newXPath(true)},
+		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(text("numbers").Optional()), newXPath(false)},
+		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(text("numbers").Optional()), newXPath(true)},
 		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
 		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
 	} {
@@ -123,8 +123,8 @@ func newFormatXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 func newXPath(all bool) bloblang.MethodConstructorV2 {
 	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		path, pathErr := compileArguments(args)
-		nan, nanErr := choice(args, "xpath", "nan", choiceFail, "keep")
-		if err := errors.Join(pathErr, nanErr); err != nil {
+		numbers, numbersErr := choice(args, "xpath", "numbers", numbersExact, numbersAll)
+		if err := errors.Join(pathErr, numbersErr); err != nil {
 			return nil, err
 		}
 		return func(value any) (any, error) {
@@ -132,7 +132,7 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 			if err != nil {
 				return nil, err
 			}
-			values, err := evaluate(path, doc, all, nan() != choiceFail)
+			values, err := evaluate(path, doc, all, numbers() == numbersAll)
 			switch {
 			case err != nil:
 				return nil, err
@@ -167,7 +167,10 @@ func compileArguments(args *bloblang.ParsedParams) (*xpath.Expression, error) {
 
 // evaluate returns the value of an expression, or the text of the first or of all nodes that it selects. Strings are copied, so that they
 // do not keep the whole document in memory.
-func evaluate(path *xpath.Expression, doc *dom.Document, all, keepNaN bool) ([]any, error) {
+func evaluate(path *xpath.Expression, doc *dom.Document, all, allNumbers bool) ([]any, error) {
+	if allNumbers {
+		path = path.WithPlusSign()
+	}
 	result, err := path.Evaluate(doc)
 	if err != nil {
 		return nil, err
@@ -188,7 +191,7 @@ func evaluate(path *xpath.Expression, doc *dom.Document, all, keepNaN bool) ([]a
 		}
 		return values, nil
 	case float64:
-		if !keepNaN && (math.IsNaN(result) || math.IsInf(result, 0)) {
+		if !allNumbers && (math.IsNaN(result) || math.IsInf(result, 0)) {
 			return nil, fmt.Errorf("XPath %.200s returns %s: a value is missing, is not a number, or is divided by zero; append .catch(null) or .catch(0) if that is expected",
 				path, xpath.FormatNumber(result))
 		}

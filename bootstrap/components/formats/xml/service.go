@@ -35,7 +35,7 @@ var xmlSpec = component.Spec{
 			Doc:     "For `to_json`. See [XML in JSON](#xml-in-json)."},
 		{Name: "cast", Type: component.TypeBool, Default: "false", Doc: "For `to_json`. Convert numbers, `true` and `false` from text."},
 		{Name: "numbers", Type: component.TypeString, Default: numbersExact, Choices: []string{numbersExact, numbersAll},
-			Doc: "For `cast`. `all` also converts `1.5E3`, `-0` and numbers that do not fit 64 bits."},
+			Doc: "With `all`, `cast` also converts `1.5E3`, `-0` and numbers that do not fit 64 bits, and `path` reads `+5` as a number."},
 		{Name: "key-order", Type: component.TypeString, Default: "input", Choices: []string{"input", "sorted"},
 			Doc: "For `to_json` and `from_json`. The order of the keys or elements in the result."},
 		{Name: "lists", Type: component.TypeStrings, Doc: "For `to_json`. Elements that are a list even if there is only one."},

@@ -43,6 +43,9 @@ func newSplit(config *component.Config, log *slog.Logger) (native.Each, error) {
 	if !path.SelectsNodes() {
 		return nil, fmt.Errorf("XPath %s returns a value, but %s requires elements", source, operatorSplit)
 	}
+	if config.String("numbers") == numbersAll {
+		path = path.WithPlusSign()
+	}
 	s := splitter{path: path, ifNone: config.String("if-none"), log: log, byPrefix: len(namespaces) == 0}
 	if m := lastStep.FindStringSubmatch(source); m != nil {
 		// For //order the list is a root element such as <orders>. A text that is no path leaves list nil.

@@ -3,6 +3,7 @@ package message
 import (
 	"fmt"
 	"reflect"
+	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 )
@@ -18,15 +19,37 @@ func ReplaceMethod(name string, spec *bloblang.PluginSpec, construct bloblang.Me
 	}))
 }
 
+// ConvertFunction replaces a function of Benthos without parameters by one that converts the text which it returns.
+func ConvertFunction(name string, convert func(string) string) {
+	originals := bloblang.NewEnvironment() // a copy
+	original := sync.OnceValue(func() *bloblang.Executor { return must(originals.Parse("root = " + name + "()")) })
+	must(0, bloblang.RegisterAdvancedFunction(name, bloblang.NewPluginSpec(), func(*bloblang.ParsedParams) (bloblang.AdvancedFunction, error) {
+		return func(ctx *bloblang.ExecContext) (any, error) {
+			value, err := execute(*original(), ctx)
+			if text, is := value.(string); is {
+				value = convert(text)
+			}
+			return value, err
+		}, nil
+	}))
+}
+
+// execute runs a mapping or an expression in the context of a call.
+func execute[T bloblang.Executor | bloblang.ExecFunction](query T, ctx *bloblang.ExecContext) (any, error) {
+	results := wrappedBy(query).MethodByName("Exec").Call([]reflect.Value{wrappedBy(*ctx)})
+	err, _ := results[1].Interface().(error)
+	return results[0].Interface(), err
+}
+
 // call runs a method on its target.
 func call(ctx *bloblang.ExecContext, target *bloblang.ExecFunction, method bloblang.Method) (any, error) {
 	value, err := ctx.Exec(target)
-	if err != nil {
-		return nil, err
-	}
 	switch value.(type) {
 	case bloblang.ExecResultDelete, bloblang.ExecResultNothing: // Exec has replaced the values that the rest of Bloblang recognizes
-		value = wrappedBy(*target).MethodByName("Exec").Call([]reflect.Value{wrappedBy(*ctx)})[0].Interface()
+		value, err = execute(*target, ctx)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if value, err = method(value); err == nil {
 		return value, nil

@@ -262,7 +262,7 @@ func sum(c focus, args []*expr) (total float64) {
 		return args[0].asNumber(c)
 	}
 	for _, n := range args[0].nodes(c) {
-		total += parseNumber(c.value(n))
+		total += c.toNumber(c.value(n))
 	}
 	return total
 }

@@ -57,7 +57,7 @@ func equality(equal bool, left, right *expr) func(focus) bool {
 	case left.nodes != nil && right.number != nil:
 		return func(c focus) bool {
 			number := right.number(c)
-			return slices.ContainsFunc(left.nodes(c), func(n Node) bool { return (parseNumber(c.value(n)) == number) == equal })
+			return slices.ContainsFunc(left.nodes(c), func(n Node) bool { return (c.toNumber(c.value(n)) == number) == equal })
 		}
 	case left.nodes != nil:
 		return func(c focus) bool { return anyValue(c.evaluation, left.nodes(c), equal, right.text(c)) }
@@ -111,7 +111,7 @@ func extreme(c focus, operand, other *expr, pick func(a, b float64) float64) flo
 	}
 	result := math.NaN()
 	for _, n := range operand.nodes(c) {
-		switch number := parseNumber(c.value(n)); {
+		switch number := c.toNumber(c.value(n)); {
 		case math.IsNaN(result):
 			result = number
 		case !math.IsNaN(number):

@@ -61,7 +61,7 @@ func (x *expr) asNumber(c focus) float64 {
 	case x.boolean != nil:
 		return booleanNumber(x.boolean(c))
 	}
-	return parseNumber(x.asText(c))
+	return c.toNumber(x.asText(c))
 }
 
 func (x *expr) asText(c focus) string {
@@ -111,6 +111,14 @@ func numberLength(text string) int {
 		}
 	}
 	return len(text) - len(rest)
+}
+
+// toNumber converts a text. The evaluation of a constant is nil.
+func (e *evaluation) toNumber(text string) float64 {
+	if unsigned, plus := strings.CutPrefix(strings.TrimLeftFunc(text, dom.IsSpace), "+"); plus && e != nil && e.plus && numberLength(unsigned) > 0 {
+		text = unsigned
+	}
+	return parseNumber(text)
 }
 
 func parseNumber(text string) float64 {

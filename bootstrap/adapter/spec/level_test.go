@@ -1,0 +1,30 @@
+package spec
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
+	const text = `adapter:
+  id: shop
+  channels:
+    - workflows:
+        - {id: tables, pool: "2", consumer: {fs: {}}, services: [{csv: }], producer: {fs: {}}}
+        - {id: plain, consumer: {fs: {}}, producer: {fs: {}}}
+        - {id: nested, consumer: {fs: {}}, services: [{try: [{command: {name: cat}}]}], producer: {fs: {}}}
+`
+	cfg, err := LoadGenerated("adapter.yaml", []byte(text), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if notes := cfg.LevelNotes(); len(notes) != 1 || !strings.HasPrefix(notes[0], "workflow tables") || !strings.Contains(notes[0], "csv trim-quoted: true") {
+		t.Errorf("without a level: %q", notes)
+	}
+	if cfg, err = LoadGenerated("adapter.yaml", []byte(text+"  compatibility: 0.3\n"), nil); err != nil || len(cfg.LevelNotes()) > 0 {
+		t.Errorf("with a level there are notes, or the error %v", err)
+	}
+	if _, err = LoadGenerated("adapter.yaml", []byte(text+"  compatibility: 0.1\n"), nil); err == nil {
+		t.Error("an unknown level is accepted")
+	}
+}
