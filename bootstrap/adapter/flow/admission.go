@@ -150,7 +150,8 @@ func (a admission) accept() {
 			return
 		}
 		a.loaded(e.Content)
-		a.expose(a.children.check(a.at.route, a.policy, false))
+		a.at.route, _, _ = a.policy.Locate(Bookmark{Route: e.Content.Envelope.Route, Failed: true}) // any route can be begun
+		a.expose(a.children.check(a.at.route, a.policy))
 		p := a.policy
 		ahead := p.Windowed || len(p.Services) == 0 && !p.Agents
 		a.awaitAny(Receive{Producing: ahead && !a.facts.Idempotent}, a.received)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 const unmatched = -1
@@ -15,14 +16,20 @@ type alignment struct {
 	to, from []int
 }
 
-// align identifies services by an id that the file has given them, then by their settings, and then by their type and their neighbours.
-func align(old, now Route) *alignment {
+// align identifies services by an id that the file has given them, then by their settings, then by what they write, and then by their type
+// and their neighbours.
+func align(old Route, p *Policy) *alignment {
+	now := p.Route
 	a := &alignment{old: old, now: now, from: slices.Repeat([]int{unmatched}, len(now.Stations))}
 	a.to = append(slices.Repeat([]int{unmatched}, len(old.Stations)), len(now.Stations))
 	was, is := old.Stations, now.Stations
 	a.match(func(i, k int) bool { return was[i].ID == is[k].ID && (was[i].isNamed(i) || is[k].isNamed(k)) })
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest && i == k && len(was) == len(is) })
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
+	a.match(func(i, k int) bool {
+		twin := func(s Station) bool { return s.Key == strings.TrimSuffix(is[k].Key, "#1")+"#2" }
+		return p.Services[k].writes() && was[i].Key == is[k].Key && strings.HasSuffix(is[k].Key, "#1") && !slices.ContainsFunc(slices.Concat(was, is), twin)
+	})
 	a.match(a.isEdited)
 	return a
 }
@@ -90,27 +97,29 @@ func (a *alignment) check(done, next int, services []Service) error {
 	return nil
 }
 
-// route returns the current services with the numbers, names and keys that the message knows them by. A new service gets unused ones.
-func (a *alignment) route() Route {
-	r, last := Route{Stations: slices.Clone(a.now.Stations), Producer: a.old.Producer}, a.old.Producer
-	for _, was := range a.old.Stations {
-		last = max(last, was.Number)
-	}
+// route returns the current services with the names and keys that the message knows them by; a new service gets unused ones. The message
+// has finished so many old services, and continues at the index next. A step keeps its number as long as it gets the same parts as before.
+func (a *alignment) route(done, next int, services []Service) Route {
+	r := Route{Stations: slices.Clone(a.now.Stations), Producer: a.old.Producer}
+	unused := a.old.unusedNumber(a.now.text + strconv.Itoa(done))
 	for k, i := range a.from {
 		s := &r.Stations[k]
 		if i != unmatched {
 			s.Number, s.Name, s.Key = a.old.Stations[i].Number, a.old.Stations[i].Name, a.old.Stations[i].Key
 			continue
 		}
-		last++
-		s.Number = last
-		if slices.ContainsFunc(a.old.Stations, func(was Station) bool { return was.Name == s.Name }) {
-			s.Name += "+" + strconv.Itoa(last)
+		s.Number = unused + k
+		for slices.ContainsFunc(a.old.Stations, func(was Station) bool { return was.Name == s.Name }) {
+			s.Name += "+"
 		}
-		if slices.ContainsFunc(a.old.Stations, func(was Station) bool { return was.Key == s.Key }) {
-			s.Key += "+" + strconv.Itoa(last)
+		for slices.ContainsFunc(slices.Concat(a.old.Stations, r.Stations[:k]), func(other Station) bool { return other.Key == s.Key }) {
+			s.Key += "+"
 		}
 	}
-	r.text = r.encode()
-	return r
+	for ; done < len(a.to) && a.to[done] == next; done, next = done+1, next+1 {
+		if next < len(services) && a.old.Stations[done].Digest != services[next].Digest && !services[next].writes() { // it may make other parts
+			break
+		}
+	}
+	return r.renumber(next, unused)
 }

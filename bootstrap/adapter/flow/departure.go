@@ -49,13 +49,25 @@ func (d departure) returnToSource() {
 				d.emit(RememberReturned{})
 			}
 			d.awaitAny(Release{}, func(e Event) {
-				if e.Result == Halted {
+				switch {
+				case e.Result != Halted:
+					d.released()
+				case errors.Is(e.Err, ports.ErrWorkflowStopping): // the mirror may have made the change
+					d.releaseAtStop()
+				default:
 					d.leave(e.Err)
-					return
 				}
-				d.released()
 			})
 		}
+	})
+}
+
+func (d departure) releaseAtStop() {
+	d.awaitAny(Release{AtStop: true}, func(e Event) {
+		if e.Result == Halted {
+			d.note(NoteLeft, e.Err)
+		}
+		d.released()
 	})
 }
 
@@ -112,12 +124,7 @@ func (d departure) forNextStart() {
 	case exposed:
 		d.rest(Awaited, "")
 	default:
-		d.awaitAny(Release{AtStop: true}, func(e Event) {
-			if e.Result == Halted {
-				d.note(NoteLeft, e.Err)
-			}
-			d.released()
-		})
+		d.releaseAtStop()
 		return
 	}
 	d.giveBack(d.outcome)

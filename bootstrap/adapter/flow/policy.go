@@ -44,6 +44,9 @@ type Service struct {
 	Pure, Merges bool
 }
 
+// writes reports whether the service calls a receiver, and has no nested steps.
+func (s Service) writes() bool { return !s.Pure && s.Target != "" }
+
 // Source describes where the messages of a workflow come from.
 type Source struct {
 	Sender Sender

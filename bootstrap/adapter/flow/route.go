@@ -23,8 +23,9 @@ type Route struct {
 type Station struct {
 	// ID and Type are those of the adapter file, and Digest is that of the service's settings.
 	ID, Type, Digest string
-	// The remaining fields never change for a message. Number is in the ids of split-off parts, Name in file names, and Key in keys.
-	Number    int
+	// Number is in the ids of the parts that the step splits off, beside their positions. It changes when those may mean other parts.
+	Number int
+	// Name is in file names, and Key in keys. They never change for a message.
 	Name, Key string
 }
 
@@ -78,6 +79,29 @@ func parseRoute(text string) (r Route, err error) {
 	return r, nil
 }
 
+// unusedNumber returns a number above that of the producer. It depends on the cause, because a route may change again before it is recorded.
+func (r Route) unusedNumber(cause string) int {
+	return (r.Producer/100+1+int(ports.DigestOf(cause)%99))*100 + 1
+}
+
+// renumber gives the steps from an index on new numbers.
+func (r Route) renumber(from, first int) Route {
+	r.Stations = slices.Clone(r.Stations)
+	for i := from; i < len(r.Stations); i++ {
+		r.Stations[i].Number = first + i
+	}
+	if from <= len(r.Stations) {
+		r.Producer = first + len(r.Stations)
+	}
+	r.text = r.encode()
+	return r
+}
+
+// Unrelated returns the route for an occurrence of a message whose id has split-off parts of unknown origin. It leaves none of them out.
+func (r Route) Unrelated(occurrence string) Route {
+	return r.renumber(0, r.unusedNumber(r.text+occurrence))
+}
+
 // after returns the index of the step that follows a service; "" is the start of the workflow.
 func (r Route) after(step string) (int, error) {
 	next := 1 + slices.IndexFunc(r.Stations, func(s Station) bool { return s.ID == step })
@@ -111,16 +135,16 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 	if err != nil {
 		return p.Route, 0, err
 	}
-	a := align(old, p.Route)
+	a := align(old, p)
 	for _, at := range a.to[:done] {
 		next = max(next, at+1)
 	}
 	if b.Failed && done == 0 {
-		return a.route(), 0, nil
+		return a.route(0, 0, p.Services), 0, nil
 	}
 	// A step with an effect may have got the message already, and has to get the same content again.
 	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || !p.Services[own].Pure) && slices.Max(a.from[next:own]) == unmatched {
 		next = own
 	}
-	return a.route(), next, a.check(done, next, p.Services)
+	return a.route(done, next, p.Services), next, a.check(done, next, p.Services)
 }

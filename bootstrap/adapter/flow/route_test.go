@@ -68,7 +68,7 @@ func TestServicesKeepTheirKeysThroughDeployments(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, s := range route.Stations {
-			if same := i == len(route.Stations)-1; (s.Key == first.Key) != same || (s.Name == first.Name) != same || (s.Number == first.Number) != same {
+			if same := i == len(route.Stations)-1; (s.Key == first.Key) != same || (s.Name == first.Name) != same {
 				t.Errorf("%s: %+v, and the first service was %+v", services, s, first)
 			}
 		}

@@ -52,6 +52,9 @@ func ParseFailedStep(text string) FailedStep {
 // hasNumber reports whether the step can be the one with this number in a route.
 func (f FailedStep) hasNumber(number int, route Route, p *Policy) bool {
 	fits := func(now int) bool { return now == number || f.OrEarlier && now > number }
+	if number != route.Producer && !slices.ContainsFunc(route.Stations, func(s Station) bool { return s.Number == number }) {
+		return false
+	}
 	return f.ID == "" || f.ID == p.Consumer || f.ID == p.Producer && fits(route.Producer) ||
 		slices.ContainsFunc(route.Stations, func(s Station) bool { return (s.ID == f.ID || s.Name == f.ID) && fits(s.Number) })
 }
@@ -122,12 +125,12 @@ type children struct {
 }
 
 // check is called when the route of the message is known. The recorded part numbers do not apply if another step has the recorded
-// step number, or if changed says that other services may have made the parts. No part is left out then. That step splits off no part
+// step number, or none. No part is left out then. That step splits off no part
 // either: the new part could get an old part's id.
 // It returns the exposure that follows for the parent.
-func (c *children) check(route Route, p *Policy, changed bool) (e Exposure) {
+func (c *children) check(route Route, p *Policy) (e Exposure) {
 	for step, at := range c.known {
-		if changed || !at.by.hasNumber(step, route, p) {
+		if !at.by.hasNumber(step, route, p) {
 			c.known[step], c.renumbered, e = stepSplits{by: at.by}, append(c.renumbered, step), MaybeSent
 		}
 	}

@@ -113,7 +113,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		return err
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return !s.Pure })
-	m.expose(m.children.check(m.at.route, p, failed && c.Envelope.Route != "" && c.Envelope.Route != m.at.route.text))
+	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
 	m.keys.failedAt = slices.IndexFunc(m.at.route.Stations, func(s Station) bool { return s.Name == c.Envelope.FailedAt })
 	if c.Envelope.FailedAt == p.Producer {

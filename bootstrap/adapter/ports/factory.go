@@ -52,6 +52,7 @@ type Traits struct {
 	// Streams is set for a consumer whose messages leave their content in the source, and for a producer that can read it from there.
 	Streams bool
 	// Target describes what a service writes, such as a statement or a topic, but not to which server. It stands for a missing id in keys.
+	// It is empty for a service with nested steps.
 	Target string
 	// Uses is free text that describes what the component depends on besides its own configuration, such as a shared cache. A reload
 	// rebuilds the component if this text changes.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -30,6 +31,8 @@ func (f factory) Codec() ports.Codec {
 
 func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 	switch {
+	case strings.HasPrefix(s.Type, "write"):
+		t.Target = s.Type
 	case s.Type == "in":
 		t.Forgets, t.Transient = f.world.source == sender || f.world.source == socket, f.world.source == socket
 	case s.Type == "out" && f.world.gathers:

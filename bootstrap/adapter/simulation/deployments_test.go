@@ -64,7 +64,7 @@ func newDeployingPlan(seed uint64) *plan {
 	p, r := newPlan(seed), rand.New(rand.NewPCG(seed, 4))
 	p.settings = slices.DeleteFunc(p.settings, func(s string) bool { return strings.HasPrefix(s, "services") })
 	p.services, p.messages, p.idempotent, p.faultRate = nil, nil, true, 12+r.IntN(2)*18
-	p.site, p.receiver = []string{north, north, north, south}[r.IntN(4)], &receiver{byKey: map[string]row{}}
+	p.site, p.receiver = []string{north, north, north, south}[r.IntN(4)], &receiver{byKey: map[string]row{}, unmarked: map[row]bool{}}
 	if p.memory = int64(r.IntN(2)) << 12; p.source != socket && r.IntN(4) == 0 {
 		p.settings = append(p.settings, "acknowledge: early")
 	}
@@ -194,7 +194,11 @@ func (p *plan) isInAllReleases(typ string) bool {
 }
 
 // receiver keeps the first write of each key.
-type receiver struct{ byKey map[string]row }
+type receiver struct {
+	byKey map[string]row
+	// unmarked has the rows of which it has kept a copy without a mark.
+	unmarked map[row]bool
+}
 
 // row is what a step of a site has written for an order.
 type row struct{ site, step, order string }
@@ -210,17 +214,18 @@ func (w *world) write(step string, p part, key, position string, marked bool) {
 	}
 	own, message := row{w.site, step, p.Name}, messageOf(p.Name)
 	w.logf(w.master, "write %v as %s, marked %t", own, key, marked)
-	// Only an operator's retry and the repeat of a failed message start over. An edit or a deployment may give them other keys then.
+	// Only an operator's retry and the repeat of a failed message start over. An edit or a deployment may give them other keys then, but at
+	// most one copy is unmarked.
 	startsOver := w.operated[message] || w.givenBack[message] && (w.source == sender || w.onError == "source")
 	switch first, known := w.receiver.byKey[key]; {
 	case known && first.site != own.site:
 		w.violate("other site: %v was dropped as a duplicate of %v", own, first)
 	case known && first != own:
 		w.violate("collision: %v was dropped as a duplicate of %v", own, first)
-	case !known && w.receiver.has(own) && (!startsOver || !marked) && (step == "producer" || w.isInAllReleases(step)):
+	case !known && w.receiver.has(own) && (!startsOver || !marked && w.receiver.unmarked[own]) && (step == "producer" || w.isInAllReleases(step)):
 		w.violate("doubled: %v was written again under a new key, marked %t", own, marked)
 	default:
-		w.receiver.byKey[key] = own
+		w.receiver.byKey[key], w.receiver.unmarked[own] = own, w.receiver.unmarked[own] || !marked
 	}
 }
 

@@ -42,7 +42,10 @@ func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 // TestRareSchedules runs schedules beyond the first thousand that have shown a fault.
 func TestRareSchedules(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "adapter.yaml")
-	for _, p := range []*plan{newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273)} {
+	for _, p := range []*plan{
+		newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273),
+		newDeployingPlan(1462), newDeployingPlan(3607), newDeployingPlan(3959), newDeployingPlan(5351), newDeployingPlan(6773),
+	} {
 		if w := simulate(t, p, file); len(w.violations) > 0 {
 			t.Errorf("-seed=%d: %s", p.seed, strings.Join(w.violations, "; "))
 		}

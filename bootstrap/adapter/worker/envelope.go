@@ -27,36 +27,53 @@ func (t *task) newEnvelope(format ports.FormatVersion) (e flow.Envelope, exact b
 		content = combine(digestsOf(t.delivery.Batch)).String()
 	}
 	if e.Occurrence = ports.DigestOf(term.Cluster(), content).String(); returned && (t.digest == "" || t.digest == ports.AnyContent) {
-		e.Occurrence = earlier
+		e.Occurrence = earlier.Occurrence
+	}
+	if earlier.Occurrence == e.Occurrence && earlier.Route != "" {
+		route, _, _ := w.Policy.Locate(flow.Bookmark{Route: earlier.Route, Failed: true}) // any route can be begun
+		e.Route = route.String()
+	} else if splits, _ := term.Table.HasSplits(t.id); splits {
+		e.Route = w.Policy.Route.Unrelated(e.Occurrence).String()
 	}
 	return e, (t.digest != "" || w.Config.Consumer.MessageID != nil) && !returned && !term.Unmirrored && !t.delivery.Redelivered
+}
+
+// rememberReturned is called when the mirror releases a message.
+func (t *task) rememberReturned() {
+	e := t.content.envelope
+	if t.record != nil { // it may have passed its first services in another version of the file
+		e.Route = ""
+	}
+	if e.Occurrence != "" {
+		t.loop.term.returned.add(t.id, e)
+	}
 }
 
 // maxReturned bounds returnedMessages: not every sender tries again.
 const maxReturned = 10_000
 
-// returnedMessages has the occurrences of the messages that went back to their sources, by their ids. The next delivery is the same
+// returnedMessages has the envelopes of the messages that went back to their sources, by their ids. The next delivery is the same
 // occurrence, even if its sender has put a new time into it.
 type returnedMessages struct {
 	mu   sync.Mutex
-	byID map[string]string
+	byID map[string]flow.Envelope
 }
 
-func (r *returnedMessages) add(id, occurrence string) {
+func (r *returnedMessages) add(id string, e flow.Envelope) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byID == nil || len(r.byID) >= maxReturned {
-		r.byID = map[string]string{}
+		r.byID = map[string]flow.Envelope{}
 	}
-	r.byID[id] = occurrence
+	r.byID[id] = e
 }
 
-func (r *returnedMessages) take(id string) (occurrence string, found bool) {
+func (r *returnedMessages) take(id string) (e flow.Envelope, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	occurrence, found = r.byID[id]
+	e, found = r.byID[id]
 	delete(r.byID, id)
-	return occurrence, found
+	return e, found
 }
 
 // RouteOf returns the flow.Bookmark.Route of a payload. A damaged envelope is reported when the message is loaded.

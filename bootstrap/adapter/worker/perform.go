@@ -47,9 +47,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		_, err := l.writer.Done(l.ctx, t.id)
 		return halted(err)
 	case flow.Release:
-		if occurrence := t.content.envelope.Occurrence; occurrence != "" {
-			l.term.returned.add(t.id, occurrence)
-		}
+		t.rememberReturned()
 		return t.mirror.release(r.AtStop)
 	case flow.Withdraw:
 		return t.mirror.withdraw()

@@ -59,7 +59,7 @@ func (o originals) of(node *yaml.Node) *yaml.Node { return cmp.Or(o[node], node)
 func (o originals) identify(root *Step) (faults []error) {
 	steps, labels := slices.Collect(root.All)[1:], map[string]*Step{}
 	if len(root.Services) == 0 {
-		root.Target = suffix(target(o.of(root.Node)))
+		root.Target = root.Type + suffix(target(o.of(root.Node)))
 	}
 	for _, s := range steps {
 		s.Receiver = hash(s.Type, target(o.of(s.Node)), options(o.of(s.Node), serverOptions))
