@@ -62,6 +62,9 @@ func newSharedWork(r *runner) *sharedWork {
 	return &sharedWork{runner: r, changed: make(chan struct{}, 1)}
 }
 
+// SharedAdapter implements control.Node.
+func (r *runner) SharedAdapter() *adapter.Adapter { return r.shared.adapter() }
+
 // adapter returns nil while the workflows do not run.
 func (s *sharedWork) adapter() *adapter.Adapter {
 	if w := s.work.Load(); w != nil {

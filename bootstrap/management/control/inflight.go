@@ -401,16 +401,25 @@ func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.D
 
 // FailInflight implements management.Source.
 func (s *inflightHandler) FailInflight(ctx context.Context, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
+	if shared := s.node.SharedAdapter(); shared != nil {
+		if _, here := shared.Flight(request.MessageId); here {
+			return s.failIn(ctx, shared, request)
+		}
+	}
 	return runOnMaster(ctx, s.router, "inflight fail "+ShellWord(request.MessageId), request, s.failInflight)
 }
 
 func (s *inflightHandler) failInflight(ctx context.Context, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
-	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
+	a, _, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
 	}
+	return s.failIn(ctx, a, request)
+}
+
+func (s *inflightHandler) failIn(ctx context.Context, a *adapter.Adapter, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
 	s.logCommand(request.Who, "inflight fail "+ShellWord(request.MessageId))
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(wait, 10*time.Second))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(request.WaitNanos), 10*time.Second))
 	defer cancel()
 	began, reason := time.Now(), "moved to the store by an operator"
 	if request.Reason != "" {

@@ -36,6 +36,8 @@ type Node interface {
 	HasElection() bool
 	// RoleChanges returns the newest reports of changes of role, the oldest of them first.
 	RoleChanges(most int) ([]host.Change, error)
+	// SharedAdapter returns the adapter that runs this node's share of the workflows with nodes: all, or nil.
+	SharedAdapter() *adapter.Adapter
 	// WriteBackup writes a backup of this node's data.
 	WriteBackup(ctx context.Context, to io.Writer) error
 	RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (*controlv1.RestartPluginResponse, error)
