@@ -74,7 +74,17 @@ type monitored struct {
 }
 
 func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
-	return m.runner.statusWithoutHealth(ctx)
+	const code = "mirror-damaged"
+	status := m.runner.statusWithoutHealth(ctx)
+	var reasons []health.Reason
+	if status.GetMirror().GetDamaged() {
+		reasons = []health.Reason{{
+			Code: code, Level: health.Degraded, Text: "the mirror of " + m.runner.nodeID + " is intact in memory, but damaged on disk",
+			Remedy: "Run `bootstrap backup` and check the disk. While another node is in sync, restart this node without the folder mirror in its data.dir.",
+		}}
+	}
+	m.runner.problems.Set(code, reasons)
+	return status
 }
 
 func (m *monitored) Workflows() []health.Workflow {

@@ -24,6 +24,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -68,6 +69,7 @@ type Store struct {
 	disk    *disk
 	db      *pebble.DB
 	closed  sync.Once
+	corrupt atomic.Bool
 
 	// The fields below are used only by the writing goroutine.
 
@@ -134,8 +136,12 @@ func damage(err error) error {
 // damaged is Pebble's callback for a corrupt file. During Load, corruption fails the load; afterwards the complete table is in memory.
 func (s *Store) damaged(info pebble.DataCorruptionInfo) {
 	s.options.Log.Error("mirror: a file of the store is damaged", "path", info.Path, "error", info.Details)
+	s.corrupt.Store(true)
 	s.disk.unreadable()
 }
+
+// Damaged reports whether a damaged file has been found. It is safe for concurrent use.
+func (s *Store) Damaged() bool { return s.corrupt.Load() }
 
 // makeDir creates a directory and its parents, and syncs their directory entries.
 func (s *Store) makeDir(dir string) error {

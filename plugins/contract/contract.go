@@ -345,6 +345,8 @@ type MirrorStatus struct {
 	InSyncSet []string
 	// Store is where the table is kept, empty for memory; Fault is why nothing can be written there.
 	Store, Fault string
+	// Damaged reports that a file of the store has turned out to be damaged since the table was loaded.
+	Damaged bool
 	// Group is how the mirror discovers its peers: a multicast address:port, or "the election". Ehcache is the ehcache.xml that it has
 	// read, empty if none.
 	Group, Ehcache string

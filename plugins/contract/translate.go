@@ -194,7 +194,7 @@ func toMirrorStatus(s MirrorStatus) *cachesyncv1.StatusResponse {
 	out := &cachesyncv1.StatusResponse{
 		NodeId: s.NodeID, Address: s.Address, State: toMirrorState(s.State), Entries: s.Entries,
 		Bytes: s.Bytes, DedupeIds: s.DedupeIDs, MasterId: s.MasterID, Dropped: s.Dropped,
-		InSyncSet: s.InSyncSet, Store: s.Store, Fault: s.Fault,
+		InSyncSet: s.InSyncSet, Store: s.Store, Fault: s.Fault, Damaged: s.Damaged,
 		Group: s.Group, Ehcache: s.Ehcache,
 	}
 	out.HeardNanos, out.BehindNanos = (*int64)(s.Heard), (*int64)(s.Lag)
@@ -212,7 +212,7 @@ func fromMirrorStatus(s *cachesyncv1.StatusResponse) MirrorStatus {
 	out := MirrorStatus{
 		NodeID: s.GetNodeId(), Address: s.GetAddress(), State: fromMirrorState(s.GetState()),
 		Entries: s.GetEntries(), Bytes: s.GetBytes(), DedupeIDs: s.GetDedupeIds(), MasterID: s.GetMasterId(),
-		Dropped: s.GetDropped(), InSyncSet: s.GetInSyncSet(), Store: s.GetStore(), Fault: s.GetFault(),
+		Dropped: s.GetDropped(), InSyncSet: s.GetInSyncSet(), Store: s.GetStore(), Fault: s.GetFault(), Damaged: s.GetDamaged(),
 		Group: s.GetGroup(), Ehcache: s.GetEhcache(),
 	}
 	out.Heard, out.Lag = (*time.Duration)(s.HeardNanos), (*time.Duration)(s.BehindNanos)

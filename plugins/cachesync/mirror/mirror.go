@@ -287,7 +287,7 @@ func (m *mirror) Status(context.Context) (contract.MirrorStatus, error) {
 		NodeID: r.nodeID, Address: r.hub.Address(), State: r.state(s.State), MasterID: s.Master,
 		Entries: uint64(s.Entries), Bytes: uint64(s.Bytes), DedupeIDs: uint64(s.DedupeIDs), Dropped: r.hub.Dropped(),
 		InSyncSet: s.Record.Members, Store: s.Store, Fault: s.Fault,
-		Group: r.group, Ehcache: r.ehcache,
+		Group: r.group, Ehcache: r.ehcache, Damaged: r.store != nil && r.store.Damaged(),
 	}
 	if s.Heard >= 0 {
 		status.Heard = &s.Heard

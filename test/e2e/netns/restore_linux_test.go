@@ -154,6 +154,26 @@ func (p payments) restore(file string) {
 	p.expect("200/card true")
 }
 
+// replaceDamagedMirror flips a bit in the log of a standby's mirror, and follows the advice of the error.
+func (p payments) replaceDamagedMirror(node *cluster.Node) {
+	must := func(_ any, err error) {
+		if p.t.Helper(); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	must(nil, node.Terminate())
+	must(node.Wait(p.within()))
+	mirror := filepath.Join(node.Dir, "data", "mirror")
+	logs, _ := filepath.Glob(filepath.Join(mirror, "v1", "*.log"))
+	content, err := os.ReadFile(logs[len(logs)-1])
+	must(nil, err)
+	content[len(content)/2] ^= 1
+	must(nil, errors.Join(os.WriteFile(logs[len(logs)-1], content, 0o600), node.Start()))
+	must(node.Log.Await(p.within(), 0, "move the folder away"))
+	must(node.Wait(p.within()))
+	must(nil, errors.Join(os.RemoveAll(mirror), node.Start()))
+}
+
 // TestRestore destroys all nodes that init has set up, and restores their backup on new machines, with each kind of election and mirror.
 func TestRestore(t *testing.T) {
 	t.Parallel()
@@ -184,6 +204,7 @@ func TestRestore(t *testing.T) {
 		p.prints(standby, "is in use", "restore", file)
 		b.block("")
 		p.expect("400/card true")
+		p.replaceDamagedMirror(standby)
 		for range 2 {
 			p.prints(p.settled(), "", "handover")
 		}

@@ -2129,7 +2129,9 @@ type StatusResponse struct {
 	// The host adds it; absent if that is not known.
 	BehindEntries *uint64 `protobuf:"varint,16,opt,name=behind_entries,json=behindEntries,proto3,oneof" json:"behind_entries,omitempty"`
 	// On a standby: since when it may lack something that is committed; absent if it has never had all of it.
-	BehindNanos   *int64 `protobuf:"varint,17,opt,name=behind_nanos,json=behindNanos,proto3,oneof" json:"behind_nanos,omitempty"`
+	BehindNanos *int64 `protobuf:"varint,17,opt,name=behind_nanos,json=behindNanos,proto3,oneof" json:"behind_nanos,omitempty"`
+	// A file of the store has turned out to be damaged since the table was loaded.
+	Damaged       bool `protobuf:"varint,30,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2281,6 +2283,13 @@ func (x *StatusResponse) GetBehindNanos() int64 {
 		return *x.BehindNanos
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
 }
 
 type ShutdownRequest struct {
@@ -2500,7 +2509,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\vlag_entries\x18\x06 \x01(\x04R\n" +
 	"lagEntries\x12\x1b\n" +
 	"\tlag_nanos\x18\a \x01(\x03R\blagNanos\x120\n" +
-	"\x14large_messages_stall\x18\b \x01(\bR\x12largeMessagesStall\"\xdc\x05\n" +
+	"\x14large_messages_stall\x18\b \x01(\bR\x12largeMessagesStall\"\xf6\x05\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12:\n" +
@@ -2521,7 +2530,8 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\vheard_nanos\x18\x0f \x01(\x03H\x00R\n" +
 	"heardNanos\x88\x01\x01\x12*\n" +
 	"\x0ebehind_entries\x18\x10 \x01(\x04H\x01R\rbehindEntries\x88\x01\x01\x12&\n" +
-	"\fbehind_nanos\x18\x11 \x01(\x03H\x02R\vbehindNanos\x88\x01\x01\x1a:\n" +
+	"\fbehind_nanos\x18\x11 \x01(\x03H\x02R\vbehindNanos\x88\x01\x01\x12\x18\n" +
+	"\adamaged\x18\x1e \x01(\bR\adamaged\x1a:\n" +
 	"\fDroppedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x0e\n" +
