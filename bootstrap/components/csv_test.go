@@ -25,7 +25,7 @@ func TestCSVInWorkflows(t *testing.T) {
 			services: "{csv: {footer: 1, numbers: [price], decimal: ','}}, {unarchive: {format: json_array}}, {format_csv: {columns: [price, name]}}",
 			log:      "left out line 4 (footer)",
 		},
-		"ambiguous file": {consumer: whole, services: "{csv: {}}", content: "n,p\na,1\nb,2\nTotal,3\n", failure: "footer: 1"},
+		"ambiguous file": {consumer: whole, services: "{csv: {}}", content: "n,p\na,1\nb,2\nTotal Fitness,3\n", failure: "footer: 1"},
 		"row without a column": {
 			consumer: whole, services: "{unarchive: {format: lines}}, {format_csv: {columns: [a]}}", content: "{\"a\":1}\n{\"b\":2}", failure: `key "b"`,
 		},
