@@ -29,9 +29,9 @@ const routingAdapter = `adapter:
           producer:
             switch:
               cases:
-                - check: '@digit < 2 || @digit > 5 && uuid_v4() < "5"'
+                - check: '@digit < 2 || (@digit > 5 && uuid_v4() < "5")'
                   output: {sql: {url: %q, statement: "insert into orders values ($1)", values: [content().string()]}}
-                - check: '@digit < 4 || @digit > 5 && uuid_v4() < "8"'
+                - check: '@digit < 4 || (@digit > 5 && uuid_v4() < "8")'
                   output: {fs: {directory: %q}}
                 - output: {kafka: {brokers: %q, topic: %s}}
 `
