@@ -14,6 +14,9 @@ import (
 // The process that has been running longer keeps the id: it takes a greater boot number at once, and stays master if it is one. The other
 // process is then unheard, which means that peers drop its messages. It must not lead, and it takes a greater boot number only after the
 // first process has been silent for the detection time.
+//
+// The master replicates to only one process of an id. A standby that is in sync therefore has the only copy of the messages under that id,
+// and keeps or regains the id whatever its age.
 
 // identity holds this node's id and boot number, and tracks any later incarnation with the same id.
 type identity struct {
@@ -66,6 +69,11 @@ func (i *identity) noteLaterLife(boot uint64, at time.Duration) (isNew bool) {
 
 // isIgnored reports whether peers drop this node's messages because they have seen a later incarnation of its id.
 func (i *identity) isIgnored() bool { return i.later > i.boot }
+
+// isContested reports whether another process has answered this one's new boot number at once, which only one that is in sync does.
+func (i *identity) isContested(boot uint64, uptime, now time.Duration) bool {
+	return i.later != 0 && boot == i.boot+1 && now-i.since <= uptime && now-i.since < i.suspicion
+}
 
 // laterIsForged reports whether the later incarnation's boot number is too large to be a start time. Such a number cannot be outbid.
 func (i *identity) laterIsForged() bool { return i.later >= math.MaxInt64 }
@@ -171,11 +179,13 @@ func (m *Machine) receiveFromOwnID(at time.Duration, msg *Message) {
 
 const duplicateAdvice = "give each node its own node.id, or delete data/node-id on one"
 
-// keepID outbids another incarnation of this id if this process has been running longer, and reports whether it did. boot and uptime are
-// those of the other incarnation, as seen at the time at.
+// keepID outbids another incarnation of this id if this process is in sync or has been running longer, and reports whether it did.
+// boot and uptime are those of the other incarnation, as seen at the time at.
 func (m *Machine) keepID(boot uint64, at, uptime time.Duration) bool {
 	older := uptime > 0 && uptime < at-m.cfg.Start-m.cfg.Delay
-	if !older || m.self.isIgnored() || boot >= math.MaxInt64 || !m.host.responsive(m.now) {
+	inSync := uptime > 0 && m.followsAnother() && m.host.MirrorInSync && m.host.heldSet(m.cfg.ID).Term == m.leader.term
+	entitled := inSync || older && !m.self.isIgnored() && !m.self.isContested(boot, uptime, m.now)
+	if !entitled || boot >= math.MaxInt64 || !m.host.responsive(m.now) {
 		return false
 	}
 	if m.role.is(Master) && m.quorum() && m.hasOldVersionPeer() {
@@ -189,7 +199,7 @@ func (m *Machine) keepID(boot uint64, at, uptime time.Duration) bool {
 	m.saveBoot()
 	m.promise.inherit(m.now + max(m.cfg.Suspicion(), m.vote.Promise)) // The clone may have acknowledged a master in this node's name.
 	m.sendSoon()
-	m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; it was started later, so this node keeps the id; "+duplicateAdvice)
+	m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; it is not in sync or it was started later, so this node keeps the id; "+duplicateAdvice)
 	return true
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // haunt lets a twin of a node speak for a while: a process with the same id that was started later. It is starting, and its
@@ -137,6 +138,42 @@ func TestBootIsKeptWhenALaterWriteFails(t *testing.T) {
 		}
 		if spoken != failed.want {
 			t.Errorf("%s could not be saved: it speaks with boot %d, want %d", name, spoken, failed.want)
+		}
+	}
+}
+
+// TestStandbyInSyncKeepsItsID runs two processes with one id beside a master. The one that is in sync keeps the id, whichever is older.
+func TestStandbyInSyncKeepsItsID(t *testing.T) {
+	t.Parallel()
+	term := cluster.Term{Number: 1, Node: "a"}
+	for _, apart := range []time.Duration{simDelay / 2, 5 * simDelay} {
+		for holder := range 2 {
+			var twins []*election.Machine
+			var now time.Duration
+			renewals := 0
+			var step func(i int, event election.Event)
+			step = func(i int, event election.Event) {
+				for _, action := range twins[i].Step(event) {
+					if send, ok := action.(election.Send); ok && len(twins) == 2 {
+						step(1-i, election.Received{At: now, Message: send.Message})
+					} else if save, ok := action.(election.SaveTerm); ok && save.Boot != 0 {
+						renewals++
+					}
+				}
+			}
+			for beat := uint64(1); now < 30*simDelay; now, beat = now+simDelay/2, beat+1 {
+				if now == 0 || now == apart {
+					twins = append(twins, election.New(election.Config{ID: "b", Boot: 100 * beat, Start: now, Delay: simDelay, Retries: simRetries}))
+				}
+				for i := range twins {
+					set := cluster.InSyncSet{Term: term, Version: 1, Members: []string{"a", "b"}}
+					step(i, election.HostChanged{At: now, Host: cluster.HostReport{CanLead: true, AtRest: true, MirrorInSync: i == holder, Set: set}})
+					step(i, election.Received{At: now, Message: &election.Message{From: "a", Boot: 1, Sequence: beat, Body: election.Heartbeat{Term: term, Sequence: beat}}})
+				}
+			}
+			if kept, lost := twins[holder].State().Obstacle, twins[1-holder].State().Obstacle; kept != "" || lost == "" || renewals > 2 {
+				t.Errorf("%v apart, process %d is in sync: its obstacle is %q, the other's %q, after %d boot numbers", apart, holder, kept, lost, renewals)
+			}
 		}
 	}
 }
