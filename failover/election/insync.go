@@ -173,6 +173,9 @@ func (m *Machine) takeSet(set cluster.InSyncSet) {
 func (m *Machine) sets() *insync.Sets {
 	own := insync.Mirror{Node: m.cfg.ID, Holds: m.host.heldSet(m.cfg.ID), Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now)}
 	s := &insync.Sets{Last: m.vote.Set, Own: own, Witness: m.cfg.Witness, Others: make([]insync.Mirror, 0, len(m.peers))}
+	if m.followsAnother() {
+		s.Master = m.leader.term.Node
+	}
 	for _, p := range m.peers {
 		if p.live(m.now) {
 			s.Others = append(s.Others, insync.Mirror{Node: p.id, Holds: p.about.Set, Lacks: p.about.Lacks})
@@ -193,7 +196,11 @@ func (m *Machine) sendSetTo(p *peer) {
 // mirrorObstacle explains why this node's own mirror keeps it from leading; empty if it does not.
 func (m *Machine) mirrorObstacle() string {
 	if !m.mirrors.goesBySet(m.vote.Set) {
-		return m.mirrors.obstacleWithoutSet(&m.host)
+		obstacle := m.mirrors.obstacleWithoutSet(&m.host)
+		if obstacle != "" && m.followsAnother() {
+			return m.sets().Explain(insync.LeftOut, insync.Mirror{})
+		}
+		return obstacle
 	}
 	own, sets := m.claimOf(cluster.Term{Node: m.cfg.ID}), m.sets()
 	return sets.Explain(m.mirrors.lack(own, sets), mirrorOf(own))

@@ -280,6 +280,8 @@ func (p *player) setHost(n *node, options map[string]string) error {
 			n.host.AtRest = value != "no"
 		case "sync":
 			n.host.MirrorInSync = value != "no"
+		case "handicap":
+			_, err = fmt.Sscan(value, &n.host.Handicap)
 		case "index":
 			n.host.Mirror.Index, err = strconv.ParseUint(value, 10, 64)
 		case "silent":

@@ -37,6 +37,8 @@ type Sets struct {
 	Witness bool
 	// Others are the mirrors of the live peers.
 	Others []Mirror
+	// Master is another node that leads now; empty if there is none.
+	Master string
 }
 
 // Lack is the reason why a claimant's mirror keeps it from leading.
@@ -71,6 +73,10 @@ func (s *Sets) Lacks(claimant Mirror) Lack {
 
 // Explain describes l for the operator; empty for Nothing.
 func (s *Sets) Explain(l Lack, claimant Mirror) string {
+	if l != Nothing && s.Master != "" {
+		return "its mirror is not in sync with the master " + s.Master + "; it catches up automatically, unless its disk or its connection to " +
+			s.Master + " is slow or has failed"
+	}
 	const hint = "%s %v that was recorded last; one of %v is waited for: start it, or, if none will come back, set failover.unclean=true on the others " +
 		"and restart them, and messages in flight that only these had are lost"
 	switch l {

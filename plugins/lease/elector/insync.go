@@ -61,6 +61,9 @@ func (c *campaign) vetoLocked() string {
 	}
 	own := c.mirrorLocked()
 	sets := insync.Sets{Last: last, Own: own, Others: c.peers.mirrorStates(c.clock(), c.peerTimeout())}
+	if holder := c.machine.State(c.clock()).Holder; holder != c.node {
+		sets.Master = holder
+	}
 	return sets.Explain(sets.Lacks(own), own)
 }
 
