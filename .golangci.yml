@@ -41,6 +41,7 @@ linters:
             - "**/plugins/lease/*.go"
             - "**/plugins/nats/streamlog/*.go"
             - "**/bootstrap/adapter/flow/*.go"
+            - "**/bootstrap/role/fitness/*.go"
             - "!$test"
           deny:
             - pkg: net

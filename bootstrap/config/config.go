@@ -122,6 +122,8 @@ type Config struct {
 	FailoverLiveness string
 	// FailoverPreempt: a better node takes the role from a master that works.
 	FailoverPreempt Toggle
+	// FailoverFitness: the role moves away from an unfit node.
+	FailoverFitness bool
 	Management      Management
 	Health          Health
 	Notify          Notify

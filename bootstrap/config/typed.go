@@ -30,6 +30,7 @@ func (c *Config) take(v property.Values) {
 	c.FailoverEvidence = Toggle(v.String(evidenceKey))
 	c.FailoverLiveness = v.String("failover.liveness.listen")
 	c.FailoverPreempt = Toggle(v.String("failover.preempt"))
+	c.FailoverFitness = v.Bool("failover.fitness")
 	c.FailoverMembers = v.Int(membersKey)
 	c.CacheSyncEnabled = Toggle(v.String("cachesync.enabled"))
 	c.NATSMirror = v.Bool("nats.mirror")
@@ -57,6 +58,7 @@ func (c *Config) take(v property.Values) {
 		Cgroup:  Toggle(v.String("workload.cgroup")),
 		Promote: v.Words("workload.promote"), PromoteTimeout: v.Duration("workload.promote.timeout"), Ready: v.Words("workload.ready"),
 		Demote: v.Words("workload.demote"), Demoted: v.Words("workload.demoted"),
+		Position: v.Words("workload.position"), MaxLag: uint64(v.Int("workload.position.max.lag")),
 	}
 }
 

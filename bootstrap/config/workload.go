@@ -27,8 +27,10 @@ type Workload struct {
 	Cgroup Toggle
 
 	// The actions of a warm program, as words.
-	Promote, Demote, Ready, Demoted []string
-	PromoteTimeout                  time.Duration
+	Promote, Demote, Ready, Demoted, Position []string
+	PromoteTimeout                            time.Duration
+	// MaxLag is in the unit of Position.
+	MaxLag uint64
 }
 
 // Enabled reports whether there is a program.
@@ -63,6 +65,10 @@ func (l *loader) resolveWorkload(program []string) {
 		l.config.CacheSyncEnabled = ToggleOff // there are no messages to mirror
 	}
 	if w.Enabled() {
+		if len(w.Promote) > 0 && len(w.Position) == 0 && len(l.config.Factories) > 0 {
+			l.warnAt(l.config.settings["workload.promote"].from, "workload.promote", "without workload.position a stale copy of the program's data "+
+				"can be promoted; set it if each node has its own copy")
+		}
 		return
 	}
 	*w = Workload{}

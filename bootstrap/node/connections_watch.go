@@ -44,11 +44,16 @@ type watchedConnection struct {
 func (r *runner) watchConnections(ctx context.Context) (stop func()) {
 	interval := r.setup.cfg.ConnectionTestInterval
 	if interval == 0 || r.engine.Config() == nil {
+		r.setProbes(nil)
 		return func() {}
 	}
 	w := &connectionWatch{
 		nodeID: r.nodeID, interval: interval, log: r.log,
-		test:   func(ctx context.Context, c *Connection) { r.setup.test(ctx, c, ConnectionTestTimeout) },
+		test: func(ctx context.Context, c *Connection) {
+			if r.setup.test(ctx, c, ConnectionTestTimeout); ctx.Err() == nil {
+				r.Host().Prober().Record(c.Path, c.Took, testFailure(c.Err))
+			}
+		},
 		report: func(reasons []health.Reason) { r.problems.Set(connectionTestCode, reasons) },
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -76,10 +81,9 @@ func (r *runner) watchVersion(ctx context.Context, w *connectionWatch, cfg *spec
 		return ctx.Err() == nil && r.engine.Config() == cfg
 	}
 	// A reload may have corrected a failure, so that test is not delayed.
-	for first := time.Now().Add(min(earlyTest, w.interval)); len(w.reasons()) == 0 && time.Now().Before(first); {
-		if !step() {
-			return
-		}
+	first, failing := time.Now().Add(min(earlyTest, w.interval)), len(w.reasons()) > 0
+	if !failing && !step() {
+		return
 	}
 	// One factory serves all tests, so that a refused login is not repeated by each component that uses it.
 	factory, err := r.assembly.factory(cfg, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
@@ -87,7 +91,14 @@ func (r *runner) watchVersion(ctx context.Context, w *connectionWatch, cfg *spec
 		r.log.Warn("the connection tests may be incomplete", "error", err)
 	}
 	defer func() { _ = factory.Close(context.WithoutCancel(ctx)) }() // nothing of it has been opened
-	w.replace(connectionsOf(r.setup.ownPart(cfg), factory, ""))
+	connections := connectionsOf(r.setup.ownPart(cfg), factory, "")
+	r.setProbes(connections)
+	for !failing && time.Now().Before(first) {
+		if !step() {
+			return
+		}
+	}
+	w.replace(connections)
 	for w.testDue(ctx); step(); {
 		w.testDue(ctx)
 	}

@@ -36,7 +36,7 @@ func (s *setup) programConfig() (supervisor.Config, bool) {
 		NoCgroup: w.Cgroup == config.ToggleOff, Restart: supervisor.Restart(w.Restart), RestartMax: w.RestartMax,
 		RestartWindow: w.RestartWindow, CoolDown: w.CoolDown,
 		Warm: supervisor.WarmConfig{
-			Promote: w.Promote, Demote: w.Demote, Ready: w.Ready, Demoted: w.Demoted, PromoteTimeout: w.PromoteTimeout,
+			Promote: w.Promote, Demote: w.Demote, Ready: w.Ready, Demoted: w.Demoted, Position: w.Position, PromoteTimeout: w.PromoteTimeout,
 			ProbeInterval: s.cfg.Check.Interval, ProbeTimeout: s.cfg.Check.Timeout,
 		},
 	}, true

@@ -318,7 +318,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 	opt := host.Options{
 		NodeID: r.nodeID, Cluster: r.setup.cluster(), Part: r.part(), Mirror: r.gated && r.plugins.mirror() != nil,
 		MirrorPlugin: r.plugins.mirrorName(),
-		Workload:     r.workload(), Check: r.check(), Hook: r.hook(),
+		Workload:     r.workload(), Check: r.check(), Hook: r.hook(), Fitness: r.fitness(), Position: r.position(),
 		Election: host.ElectionOptions{
 			Preempt: cfg.FailoverPreempt == config.ToggleOn, Delay: cfg.FailoverDelay, Patience: cfg.FailoverPatience(),
 			Beat: cfg.FailoverBeat(), Unnamed: cfg.Interlok != nil, Leased: len(leased(cfg)) > 0, Kill: r.plugins.killElection,

@@ -158,6 +158,15 @@ func programSection() Section {
 				Note: "A standby cannot lead while it fails. It runs at `failover.check.interval`, more often while it fails, and may take `failover.check.timeout`.",
 			},
 			{
+				Key: "workload.position", Type: Command, Users: []string{Host},
+				Help: "A command or URL that gives the position of a warm program's copy of the data, as a number that never decreases.",
+				Note: "The freshest copy is promoted. It runs every second and at each election, and may take `failover.check.timeout`.",
+			},
+			{
+				Key: "workload.position.max.lag", Type: Integer, Min: "0", Max: "9223372036854775807", Default: "0", Users: []string{Host},
+				Help: "How far a copy may be behind the last known position and still be promoted.",
+			},
+			{
 				Key: "workload.cgroup", Type: Choice, Choices: []string{"auto", "false"}, Default: "auto", Users: []string{Host},
 				Help: "Whether the program gets a dedicated control group, if one can be created, so that no process of it can escape.",
 			},

@@ -49,6 +49,11 @@ func electionSection() Section {
 				Help: "Which node leads first when several could: the better mirror comes first, then the higher priority, then the greater id.",
 			},
 			{
+				Key: "failover.fitness", Type: Bool, Default: "false", Users: []string{Host, CacheSync},
+				Help: "Whether the role moves to a standby that can do work which the master cannot, and a much slower standby leaves the in-sync set.",
+				Note: "`bootstrap init` turns it on. Without it the health verdict only reports an unfit node.",
+			},
+			{
 				Key: "failover.preempt", Type: Bool, Default: "false", Shared: true, Users: []string{Host, Failover},
 				Help: "Whether a healthy master hands over to a node of higher priority that joins later.",
 			},

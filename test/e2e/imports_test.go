@@ -244,7 +244,7 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/role/supervisor",
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
-			"bootstrap/adapter/budget", "bootstrap/config/versions", "bootstrap/components/...", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/adapter/budget", "bootstrap/config/versions", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property", "bootstrap/backup",
 		},
@@ -331,9 +331,14 @@ var importRules = []importRule{
 		why:      "the gate depends only on a clock and on the leases that the host passes to it",
 	},
 	{
+		packages: []string{"bootstrap/role/fitness"},
+		ours:     []string{"bootstrap/health"},
+		why:      "the comparison of nodes is a pure core; the host runs its probes",
+	},
+	{
 		packages: []string{"bootstrap/role/host"},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/component", "plugins/contract"},
-		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
+		ours:     []string{"bootstrap/role/fitness", "bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/component", "plugins/contract"},
+		third:    []string{"golang.org/x/sys/...", "golang.org/x/sync/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the host's life is told over small interfaces of its own; package node fills them",
 	},
 	{

@@ -44,6 +44,9 @@ failover.key.file=%s
 # With three nodes, or two and a witness: at most one master, even during a network partition.
 %s
 
+# The role moves to a standby that can do work which the master cannot, and a slow standby does not hold up the others.
+failover.fitness=true
+
 # The web page and the probes, for this machine only. If the port is taken, the node uses another one, which bootstrap status names.
 management.listen=%s
 management.listen.fallback=true

@@ -7,6 +7,7 @@ package floating
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -71,4 +72,17 @@ func parseAddress(words []string) (Address, error) {
 		return Address{}, fmt.Errorf("%s is a network; want one address in it", address.Prefix)
 	}
 	return address, nil
+}
+
+// CheckLink returns why clients could not reach an address on this machine: it has no interface, or that is down or has no carrier.
+func CheckLink(address Address) error {
+	resolved, err := Resolve([]Address{address})
+	if err != nil {
+		return err
+	}
+	link, err := net.InterfaceByName(resolved[0].Interface)
+	if err == nil && link.Flags&net.FlagRunning == 0 {
+		err = fmt.Errorf("%s is down or has no carrier", link.Name)
+	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -54,6 +55,8 @@ type HandoverRequest struct {
 	Timeout time.Duration
 	// Reason is for the log.
 	Reason string
+	// unfit is set if this node leaves because a probe fails.
+	unfit bool
 }
 
 // HandoverResult is the outcome of a handover.
@@ -90,8 +93,9 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	}
 	done := make(chan departed, 1)
 	d := departure{what: HandedOver, reason: request.Reason, to: to, patience: request.Timeout, done: done}
+	d.setback = request.unfit && n.opt.Election.Preempt // or it would take the role back whenever the probe passes
 	if d.patience <= 0 {
-		d.patience = n.opt.Workload.StopTimeout
+		d.patience = n.prober.drainTimeout()
 	}
 	if d.reason == "" {
 		d.reason = "handed over to " + to
@@ -232,6 +236,32 @@ func (s successors) pick(ctx context.Context, asked string) (contract.ElectionPe
 	return none, unreadyError{err}
 }
 
+// reports returns the other nodes with their last reports of fitness; nil if the election does not answer.
+func (s successors) reports(ctx context.Context) (peers []fitness.Peer) {
+	plugin, up, _ := s.election.link.get()
+	if !up {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
+	defer cancel()
+	status, err := plugin.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, p := range inOrder(status) {
+		alive := !p.Left && !s.silent(p)
+		peers = append(peers, fitness.Peer{
+			Node: p.NodeID, Report: fitness.Decode(p.Fitness),
+			Alive: alive, Leads: alive && p.NodeID == status.MasterID, Eligible: alive && !status.Paused && s.whyNot(p, nil) == "",
+		})
+	}
+	return peers
+}
+
+func (s successors) silent(p contract.ElectionPeer) bool {
+	return p.Age > 2*cmp.Or(s.opt.Election.Beat, s.opt.Election.Delay)
+}
+
 func orUnknown(name string) string {
 	if name == "" {
 		return "an unknown node"
@@ -289,7 +319,7 @@ func (s successors) whyNot(p contract.ElectionPeer, mirrors map[string]contract.
 		return "it is a witness: it votes, and never leads"
 	case p.Observer:
 		return "it only observes"
-	case p.Age > 2*cmp.Or(s.opt.Election.Beat, s.opt.Election.Delay):
+	case s.silent(p):
 		return fmt.Sprintf("it has been silent for %s", p.Age.Round(time.Millisecond))
 	case !p.CanLead:
 		return "it cannot lead: " + cmp.Or(p.Obstacle, "it reports no reason")

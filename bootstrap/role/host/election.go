@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -91,7 +92,10 @@ type health struct {
 	checkFault string
 	// excluded and avoided are the reasons of Node.Exclude and Node.Avoid.
 	excluded, avoided objections
-	setbacks          setbacks
+	// faults counts the probes that fail, and fitness is what the other hosts receive.
+	faults   int
+	fitness  fitness.Report
+	setbacks setbacks
 	// unseen is a master that the mirror sees but the election does not.
 	unseen unseenMaster
 }
@@ -179,6 +183,15 @@ func (e *election) set(change func(*health)) {
 	change(&e.health)
 	e.mu.Unlock()
 	e.ask()
+}
+
+// revise is set for callers that seldom change anything: it spares the plugin a report unless change returns true.
+func (e *election) revise(change func(*health) bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if change(&e.health) {
+		e.ask()
+	}
 }
 
 // role returns the last role, and a channel that is closed when it changes.
@@ -423,7 +436,7 @@ func (e *election) report() contract.HostReport {
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
 		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
-		Handicap: uint32(len(e.health.avoided)),
+		Handicap: uint32(len(e.health.avoided)<<16 + e.health.faults), Fitness: e.health.fitness.Encode(),
 		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(component.FormatNewest),
 	}
 }

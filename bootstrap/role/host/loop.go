@@ -94,7 +94,9 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 		workload: w, pass: pass, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{}),
 	}
 	m.showTo(n.hooks) //nolint:contextcheck // the hooks follow the gate, which is closed before the term ends
+	demote := n.positions.promote(ctx, term)
 	leaving, failure := n.work(pass.Context(), ctx, m, healthy)
+	demote()
 	n.setPhase(PhaseStopping, "")
 	return errors.Join(failure, m.standDown(ctx, leaving))
 }
@@ -136,13 +138,16 @@ func (n *Node) open(ctx context.Context) (ports.Gate, contract.Term, error) {
 func (n *Node) withdraw(ctx context.Context) {
 	n.setPhase(PhaseStopping, "")
 	n.election.doNotStand("stopping")
-	role, _ := n.election.role()
-	if role.Role != contract.RoleMaster {
-		return
+	if role := n.Role(); role.Role == contract.RoleMaster {
+		n.resign(ctx, role.Term, "")
 	}
+}
+
+// resign gives up a term in which no work has begun.
+func (n *Node) resign(ctx context.Context, term contract.Term, successor string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	if err := n.election.resign(ctx, role.Term, ""); err != nil {
+	if err := n.election.resign(ctx, term, successor); err != nil {
 		n.log.Warn("the resignation could not be sent; the other nodes take over after the detection time", "error", err)
 	}
 }
@@ -172,7 +177,7 @@ func (n *Node) awaitStart(ctx context.Context) error {
 	}
 	n.log.Debug("this node stands for election")
 	n.running.Go(contract.Warm)
-	term, err := n.election.awaitPromotion(ctx)
+	term, err := n.awaitTerm(ctx)
 	if err != nil {
 		n.election.doNotStand("stopping") // First, because the hooks may be slow.
 		n.opt.Workload.afterStart(ctx, err, n.opt.Workload.Hook)
@@ -187,6 +192,32 @@ func (n *Node) awaitStart(ctx context.Context) error {
 		return loggedError{err}
 	}
 	return nil
+}
+
+// awaitTerm waits for a term in which this node may work. It resigns any term in which its copy of a warm program must not be promoted.
+func (n *Node) awaitTerm(ctx context.Context) (contract.Term, error) {
+	for {
+		term, err := n.election.awaitPromotion(ctx)
+		if err != nil || n.positions == nil {
+			return term, err
+		}
+		successor, reason := n.positions.compare(ctx, term)
+		if ctx.Err() != nil {
+			return term, context.Cause(ctx)
+		}
+		if n.Role().Term != term {
+			continue // the comparison has outlasted the term
+		}
+		if reason == "" {
+			return term, nil
+		}
+		preempt := n.opt.Election.Preempt
+		n.election.noteEnd(0, departure{reason: reason, setback: preempt}, preempt)
+		n.resign(ctx, term, successor)
+		report := n.reports.change(Demotion, term, "its program was not promoted: "+reason)
+		report.Ended = &EndReport{To: successor}
+		n.reports.add(report)
+	}
 }
 
 // work seals the mirror, starts the workload and waits for the end of the term. leading is cancelled when the gate closes permanently, and
@@ -270,7 +301,7 @@ func (n *Node) await(leading, stop context.Context, failing <-chan error) depart
 
 // ending returns the departure of a node whose gate has closed or that is shutting down.
 func (n *Node) ending(leading, stop context.Context) departure {
-	d := departure{what: Demotion, reason: "this node is stopping", patience: n.opt.Workload.StopTimeout}
+	d := departure{what: Demotion, reason: "this node is stopping", patience: n.prober.drainTimeout()}
 	if leading.Err() != nil && stop.Err() == nil {
 		d.reason = context.Cause(leading).Error()
 	}

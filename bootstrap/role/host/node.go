@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
@@ -43,6 +44,10 @@ type Options struct {
 	MirrorPlugin string
 	// Check is the node's health check; nil for none.
 	Check *CheckConfig
+	// Fitness applies to a Candidate; with the zero value nothing is probed.
+	Fitness FitnessConfig
+	// Position is nil unless the node takes part in an election, and has a warm program or is a Witness.
+	Position *PositionConfig
 	// Hook runs asynchronously at each change of role; nil for none.
 	Hook *HookConfig
 	// Changed receives the report of each change of role, one at a time, and may block. If it is nil, reports are only logged.
@@ -139,6 +144,9 @@ type Node struct {
 	mirror   *MirrorLink
 	reports  *reporter
 	hooks    *hooks // nil if there are none
+	prober   *Prober
+	// positions is nil without Options.Position.
+	positions *positions
 	// orders carries the handovers that an operator has requested. unfit is signalled when the health check fails; capacity 1.
 	orders chan departure
 	unfit  chan struct{}
@@ -207,6 +215,11 @@ func New(opt Options) *Node {
 		n.election.health.checkFault = "its check has not been answered yet"
 	}
 	n.election.health.idle = !opt.Workload.Outlives
+	nodes := successors{&n.opt, n.election, n.mirror}
+	n.prober = &Prober{cfg: opt.Fitness, nodes: nodes, judge: fitness.NewJudge(), wakeUp: make(chan struct{}, 1)}
+	if opt.Position != nil {
+		n.positions = newPositions(*opt.Position, nodes)
+	}
 	return n
 }
 
@@ -263,6 +276,9 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		n.running.Go(func() { n.hooks.followMaster(background, n.election) })
 		n.running.Go(func() { n.election.logLeader(background, n.opt.Election) })
 	}
+	if n.positions != nil {
+		n.running.Go(func() { n.positions.run(background) })
+	}
 	if n.opt.Part == Witness {
 		return n.witness(ctx)
 	}
@@ -276,6 +292,9 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 	}
 	if n.opt.Check != nil && n.opt.Part != Alone {
 		n.running.Go(func() { n.checker(*n.opt.Check).run(background) })
+	}
+	if n.opt.Fitness.Report != nil && n.opt.Part != Alone {
+		n.running.Go(func() { n.prober.run(background, n) })
 	}
 	return n.live(ctx)
 }

@@ -24,10 +24,13 @@ func (o objections) String() string { return strings.Join(slices.Sorted(maps.Val
 // has started. It may be called at any time.
 func (n *Node) Exclude(source, reason string) {
 	n.election.set(func(h *health) { h.excluded.set(source, reason) })
+	if n.positions != nil {
+		wake(n.positions.wakeUp) // the program may have become ready
+	}
 }
 
-// Avoid makes the election prefer the nodes with fewer such reasons, until the same source calls it with an empty reason. This node
-// still leads if no other can, or if a handover names it. It may be called at any time.
+// Avoid makes the election prefer the nodes with fewer such reasons, even unfit ones, until the same source calls it with an empty reason.
+// This node still leads if no other can, or if a handover names it. It may be called at any time.
 func (n *Node) Avoid(source, reason string) {
 	var changed bool
 	n.election.set(func(h *health) { changed = h.avoided.set(source, reason) })
@@ -35,3 +38,6 @@ func (n *Node) Avoid(source, reason string) {
 		n.log.Info("an election would prefer another node", "reason", reason)
 	}
 }
+
+// Prober returns the part of the node that compares its fitness with that of the others.
+func (n *Node) Prober() *Prober { return n.prober }

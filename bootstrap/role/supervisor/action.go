@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,8 +66,8 @@ func (a Action) validate() error {
 }
 
 // call sends the request of an action, which succeeds with a 2xx status. A redirect is a failure, because a login page must not pass for a
-// confirmation.
-func call(ctx context.Context, method, address, term string) error {
+// confirmation. body, if not nil, receives that of the response.
+func call(ctx context.Context, method, address, term string, body io.Writer) error {
 	request, err := http.NewRequestWithContext(ctx, method, address, http.NoBody)
 	if err != nil {
 		return err
@@ -87,19 +88,20 @@ func call(ctx context.Context, method, address, term string) error {
 		return fmt.Errorf("%s %s returned %s", method, request.URL.Redacted(), response.Status)
 	}
 	// A server may send its status before it has done the work.
-	_, err = io.Copy(io.Discard, response.Body)
+	_, err = io.Copy(cmp.Or(body, io.Discard), response.Body)
 	return err
 }
 
 // runCommand runs a command and waits for it, and kills its process group when ctx ends. An error includes the end of its output.
-func runCommand(ctx context.Context, words []string, dir string, env []string) error {
+// If stdout is not nil, the standard output goes there instead.
+func runCommand(ctx context.Context, words []string, dir string, env []string, stdout io.Writer) error {
 	path, err := findProgram(words[0])
 	if err != nil {
 		return err
 	}
 	var output tail
 	cmd := exec.CommandContext(ctx, path, words[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, withEnvironment(env), &output, &output
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, withEnvironment(env), cmp.Or[io.Writer](stdout, &output), &output
 	cmd.WaitDelay = 100 * time.Millisecond // a process that it leaves behind may hold the output open
 	release, err := startAsGroup(cmd)
 	if err == nil {

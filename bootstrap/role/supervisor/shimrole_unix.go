@@ -51,5 +51,5 @@ func (h *Hook) run() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), h.Timeout)
 	defer cancel()
-	return runCommand(ctx, h.Command, "", h.Env)
+	return runCommand(ctx, h.Command, "", h.Env, nil)
 }

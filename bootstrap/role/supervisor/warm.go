@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -173,7 +175,7 @@ func (w *Warm) probe(run *warmRun) {
 		if w.busy.TryLock() {
 			w.busy.Unlock()
 			ctx, cancel := context.WithTimeout(run.ctx, cfg.ProbeTimeout)
-			err := w.perform(ctx, run, cfg.Ready, "GET", nil)
+			err := w.perform(ctx, run, cfg.Ready, "GET", nil, nil)
 			cancel()
 			if w.recordProbe(run, err) && wasReady != (err == nil) {
 				if wasReady = err == nil; wasReady {
@@ -211,8 +213,8 @@ func (w *Warm) recordProbe(run *warmRun, err error) bool {
 	return true
 }
 
-// perform runs an action. method is the default for a URL, and m is nil outside of a term.
-func (w *Warm) perform(ctx context.Context, run *warmRun, action Action, method string, m *Mastership) error {
+// perform runs an action. method is the default for a URL, and m is nil outside of a term. output, if not nil, receives the result.
+func (w *Warm) perform(ctx context.Context, run *warmRun, action Action, method string, m *Mastership, output io.Writer) error {
 	if name := action.signal(); name != "" {
 		run.order(order{Op: opSignal, Signal: name})
 		return nil
@@ -222,9 +224,36 @@ func (w *Warm) perform(ctx context.Context, run *warmRun, action Action, method 
 		env, term = append(env, m.environment()...), m.token()
 	}
 	if given, address := action.request(); address != "" {
-		return call(ctx, cmp.Or(given, method), address, term)
+		return call(ctx, cmp.Or(given, method), address, term, output)
 	}
-	return runCommand(ctx, action, w.opt.Config.Dir, append(env, "UNDERSTUDY_PID="+strconv.Itoa(run.pid)))
+	return runCommand(ctx, action, w.opt.Config.Dir, append(env, "UNDERSTUDY_PID="+strconv.Itoa(run.pid)), output)
+}
+
+// Ready reports whether the program is ready or promoted. It may be called at any time.
+func (w *Warm) Ready() bool { return w.readyRun() != nil }
+
+func (w *Warm) readyRun() *warmRun {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ready
+}
+
+// Position runs workload.position. It may be called at any time.
+func (w *Warm) Position(ctx context.Context) (uint64, error) {
+	run := w.readyRun()
+	if run == nil {
+		return 0, errNotReady
+	}
+	var output tail
+	if err := w.perform(ctx, run, w.opt.Config.Warm.Position, "GET", nil, &output); err != nil {
+		return 0, fmt.Errorf("workload.position: %w", err)
+	}
+	text := strings.TrimSpace(string(output))
+	position, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("workload.position: the result is %.40q; want one whole number that is not negative", text)
+	}
+	return position, nil
 }
 
 func (w *Warm) setReady(run *warmRun, state State, reason string) {

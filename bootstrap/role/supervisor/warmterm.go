@@ -194,7 +194,7 @@ func (t *warmTerm) promote(ctx context.Context, run *warmRun) error {
 	if err := os.WriteFile(w.termFile(), []byte(t.m.token()+"\n"), 0o644); err != nil {
 		return err
 	}
-	if err := w.perform(ctx, run, w.opt.Config.Warm.Promote, "POST", &t.m); err != nil {
+	if err := w.perform(ctx, run, w.opt.Config.Warm.Promote, "POST", &t.m, nil); err != nil {
 		return err
 	}
 	w.change(func(s *Status) { s.State = StatePromoted })
@@ -242,7 +242,7 @@ func (t *warmTerm) demote(run *warmRun, reason error) {
 
 func (t *warmTerm) confirmDemotion(ctx context.Context, run *warmRun) error {
 	cfg := t.w.opt.Config.Warm
-	if err := t.w.perform(ctx, run, cfg.Demote, "POST", &t.m); err != nil {
+	if err := t.w.perform(ctx, run, cfg.Demote, "POST", &t.m, nil); err != nil {
 		return fmt.Errorf("workload.demote: %w", err)
 	}
 	if len(cfg.Demoted) == 0 {
@@ -253,7 +253,7 @@ func (t *warmTerm) confirmDemotion(ctx context.Context, run *warmRun) error {
 		return context.Cause(ctx)
 	}
 	for pause := retryInterval / 10; ; pause = min(2*pause, retryInterval) {
-		err := t.w.perform(ctx, run, cfg.Demoted, "GET", &t.m)
+		err := t.w.perform(ctx, run, cfg.Demoted, "GET", &t.m, nil)
 		if err == nil {
 			return nil
 		}

@@ -137,3 +137,13 @@ func (p *Postgres) SQL(ctx context.Context, text string) (string, error) {
 func (p *Postgres) URL() string {
 	return fmt.Sprintf("postgres://test@127.0.0.1:%d/postgres?sslmode=disable", p.Port)
 }
+
+// Clone copies the data folder of a server that is not running, and gives the copy another port.
+func (p *Postgres) Clone(ctx context.Context) (*Postgres, error) {
+	port, err := freeport.Find()
+	if err != nil {
+		return nil, err
+	}
+	clone := &Postgres{Dir: p.Dir + strconv.Itoa(port), Port: port, bin: p.bin, as: p.as}
+	return clone, exec.CommandContext(ctx, "cp", "-a", p.Dir, clone.Dir).Run()
+}

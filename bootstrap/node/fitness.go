@@ -1,0 +1,139 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
+	"github.com/understudy-ha/understudy/bootstrap/role/floating"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/diskspace"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The codes of the health reasons about fitness.
+const (
+	unfitCode  = "unfit"
+	fitterCode = "fitter-standby"
+)
+
+// A data disk is unfit with less than minRoom free, which the mirror needs to resume, or if slowSyncs syncs in a row take slowSync each.
+const (
+	minRoom   = 4 << 20
+	slowSync  = 500 * time.Millisecond
+	slowSyncs = 3
+)
+
+func (r *runner) fitness() host.FitnessConfig {
+	var stalls fitness.Stalls
+	reasons := fitnessReasons{node: r.nodeID, moves: r.setup.cfg.FailoverFitness, log: r.log}
+	return host.FitnessConfig{
+		Moves:   reasons.moves,
+		Stalled: func(now time.Duration) []string { return stalls.Observe(now, adapter.Measure(r.engine.Adapter(), nil)) },
+		Report:  func(faults []fitness.Fault, move *fitness.Move) { r.problems.Set(unfitCode, reasons.of(faults, move)) },
+	}
+}
+
+// setProbes makes the node probe its data disk, the links of its floating addresses, and the given connections.
+func (r *runner) setProbes(connections []Connection) {
+	probes := []host.Probe{{
+		Probe: fitness.Probe{Name: "the data disk", Quick: slowSync / 4},
+		Run:   (&diskProbe{dir: r.setup.cfg.DataDir}).run,
+	}}
+	for _, address := range r.setup.floating {
+		probes = append(probes, host.Probe{
+			Probe: fitness.Probe{Name: "the link of " + address.Prefix.Addr().String(), Quick: fitness.Timeout / 2},
+			Run:   func(context.Context) error { return floating.CheckLink(address) },
+		})
+	}
+	for _, c := range connections {
+		probes = append(probes, host.Probe{
+			Probe: fitness.Probe{Name: c.Path, Server: c.Type != "fs", Workflow: c.Workflow, Quick: fitness.Timeout / 2},
+			Run:   func(ctx context.Context) error { return r.setup.secrets.Error(testFailure(c.run(ctx))) },
+		})
+	}
+	r.Host().Prober().SetProbes(probes)
+}
+
+// testFailure returns the error of a connection test, or nil if the component has no test.
+func testFailure(err error) error {
+	if errors.Is(err, component.ErrNoConnectionTest) {
+		return nil
+	}
+	return err
+}
+
+// diskProbe syncs only once in each run, because more would delay the votes of a node whose disk is slow.
+type diskProbe struct {
+	dir string
+	// slow counts the consecutive slow syncs.
+	slow int
+}
+
+func (d *diskProbe) run(context.Context) error {
+	if space, err := diskspace.Of(d.dir); err == nil && space.Total > 0 && space.Free < minRoom {
+		return fmt.Errorf("it is full: %d KiB are free", space.Free>>10)
+	}
+	file, err := os.OpenFile(filepath.Join(d.dir, "probe"), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	began := time.Now()
+	if _, err = file.WriteAt([]byte{1}, 0); err == nil {
+		err = file.Sync()
+	}
+	if d.slow++; time.Since(began) < slowSync {
+		d.slow = 0
+	}
+	if err == nil && d.slow >= slowSyncs {
+		err = fmt.Errorf("each of the last %d syncs took more than %s", d.slow, slowSync)
+	}
+	return err
+}
+
+// fitnessReasons turns findings into health reasons. These are shown without a login, so the errors go to the log only.
+type fitnessReasons struct {
+	node  string
+	moves bool
+	log   *slog.Logger
+	// since is when each of the current reasons began, by probe.
+	since map[string]time.Time
+}
+
+func (f *fitnessReasons) of(faults []fitness.Fault, move *fitness.Move) (reasons []health.Reason) {
+	remedy, stays := "The log of "+f.node+" has the error.", "The log of "+f.node+" shows why the role has not moved."
+	if !f.moves {
+		stays = "With failover.fitness=true the cluster avoids an unfit node automatically."
+		remedy += " " + stays
+	}
+	before := f.since
+	f.since = map[string]time.Time{}
+	for _, fault := range faults {
+		if fault.Server || !fault.Repeated { // servers have the reasons of stalls and connection tests
+			continue
+		}
+		if f.since[fault.Name] = before[fault.Name]; before[fault.Name].IsZero() {
+			f.since[fault.Name] = time.Now()
+			f.log.Warn("a probe of this node fails", "probe", fault.Name, "error", fault.Text)
+		}
+		reasons = append(reasons, health.Reason{
+			Code: unfitCode, Level: health.Degraded, Workflow: fault.Workflow, Step: fault.Name, Since: f.since[fault.Name],
+			Text: fmt.Sprintf("%s fails or is too slow on %s", fault.Name, f.node), Remedy: remedy,
+		})
+	}
+	if move != nil {
+		reasons = append(reasons, health.Reason{
+			Code: fitterCode, Level: health.Failing, Text: fmt.Sprintf("the master %s cannot use %s, but %s can", f.node, move.Probe, move.To),
+			Remedy: "Run `bootstrap handover " + move.To + "`. " + stays,
+		})
+	}
+	return reasons
+}

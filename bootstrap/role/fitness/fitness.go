@@ -1,0 +1,39 @@
+// Package fitness decides which node is best able to do the work. A Judge compares what the nodes can reach and write to, and a Tracker
+// compares their copies of a warm program's data.
+//
+// The package is pure: it has no I/O and no clock. Package host runs the probes, and the election carries a Report from each node to the
+// others. Nothing here affects the rule that at most one node works: the role moves only by ordinary handovers and resignations.
+package fitness
+
+import "encoding/json"
+
+// Report is what a node publishes. Nodes exchange it as JSON, so a field may be added, but not renamed.
+type Report struct {
+	Probes Findings `json:"probes,omitzero"`
+	Copy   Copy     `json:"copy,omitzero"`
+}
+
+// Encode returns the report as the election carries it, which is empty if there is nothing to report.
+func (r *Report) Encode() string {
+	text, err := json.Marshal(r)
+	if err != nil || string(text) == "{}" {
+		return ""
+	}
+	return string(text)
+}
+
+// Decode reads a report. A text that is missing or invalid gives the zero Report, with which a node is neither awaited nor chosen.
+func Decode(text string) (r Report) {
+	if json.Unmarshal([]byte(text), &r) != nil {
+		return Report{}
+	}
+	return r
+}
+
+// Peer is another node with its last report. Lists of peers are in the order of the election, best first.
+type Peer struct {
+	Node string
+	// Alive is set if the report is current. Leads and Eligible imply it: the node is the master, or a handover to it would be accepted.
+	Alive, Leads, Eligible bool
+	Report
+}

@@ -1,0 +1,186 @@
+package fitness
+
+import (
+	"fmt"
+	"time"
+)
+
+// CatchUp is how long a copy may take to reach a position of the master before it counts as behind.
+const CatchUp = 10 * time.Second
+
+// Timeline is the history of a program's data since its last promotion.
+type Timeline struct {
+	// ID grows with each promotion. The timeline continues the timeline Parent from the position Base.
+	ID     uint64 `json:"id,omitempty"`
+	Parent uint64 `json:"parent,omitempty"`
+	Base   uint64 `json:"base,omitempty"`
+	// End is the highest position that any node has reported.
+	End uint64 `json:"end,omitempty"`
+}
+
+// Record is what a node keeps on disk.
+type Record struct {
+	// Measured is set if the positions are those of workload.position. Otherwise they count the changes among the nodes that are present.
+	Measured bool `json:"measured,omitempty"`
+	// Latest is the newest timeline known to the node.
+	Latest Timeline `json:"latest,omitzero"`
+	// Position is that of the node's copy, on the timeline with the ID On.
+	On       uint64 `json:"on,omitempty"`
+	Position uint64 `json:"position,omitempty"`
+}
+
+// share returns how much of a timeline the copy has. What a former master has written after it was replaced does not count.
+func (r Record) share(of Timeline) uint64 {
+	switch r.On {
+	case of.ID:
+		return r.Position
+	case of.Parent:
+		return min(r.Position, of.Base)
+	}
+	return 0
+}
+
+// Copy is a node's report of its copy.
+type Copy struct {
+	Record
+	// Ready is set if the last measurement has succeeded. Round is the term of the newest master that was elected before it began.
+	Ready bool   `json:"ready,omitempty"`
+	Round uint64 `json:"round,omitempty"`
+	// Standby is set unless the program is promoted. An elected node waits only for standbys, because the last master may have crashed.
+	Standby bool `json:"standby,omitempty"`
+}
+
+// Tracker follows the position of one node's copy, and decides whether it may be promoted.
+//
+// Positions are compared after the election and before the promotion. Only then has the previous master stopped, so that they are final.
+type Tracker struct {
+	own    Copy
+	maxLag uint64
+	// started is set once the program has been ready. Until then no round is answered, so that the first node to start does not win.
+	started bool
+	// due is the position that the copy should have reached by now, and next is the one that it should reach by nextAt.
+	due, next uint64
+	nextAt    time.Duration
+	// present identifies the standbys that were ready at this master's last call of Presence.
+	present string
+}
+
+// NewTracker continues from a saved record, unless that has the other kind of positions. maxLag applies only to measured positions.
+func NewTracker(saved Record, measured bool, maxLag uint64) *Tracker {
+	if saved.Measured != measured {
+		saved = Record{Measured: measured}
+	}
+	return &Tracker{own: Copy{Record: saved, Standby: true}, maxLag: maxLag}
+}
+
+// Copy returns what the node publishes.
+func (t *Tracker) Copy() Copy { return t.own }
+
+// Learn takes the newest timeline from the reports of all peers, including those that are down.
+func (t *Tracker) Learn(now time.Duration, peers []Peer) {
+	latest := &t.own.Latest
+	for i := range peers {
+		switch c := &peers[i].Copy; {
+		case c.Measured != t.own.Measured:
+		case c.Latest.ID > latest.ID:
+			*latest, t.due, t.next = c.Latest, min(t.due, c.Latest.Base), min(t.next, c.Latest.Base)
+		case c.Latest.ID == latest.ID:
+			latest.End = max(latest.End, c.Latest.End)
+		}
+	}
+	if now >= t.nextAt {
+		t.due, t.next, t.nextAt = max(t.due, t.next), latest.End, now+CatchUp
+	}
+}
+
+// Measured records a position. A standby's copy joins the latest timeline if it cannot have diverged from it, or evidently replicates.
+func (t *Tracker) Measured(round, position uint64) {
+	c, latest := &t.own, &t.own.Latest
+	replicates := c.Ready && position != c.Position || position == latest.End
+	if c.Standby && (replicates || c.On == latest.Parent && position <= latest.Base) {
+		c.On = latest.ID
+	}
+	c.Position, c.Ready, c.Round, t.started = position, true, round, true
+	latest.End = max(latest.End, c.share(*latest))
+}
+
+// Unavailable records that the position could not be measured.
+func (t *Tracker) Unavailable(round uint64) {
+	if t.own.Ready = false; t.started {
+		t.own.Round = round
+	}
+}
+
+// Presence returns the position of a program that reports none. A master advances when a standby comes or goes, and a standby has the
+// position of the last promoted master that it was in contact with.
+func (t *Tracker) Presence(peers []Peer) uint64 {
+	present := " " // never empty, so that each timeline advances once
+	for i := range peers {
+		switch p := &peers[i]; {
+		case !p.Alive || !p.Copy.Ready:
+		case p.Leads && !p.Copy.Standby:
+			return t.own.Latest.End
+		default:
+			present += p.Node + " "
+		}
+	}
+	if t.own.Standby || present == t.present {
+		return t.own.Position
+	}
+	t.present = present
+	return t.own.Position + 1
+}
+
+// Obstacle explains why the copy is too far behind to stand for election; it is empty if it is not. led is set if there is a master.
+func (t *Tracker) Obstacle(led bool) string {
+	has := t.own.share(t.own.Latest)
+	if !t.own.Measured || !t.own.Standby || !t.own.Ready || has >= t.due || t.due-has <= t.maxLag {
+		return ""
+	}
+	end := t.own.Latest.End
+	text := fmt.Sprintf("its copy is at position %d, and the last known position is %d: ", has, end)
+	if led {
+		return text + "check the replication of the program"
+	}
+	return text + fmt.Sprintf("start a node with a fresher copy, or accept the loss by starting this one once with -Dworkload.position.max.lag=%d", end-has)
+}
+
+// Awaits reports whether the node that was elected in a round still lacks the answer of a standby.
+func (t *Tracker) Awaits(round uint64, peers []Peer) bool {
+	for i := range peers {
+		if p := &peers[i]; p.Alive && p.Copy.Standby && p.Copy.Measured == t.own.Measured && p.Copy.Round != round {
+			return true
+		}
+	}
+	return false
+}
+
+// Decide returns why an elected node must resign, and in favour of which node, if any. The reason is empty if the copy may be promoted.
+func (t *Tracker) Decide(peers []Peer) (successor, reason string) {
+	latest := t.own.Latest
+	has := t.own.share(latest)
+	most := has
+	for i := range peers {
+		if p := &peers[i]; p.Eligible && p.Copy.Standby && p.Copy.Ready && p.Copy.Measured == t.own.Measured && p.Copy.share(latest) > most {
+			successor, most = p.Node, p.Copy.share(latest)
+		}
+	}
+	t.due = latest.End
+	switch {
+	case successor == "":
+		return "", t.Obstacle(false)
+	case t.own.Measured:
+		return successor, fmt.Sprintf("the copy of %s is at position %d, and that of this node at %d", successor, most, has)
+	}
+	return successor, successor + " was in contact with the last master more recently"
+}
+
+// Promote begins a timeline at the position of this copy.
+func (t *Tracker) Promote(term uint64) {
+	c := &t.own
+	c.Latest = Timeline{ID: max(term, c.Latest.ID+1), Parent: c.Latest.ID, Base: c.share(c.Latest), End: c.Position}
+	c.On, c.Standby, t.due, t.next, t.present = c.Latest.ID, false, 0, 0, ""
+}
+
+// Demote makes the copy a standby's again. Its position is unknown until the next measurement.
+func (t *Tracker) Demote() { t.own.Standby, t.own.Ready = true, false }

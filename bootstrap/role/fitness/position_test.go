@@ -1,0 +1,179 @@
+package fitness_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
+)
+
+// replica is a node with a warm program.
+type replica struct {
+	*fitness.Tracker
+	position uint64
+	down     bool
+}
+
+type replicas struct {
+	nodes []*replica
+	// master is nil if no program is promoted.
+	master *replica
+	term   uint64
+	now    time.Duration
+	maxLag uint64
+}
+
+func newReplicas(measured bool, maxLag uint64) *replicas {
+	c := &replicas{maxLag: maxLag}
+	for range 3 {
+		c.nodes = append(c.nodes, &replica{Tracker: fitness.NewTracker(fitness.Record{}, measured, maxLag)})
+	}
+	return c
+}
+
+func (c *replicas) peers(of *replica) (peers []fitness.Peer) {
+	for i, n := range c.nodes {
+		if n != of && !n.down {
+			peers = append(peers, fitness.Peer{
+				Node: strconv.Itoa(i), Alive: true, Leads: n == c.master, Eligible: n.Obstacle(false) == "", Report: fitness.Report{Copy: n.Copy()},
+			})
+		}
+	}
+	return peers
+}
+
+// measure lets each running node measure twice, so that all have received the others' results.
+func (c *replicas) measure() {
+	c.now += 2 * time.Second
+	for _, n := range slices.Repeat(c.nodes, 2) {
+		if n.down {
+			continue
+		}
+		if n.Learn(c.now, c.peers(n)); !n.Copy().Measured {
+			n.position = n.Presence(c.peers(n))
+		}
+		n.Measured(c.term, n.position)
+	}
+}
+
+// crash stops nodes, which keep only their records.
+func (c *replicas) crash(nodes ...*replica) {
+	for _, n := range nodes {
+		n.down, n.Tracker = true, fitness.NewTracker(n.Copy().Record, n.Copy().Measured, c.maxLag)
+		if n == c.master {
+			c.master = nil
+		}
+	}
+}
+
+// elect elects a node, and then each successor that is named. It returns the reason if no copy is promoted.
+func (c *replicas) elect(n *replica) string {
+	c.term++
+	c.measure()
+	successor, reason := n.Decide(c.peers(n))
+	if i, err := strconv.Atoi(successor); err == nil {
+		return c.elect(c.nodes[i])
+	}
+	if reason == "" {
+		n.Promote(c.term)
+		c.master = n
+		c.measure()
+	}
+	return reason
+}
+
+// TestSimulatePositions writes, replicates and crashes at random. While a majority runs, a copy is promoted exactly if it has all that a
+// master has reported, and no running copy is fresher.
+func TestSimulatePositions(t *testing.T) {
+	promoted, refused := 0, 0
+	for seed := range uint64(300) {
+		random, c, reported := rand.New(rand.NewPCG(seed, 2)), newReplicas(true, 0), uint64(0)
+		for range 200 {
+			n := c.nodes[random.IntN(3)]
+			switch event := random.IntN(20); {
+			case n.down:
+				n.down = event > 10
+			case event == 0:
+				c.crash(c.nodes...)
+			case event < 3:
+				c.crash(n)
+			case len(c.peers(n)) == 0:
+			case c.master == n:
+				n.position += 1 + random.Uint64N(9)
+				reported = n.position
+				c.measure()
+			case c.master != nil:
+				n.position = min(c.master.position, n.position+random.Uint64N(30))
+			default:
+				reason := c.elect(n)
+				exists := slices.ContainsFunc(c.nodes, func(n *replica) bool { return !n.down && n.position == reported })
+				if exists != (reason == "") || exists && c.master.position != reported {
+					t.Fatalf("seed %d: position %d was reported; master %+v, reason %q", seed, reported, c.master, reason)
+				}
+				if exists {
+					promoted++
+				} else {
+					refused++
+				}
+			}
+		}
+	}
+	if min(promoted, refused) < 100 {
+		t.Errorf("only %d promotions and %d refusals were tested", promoted, refused)
+	}
+}
+
+func TestWritesOfAReplacedMasterDoNotCount(t *testing.T) {
+	c := newReplicas(true, 0)
+	a, b := c.nodes[0], c.nodes[1]
+	c.elect(a)
+	a.position, b.position = 250, 200
+	c.crash(a)
+	c.elect(b)
+	b.position = 210
+	c.measure()
+	c.crash(b)
+	a.down, b.down = false, false
+	if reason := c.elect(a); c.master != b {
+		t.Errorf("master %+v, reason %q", c.master, reason)
+	}
+}
+
+func TestMaxLag(t *testing.T) {
+	for maxLag, refused := range map[uint64]bool{49: true, 50: false} {
+		c := newReplicas(true, maxLag)
+		a, b := c.nodes[0], c.nodes[1]
+		c.elect(a)
+		a.position, b.position = 250, 200
+		if c.measure(); b.Obstacle(true) != "" {
+			t.Errorf("limit %d: no time to catch up: %s", maxLag, b.Obstacle(true))
+		}
+		for c.now < 3*fitness.CatchUp {
+			c.measure()
+		}
+		if got := b.Obstacle(true); strings.Contains(got, "check the replication") != refused {
+			t.Errorf("limit %d: obstacle %q", maxLag, got)
+		}
+		c.crash(a)
+		if got := c.elect(b); strings.HasSuffix(got, "max.lag=50") != refused || (c.master == nil) != refused {
+			t.Errorf("limit %d: reason %q", maxLag, got)
+		}
+	}
+}
+
+func TestMostRecentNodeIsPreferred(t *testing.T) {
+	c := newReplicas(false, 0)
+	early, late := c.nodes[1], c.nodes[2]
+	c.elect(c.nodes[0])
+	c.crash(early)
+	c.measure()
+	c.crash(c.nodes...)
+	early.down, late.down = false, false
+	if reason := c.elect(early); c.master != late {
+		t.Errorf("master %+v, reason %q", c.master, reason)
+	}
+}

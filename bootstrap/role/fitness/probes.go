@@ -1,0 +1,143 @@
+package fitness
+
+import (
+	"hash/crc32"
+	"slices"
+	"time"
+)
+
+// Timeout is how long a probe may take before it has failed.
+const Timeout = 4 * time.Second
+
+const (
+	// localPause is the time between two probes of a disk, folder or link.
+	localPause = 3 * time.Second
+	// unreachablePause is the time until an unreachable server is probed again, unless a master asks earlier.
+	unreachablePause = time.Minute
+	// slowMemory is how long a slow probe keeps a node from counting as better. On an overloaded machine some probes are quick by chance.
+	slowMemory = 15 * time.Second
+	// maxListed bounds each list of Findings, so that a heartbeat fits into one packet.
+	maxListed = 16
+)
+
+// Probe describes something that the work needs.
+type Probe struct {
+	// Name is the same on all nodes, and fits into a sentence: "the data disk".
+	Name string
+	// Server is set if the probe may log in to a server. It runs only on demand, and its failure moves the role only while Workflow is
+	// stalled, or any workflow if that is empty.
+	Server   bool
+	Workflow string
+	// Quick is how long the probe takes at most on a healthy node.
+	Quick time.Duration
+}
+
+// Result is the outcome of one run of a probe.
+type Result struct {
+	Began, Ended time.Duration
+	// Fault is empty after a success. Refused is set if a server was reached, so that a repeat might lock an account.
+	Fault   string
+	Refused bool
+}
+
+func (r *Result) timedOut() bool { return r.Ended-r.Began >= Timeout }
+
+// Findings are a node's report of its probes, which are identified by the checksums of their names.
+type Findings struct {
+	// Asks identifies the master's current inquiry. Answers is the last inquiry for which a standby has repeated its probes.
+	Asks    uint64 `json:"asks,omitempty"`
+	Answers uint64 `json:"answers,omitempty"`
+	// Failed and Slow are the probes that this node does not pass, and does not pass reliably.
+	Failed []uint32 `json:"failed,omitempty"`
+	Slow   []uint32 `json:"slow,omitempty"`
+	// Declines is set if the role must not move to this node: it has recently left as unfit, or a list is incomplete.
+	Declines bool `json:"declines,omitempty"`
+}
+
+func (f *Findings) passes(p *probeState) bool {
+	return !slices.Contains(f.Failed, p.key) && !slices.Contains(f.Slow, p.key)
+}
+
+// probeState is a probe with its last result.
+type probeState struct {
+	Probe
+	Result
+	key     uint32
+	running bool
+	// failures counts the consecutive ones.
+	failures int
+	// A run that exceeds Quick sets slowUntil, and one that takes a good part of the timeout sets verySlowUntil.
+	slowUntil, verySlowUntil time.Duration
+	// wanted asks for a run that begins at this time or later.
+	wanted time.Duration
+}
+
+// request asks for a current result. A refusal stays current until the regular connection test replaces it.
+func (p *probeState) request(since time.Duration) (available bool) {
+	if !p.Refused {
+		p.wanted = max(p.wanted, since)
+	}
+	return p.Refused || p.Began >= since
+}
+
+func (p *probeState) due(now time.Duration) bool {
+	switch {
+	case p.running:
+		return false
+	case p.Began < p.wanted:
+		return true
+	case p.Server:
+		return p.Fault != "" && !p.Refused && now >= p.Ended+unreachablePause
+	}
+	return p.Ended == 0 || now >= p.Ended+localPause
+}
+
+// needed reports whether a failure of the probe would explain why work is not done.
+func (p *probeState) needed(stalled []string) bool {
+	return !p.Server || slices.Contains(stalled, p.Workflow) || p.Workflow == "" && len(stalled) > 0
+}
+
+// probeTable schedules the probes of a node.
+type probeTable []*probeState
+
+func keyOf(name string) uint32 { return crc32.ChecksumIEEE([]byte(name)) }
+
+// find returns nil for an unknown key.
+func (t probeTable) find(key uint32) *probeState {
+	if i := slices.IndexFunc(t, func(p *probeState) bool { return p.key == key }); i >= 0 {
+		return t[i]
+	}
+	return nil
+}
+
+// start returns the probes to run now. Servers limit the sessions of an account, so they are probed one at a time, the latest request first.
+func (t probeTable) start(now time.Duration) (names []string) {
+	var server *probeState
+	for _, p := range t {
+		switch {
+		case !p.due(now):
+		case !p.Server:
+			p.running, names = true, append(names, p.Name)
+		case server == nil || p.wanted > server.wanted:
+			server = p
+		}
+	}
+	if server != nil && !slices.ContainsFunc(t, func(p *probeState) bool { return p.Server && p.running }) {
+		server.running, names = true, append(names, server.Name)
+	}
+	return names
+}
+
+func (t probeTable) findings(now time.Duration) (f Findings) {
+	for _, p := range t {
+		if p.Fault != "" {
+			f.Failed = append(f.Failed, p.key)
+		} else if now < p.slowUntil {
+			f.Slow = append(f.Slow, p.key)
+		}
+	}
+	if max(len(f.Failed), len(f.Slow)) > maxListed {
+		return Findings{Declines: true}
+	}
+	return f
+}

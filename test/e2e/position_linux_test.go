@@ -1,0 +1,163 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+)
+
+// warmCopy is a server with a copy of some orders.
+type warmCopy struct {
+	// flags make it the warm program of a node.
+	flags []string
+	port  int
+	// follow makes it replicate from a port of this machine.
+	follow func(port int) error
+	book   func() error
+	count  func() (string, error)
+}
+
+func quotedCommand(command []string, more ...string) string {
+	return `"` + strings.Join(append(command, more...), `" "`) + `"`
+}
+
+func failOrSkip(t *testing.T, err error) {
+	t.Helper()
+	if errors.Is(err, cluster.ErrNotInstalled) {
+		t.Skip(err)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFreshestRedisIsPromoted(t *testing.T) {
+	t.Parallel()
+	binaries(t)
+	var copies []warmCopy
+	for range 3 {
+		r, err := cluster.NewRedis(t.TempDir())
+		failOrSkip(t, err)
+		client, passive := strings.TrimSuffix(r.Ping(), "ping")+"-e ", "replicaof 127.0.0.1 "+strconv.Itoa(r.Port)
+		do := func(args ...string) error { _, err := r.Ask(t.Context(), args...); return err }
+		copies = append(copies, warmCopy{
+			port: r.Port,
+			flags: []string{
+				"-Dworkload.command=" + quotedCommand(r.Command(), "--repl-diskless-sync-delay", "0") + " --" + passive, "-Dworkload.ready=" + client + "ping",
+				"-Dworkload.promote=" + client + "replicaof no one", "-Dworkload.demote=" + client + passive, "-Dworkload.position=" + client + "llen orders",
+			},
+			follow: func(port int) error { return do("replicaof", "127.0.0.1", strconv.Itoa(port)) },
+			book:   func() error { return do("-e", "rpush", "orders", "paid") },
+			count:  func() (string, error) { return r.Ask(t.Context(), "llen", "orders") },
+		})
+	}
+	promotesFreshest(t, copies)
+}
+
+// walPosition is the query of docs/program.md.
+const walPosition = "select case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) " +
+	"else pg_current_wal_flush_lsn() end - '0/0'"
+
+func TestFreshestPostgresIsPromoted(t *testing.T) {
+	t.Parallel()
+	origin := newDatabase(t)
+	var copies []warmCopy
+	for range 3 {
+		p, err := origin.Clone(t.Context())
+		failOrSkip(t, err)
+		do := func(text string) error { _, err := p.SQL(t.Context(), text); return err }
+		passive := []string{"sh", "-c", "touch " + p.Dir + "/standby.signal && exec " + strings.Join(p.Command(), " ")}
+		copies = append(copies, warmCopy{
+			port: p.Port,
+			flags: []string{
+				"-Dworkload.command=" + quotedCommand(passive), "-Dworkload.dir=/", "-Dworkload.ready=" + quotedCommand(p.Client(), "-c", "select"),
+				"-Dworkload.promote=" + quotedCommand(p.Client(), "-c", "select pg_promote()"), "-Dworkload.position=" + quotedCommand(p.Client(), "-c", walPosition),
+				"-Dworkload.demote=SIGINT", "-Dworkload.stop.signal=SIGINT",
+			},
+			follow: func(port int) error {
+				return errors.Join(do(fmt.Sprintf("alter system set primary_conninfo = 'host=127.0.0.1 user=test port=%d'", port)), do("select pg_reload_conf()"))
+			},
+			book:  func() error { return do("create table if not exists orders (); insert into orders default values") },
+			count: func() (string, error) { return p.SQL(t.Context(), "select count(*) from orders") },
+		})
+	}
+	promotesFreshest(t, copies)
+}
+
+// promotesFreshest lets the standby that the election prefers fall behind, and crashes the master. Then it restarts the cluster without
+// the freshest copy.
+func promotesFreshest(t *testing.T, servers []warmCopy) {
+	c := newCluster(t, cluster.Options{Nodes: 3, Properties: map[string]string{"failover.members": "3", "failover.check.timeout": "10s"}})
+	copies := map[*cluster.Node]warmCopy{}
+	start := func(node *cluster.Node) { failOrSkip(t, node.Start(copies[node].flags...)) }
+	for i, node := range c.Nodes {
+		copies[node] = servers[i]
+		start(node)
+	}
+	has := func(node *cluster.Node, want string) {
+		t.Helper()
+		eventually(t, node.ID+" has "+want+" orders", func() error {
+			if got, err := copies[node].count(); got != want {
+				return errors.Join(err, errors.New(got))
+			}
+			return nil
+		})
+	}
+	first := leader(t, c)
+	var fresh, stale *cluster.Node
+	for _, node := range c.Nodes {
+		if node != first {
+			fresh, stale = stale, node
+			eventually(t, "it replicates", func() error { return copies[node].follow(copies[first].port) })
+		}
+	}
+	eventually(t, "an order is booked", copies[first].book)
+	has(stale, "1")
+	failOrSkip(t, copies[stale].follow(copies[stale].port))
+	has(fresh, "1")
+	failOrSkip(t, copies[first].book())
+	has(fresh, "2")
+	has(stale, "1")
+
+	first.Kill()
+	if next := leader(t, c); next != fresh {
+		t.Fatalf("%s was promoted, and %s has more", next.ID, fresh.ID)
+	}
+	eventually(t, "the new master books an order", copies[fresh].book)
+	eventually(t, "the standby has saved a position of the new master", func() error {
+		var saved struct {
+			Latest struct{ Parent, Base, End uint64 }
+		}
+		text, err := os.ReadFile(filepath.Join(stale.Dir, "data", "program.position"))
+		if err = errors.Join(err, json.Unmarshal(text, &saved)); err == nil && (saved.Latest.Parent == 0 || saved.Latest.End == saved.Latest.Base) {
+			err = errors.New(string(text))
+		}
+		return err
+	})
+
+	stale.Kill()
+	fresh.Kill()
+	start(first)
+	start(stale)
+	for _, node := range []*cluster.Node{first, stale} {
+		eventually(t, node.ID+" waits for an operator", func() error {
+			status, err := node.Status(t.Context())
+			if err == nil && !strings.Contains(status.GetElection().GetObstacle(), "start a node with a fresher copy") {
+				err = errors.New(status.GetReason())
+			}
+			return err
+		})
+	}
+	start(fresh)
+	if next := leader(t, c); next != fresh {
+		t.Fatalf("%s was promoted after the restart, and %s has more", next.ID, fresh.ID)
+	}
+	has(fresh, "3")
+}
