@@ -41,6 +41,8 @@ type Config struct {
 	// MinInSync is the number of in-sync standbys below which the Alone policy applies.
 	MinInSync int
 	Alone     AlonePolicy
+	// ShedSlow excludes a standby that is much slower than the others, as long as MinInSync standbys remain, and at least one.
+	ShedSlow bool
 	// SealTimeout is how long a new master waits for each peer to report its log position.
 	SealTimeout time.Duration
 	// Backlog is how many bytes of changes the slowest in-sync standby may leave unacknowledged before Commit blocks. For a joining standby
@@ -58,7 +60,7 @@ func ConfigFrom(v property.Values) Config {
 		Mode: Mode(v.String("cachesync.mode")), LagTimeout: v.Duration("cachesync.lag.timeout"),
 		AloneAfter: v.Duration("cachesync.alone.after"), MinInSync: v.Int("cachesync.min.insync"), Alone: AlonePolicy(v.String("cachesync.alone")),
 		Limits:      ledger.Limits{DedupeCount: v.Int("cachesync.dedupe.count"), DedupeTime: v.Duration("cachesync.dedupe.time")},
-		SealTimeout: 500 * time.Millisecond, Backlog: 64 << 20, MessageBytes: 1 << 20,
+		SealTimeout: 500 * time.Millisecond, Backlog: 64 << 20, MessageBytes: 1 << 20, ShedSlow: v.Bool("failover.fitness"),
 	}
 }
 

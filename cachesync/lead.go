@@ -31,6 +31,8 @@ type masterState struct {
 	returned  returned
 	exchange  *exchange // nil if this node keeps its table
 	refused   error     // a *RefusedError if a higher term has ended this one
+	// lostMaster is the previous master if the seal does not need its answer; see lostMasterLocked. It does not change.
+	lostMaster string
 }
 
 // stage is the phase of a term that this node leads.
@@ -160,11 +162,13 @@ func (r *Replicator) beginTerm(term cluster.Term) (*masterState, []*link, error)
 	r.endTermLocked()
 	r.promise.Term, r.refusedBy = term, cluster.Term{}
 	r.journal.promisedLocked(r.promise)
+	lost := r.lostMasterLocked()
 	r.following = following{}
 	r.adopted.take() // undelivered messages are in the table too, so Lead returns them
 	r.elsewhere.take()
 	g := &masterState{term: term, stage: promising, opened: make(chan struct{}), links: make(map[string]*link), sets: inSyncSets{offered: r.promise.Record}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.lostMaster = lost
 	r.masterState = g
 	g.sets.recorder = newQuorumRecorder(r, g)
 	r.publishLocked()
@@ -176,6 +180,16 @@ func (r *Replicator) beginTerm(term cluster.Term) (*masterState, []*link, error)
 	}
 	g.stage = sealing
 	return g, r.linkUpLocked(), nil
+}
+
+// lostMasterLocked returns the master that this node has followed, if that has fallen silent instead of ending its stream, and this node
+// has all its commits. Otherwise it returns "".
+func (r *Replicator) lostMasterLocked() string {
+	now := r.now()
+	if r.config.Mode == Sync && r.inSyncLocked(now) && (r.following.session != nil || !r.inContactLocked(now)) {
+		return r.following.master
+	}
+	return ""
 }
 
 // linkUpLocked gives every known peer a link, and returns the new ones.

@@ -25,6 +25,7 @@ var (
 	errBadAck    = errors.New("acknowledges what was never sent")
 	errBehind    = errors.New("it came back with less than it had")
 	errOutrun    = errors.New("more is written than it takes")
+	errDrags     = errors.New("much slower than the other standbys")
 	errSlow      = errors.New("behind for longer than cachesync.lag.timeout")
 )
 
@@ -48,6 +49,7 @@ type link struct {
 	set      setKnowledge
 	progress logProgress
 	pulse    pulse
+	drag     drag
 	underway underway
 	stalls   largeStalls
 	snapshot *ledger.Snapshot // nil unless a snapshot has yet to be sent
@@ -67,11 +69,18 @@ type lane struct {
 	closing bool
 }
 
+// lostMasterShare divides the seal timeout for masterState.lostMaster. The election has already waited for that node.
+const lostMasterShare = 25
+
 func newLink(r *Replicator, g *masterState, peer string) *link {
+	timeout := r.config.SealTimeout
+	if peer == g.lostMaster {
+		timeout /= lostMasterShare
+	}
 	return &link{
 		r: r, masterState: g, peer: peer,
 		wake:  make(chan struct{}, 1),
-		first: firstAttempt{answer: make(chan Answer, 1), settled: make(chan struct{})},
+		first: firstAttempt{timeout: timeout, answer: make(chan Answer, 1), settled: make(chan struct{})},
 		pulse: pulse{partedAt: time.Now()},
 	}
 }
@@ -97,7 +106,7 @@ func (k *link) run() {
 		begun := time.Now()
 		connected, err := k.runStream()
 		if k.first.fail() && errors.Is(err, errNoAnswer) {
-			k.r.log.Warn("mirror: a peer does not answer, the term is sealed without it", "peer", k.peer, "waited", k.r.config.SealTimeout)
+			k.r.log.Warn("mirror: a peer does not answer, the term is sealed without it", "peer", k.peer, "waited", k.first.timeout)
 		}
 		k.first.settle()
 		if k.masterState.ctx.Err() != nil || !k.retryAfter(err) {
@@ -159,7 +168,7 @@ func (k *link) runStream() (connected bool, err error) {
 	defer cancel(nil)
 	timeout := k.r.config.LagTimeout
 	if !k.first.over {
-		timeout = k.r.config.SealTimeout
+		timeout = k.first.timeout
 	}
 	timer := time.AfterFunc(timeout, func() { cancel(errNoAnswer) })
 	hello := Hello{Node: k.r.config.NodeID, Term: k.masterState.term}

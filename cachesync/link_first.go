@@ -1,10 +1,15 @@
 package cachesync
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // firstAttempt is the part of a link that reports the outcome of the first connection to Lead. Lead waits for answer before it seals the
 // earlier terms, and for settled before it returns.
 type firstAttempt struct {
+	// timeout is how long the peer may take to answer.
+	timeout time.Duration
 	// answer gets the peer's answer to the first hello, or is closed if there is none.
 	answer chan Answer
 	// over is set once answer has its value or is closed. Only the link's goroutine uses it.

@@ -274,6 +274,13 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	if !k.underway.idle() {
 		k.pulse.awaitAnswer(now)
 	}
+	if config.ShedSlow && config.Mode == Sync && answered.bytes > 0 {
+		others, _ := k.othersLocked(now)
+		k.drag.acknowledge(now, k.pulse.roundTrip, others)
+	}
+	if k.dragsLocked(now) {
+		k.set.cancelJoin()
+	}
 	k.progress.position = position
 	if !k.stream.ready {
 		k.wakeUp() // sendSnapshot or attend may wait for room in the window
@@ -281,7 +288,7 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	review := k.set.acknowledge(answered, g.term, k.pulse.staleReportExpires(now, reportLifetime(*config)))
 	if ours && !k.stream.closing && k.progress.acknowledge(position.Index) {
 		nearlyCaughtUp := k.progress.kept(&g.log) <= config.MessageBytes // one batch would bring it up to date
-		if !k.set.joining && nearlyCaughtUp && k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) {
+		if !k.set.joining && nearlyCaughtUp && k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) && !k.dragsLocked(now) {
 			// From here on commits wait for the standby, so that it cannot fall behind again.
 			k.set.joining, k.pulse.slowFrom, review = true, time.Time{}, true
 			k.progress.keep = config.Backlog

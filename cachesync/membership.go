@@ -26,8 +26,31 @@ func (k *link) whyLostLocked(now time.Time) error {
 		return errSilent
 	case k.pulse.slow():
 		return errSlow
+	case k.dragsLocked(now):
+		return errDrags
 	}
 	return nil
+}
+
+// dragsLocked reports whether the standby should stay out of the in-sync set because the others are much faster.
+func (k *link) dragsLocked(now time.Time) bool {
+	if !k.drag.drags(now) {
+		return false
+	}
+	_, enough := k.othersLocked(now)
+	return enough
+}
+
+// othersLocked returns how long the fastest of the other healthy members took for its last change, and whether there are enough of them to
+// continue without this standby.
+func (k *link) othersLocked(now time.Time) (took time.Duration, enough bool) {
+	took, count := k.r.config.LagTimeout, 0
+	for _, o := range k.masterState.links {
+		if o != k && o.countedOnLocked(now) && !o.overdueLocked(now) && !o.pulse.slow() && !o.drag.drags(now) {
+			took, count = min(took, o.drag.took), count+1
+		}
+	}
+	return took, count >= max(1, k.r.config.MinInSync)
 }
 
 // markLocked adds a mark for the current end of the log if any standby is behind it, at most once per every. It drops the marks that all

@@ -135,6 +135,7 @@ func TestFirstStandbysJoinTogether(t *testing.T) {
 	})
 }
 
+// The lost master of a standby that is in sync costs much less.
 func TestSilentPeerCostsTheSealTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := newNetwork(t, 1, nil)
@@ -144,6 +145,11 @@ func TestSilentPeerCostsTheSealTimeout(t *testing.T) {
 		net.cut("a", "b")
 		before := time.Now()
 		lead(t, b, 2)
+		if took := time.Since(before); took > net.config.SealTimeout/10 {
+			t.Errorf("the lost master took %v", took)
+		}
+		before = time.Now()
+		lead(t, b, 3)
 		if took := time.Since(before); took != net.config.SealTimeout {
 			t.Errorf("took %v", took)
 		}
