@@ -426,7 +426,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"test/e2e/connectors"},
-		ours:     []string{"test/e2e/cluster", "proto/gen/...", "internal/freeport", "internal/testserver"},
+		ours:     []string{"test/e2e/cluster", "test/e2e/compat/released", "proto/gen/...", "internal/freeport", "internal/testserver"},
 		anyThird: true,
 		why:      "it drives the binary from outside, and counts with the client library of each server",
 	},

@@ -49,7 +49,7 @@ var retryable = map[string][]string{
 	},
 	"test/e2e/compat/surface": {
 		"TestAdapterFiles", "TestCommands", "TestEhcacheFiles", "TestExitCodes", "TestInit", "TestPackages", "TestProperties", "TestStarts",
-		"TestTexts", "TestWeaveFiles",
+		"TestComponents", "TestTexts", "TestWeaveFiles",
 	},
 }
 

@@ -21,6 +21,8 @@ import (
 type count struct {
 	// Cluster has the adapter file, whose workflow must leave the content as it is. Nodes is 2 by default.
 	Cluster cluster.Options
+	// FirstNode, if set, is what the first node runs instead of the working tree.
+	FirstNode *cluster.Binaries
 	// Put adds messages to the source, each exactly once. It must not go through Proxy, and is not called while the server restarts.
 	Put func(ctx context.Context, contents []string) error
 	// Received returns all that the receiver has, repeats included. It must not go through Proxy. After an error it is called again.
@@ -114,6 +116,9 @@ func (c count) run(t *testing.T) tally {
 	t.Helper()
 	c.Cluster.Nodes = cmp.Or(c.Cluster.Nodes, 2)
 	r := &countRun{count: c, t: t, nodes: newCluster(t, c.Cluster), random: rand.New(rand.NewPCG(*seedFlag, 0))}
+	if c.FirstNode != nil {
+		must(t, r.nodes.Nodes[0].Install(*c.FirstNode))
+	}
 	must(t, r.nodes.Start())
 	faults := slices.Repeat(c.faults(), *roundsFlag)
 	r.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
@@ -171,6 +176,9 @@ func (r *countRun) inject(f fault, n int) {
 	finish := r.feed(n, 1+r.random.IntN(n/2+1))
 	switch f {
 	case killMaster:
+		if r.FirstNode != nil { // The other version must find work in progress.
+			r.awaitMoreThan(r.sent - n)
+		}
 		master.Kill()
 		finish()
 		r.awaitAll()
@@ -222,6 +230,16 @@ func (r *countRun) feed(n, few int) (finish func()) {
 }
 
 func (r *countRun) put(n int) { r.feed(n, n)() }
+
+func (r *countRun) awaitMoreThan(n int) {
+	eventually(r.t, "another message arrives", func() error {
+		arrivals, err := r.Received(r.t.Context())
+		if err == nil && len(arrivals) <= n {
+			err = fmt.Errorf("only %d have arrived", len(arrivals))
+		}
+		return err
+	})
+}
 
 // awaitAll fails only if no message arrives for as long as patience, so a large count passes on a slow machine.
 func (r *countRun) awaitAll() tally {

@@ -16,10 +16,13 @@ import (
 var offered = map[string][]string{
 	"0.1.0": {"./plugins/contract/...", "./profiler/..."},
 	"0.2.0": {"./plugins/lease/elector", "./failover/...", "./cachesync/..."},
+	"0.3.0": {"./plugins/component/...", "./bootstrap/app"},
 }
 
-// intendedChanges are findings of TestAPI and TestUses that break nobody, or that the upgrade notes announce, each with its reason.
-var intendedChanges = map[string]string{}
+// intendedChanges are findings of TestAPI and TestUses that break nobody, each with its reason.
+var intendedChanges = map[string]string{
+	module + "/plugins/component: FormatNewest: value changed from 2 to 3": "it names the newest format version",
+}
 
 // apiOf returns the import paths of the packages that a release offers.
 func apiOf(t *testing.T, old released.Build) []string {
@@ -70,14 +73,20 @@ var goBlock = regexp.MustCompile("(?s)```go[^\n]*\n(package .*?)```")
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	released.Each(t, func(t *testing.T, old, current released.Build) {
-		page := "plugins/README.md"
+		pages := []string{"plugins/README.md"}
 		examples := []string{"plugins/contract/example/*.go", "plugins/contract/contracttest/badagent/*.go"}
 		if old.Since("0.2.0") {
-			page, examples = "docs/plugins.md", append(examples, "plugins/lease/elector/example_test.go")
+			pages, examples = []string{"docs/plugins.md"}, append(examples, "plugins/lease/elector/example_test.go")
 		}
-		programs := map[string][]string{page: nil}
-		for _, block := range goBlock.FindAllStringSubmatch(read(t, filepath.Join(old.Source, page)), -1) {
-			programs[page] = append(programs[page], block[1])
+		if old.Since("0.3.0") {
+			pages = append(pages, "docs/custom-components.md")
+		}
+		programs := map[string][]string{}
+		for _, page := range pages {
+			programs[page] = nil
+			for _, block := range goBlock.FindAllStringSubmatch(read(t, filepath.Join(old.Source, page)), -1) {
+				programs[page] = append(programs[page], block[1])
+			}
 		}
 		for _, pattern := range examples {
 			files, err := filepath.Glob(filepath.Join(old.Source, pattern))

@@ -34,7 +34,7 @@ func (r Release) build() (Build, error) {
 		if err := r.extract(top, source); err != nil {
 			return Build{}, err
 		}
-		if err := Make(source, "dist", "VERSION="+r.Version); err != nil {
+		if err := Make(source, "dist", "VERSION="+r.Version, "GOGC=400"); err != nil {
 			return Build{}, fmt.Errorf("build of %s: %w", r.Version, err)
 		}
 	}

@@ -50,7 +50,7 @@ func Of(tb testing.TB, what, text string, words bool) (items []string) {
 			for key, inner := range value {
 				below := strings.TrimPrefix(path+"."+key, ".")
 				items = append(items, below)
-				if !mapFields[key] {
+				if !mapFields[key] && key != "health" { // the health in a status depends on the load of the machine
 					visit(below, inner)
 				}
 			}

@@ -50,6 +50,7 @@ func day(t *testing.T, c *tour, paths []string) {
 		}
 	})
 	for _, line := range []string{
+		"health", "components", "test-connection", "history", "history show DELIVERED --payload", "history resend DELIVERED", "history erase --id DELIVERED",
 		"pause", "resume", "reload", "workflow stop failing", "workflow start failing", "failed retry FAILED", "failed drop FAILED", "plugins restart metrics",
 		"members replace STANDBY STANDBY", "inflight release FLIGHT", "test ../tests.yaml", "handover STANDBY --timeout 1s",
 	} {

@@ -154,7 +154,7 @@ var (
 	narrowing   = regexp.MustCompile(`^<(include|exclude) within="[^%]*/>$`)
 	adapterFile = regexp.MustCompile(`(?s)^(?:\s|#[^\n]*\n)*adapter:.*channels:`)
 	// elsewhere is an address that is not this machine's. What has one is left out: not even a check shall look for it.
-	elsewhere = regexp.MustCompile(`://(?:[^/@\s]*@)?(?:[^l1\[/\s]|1[^2]|l[^o])`)
+	elsewhere = regexp.MustCompile(`://(?:[^/@\s]*@)?(?:[^l1\[/\s]|1[^2]|l[^o])|\b(s3|brokers):`)
 )
 
 // add takes what a text has: a weave file, an adapter file, properties.

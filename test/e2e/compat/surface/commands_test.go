@@ -23,7 +23,7 @@ type command struct {
 type flag struct{ name, letter, kind string }
 
 var (
-	flagLine  = regexp.MustCompile(`(?m)^ +(?:-(\w), |    )--([\w-]+)(?: (\w+))?  `)
+	flagLine  = regexp.MustCompile(`(?m)^ +(?:-(\w), |    )--([\w-]+)(?: ([\w=]+))?  `)
 	childLine = regexp.MustCompile(`(?m)^  ([\w-]+) +\S`)
 	usageLine = regexp.MustCompile(`(?m)^  bootstrap (.*)$`)
 )
@@ -68,15 +68,15 @@ func commandsOf(t *testing.T, build released.Build) []command {
 	return all
 }
 
-// samples are values for the kinds of flags. A kind that is missing here gets a word.
-var samples = map[string]string{"duration": "3s", "format": "json", "int": "3"}
+// samples are values for the kinds of flags. A kind that is missing here gets a number, which is also a valid text.
+var samples = map[string]string{"duration": "3s", "format": "json", "time": "2h"}
 
 // arguments are ways to give a command's flags: by name and by letter.
 func (c command) arguments() (all [][]string) {
 	for _, f := range c.flags {
 		value := samples[f.kind]
 		if f.kind != "" && value == "" {
-			value = "word"
+			value = "3"
 		}
 		for _, spelled := range []string{"--" + f.name, "-" + f.letter} {
 			switch {

@@ -86,7 +86,9 @@ const plainAdapter = `adapter:
 // fixed are properties that the tests set, because they say where the node's own files are, or what kind of node it is: TestStarts has
 // some of each.
 var fixed = []string{"data.dir", "lib.dir", "adapter.config", "adapterConfigUrl", "interlok.config.url", "profiler.plugin.factory",
-	"com.adaptris.profiler.plugin.factory", "PLUGIN_FACTORY_CLASS", "workload.command", "failover.witness"}
+	"com.adaptris.profiler.plugin.factory", "PLUGIN_FACTORY_CLASS", "workload.command", "failover.witness", "plugin.components",
+	// These name addresses outside of loopback.
+	"worker.join", "failover.floating.address", "notify.smtp.server"}
 
 // TestProperties sets each property to each value that the released version accepts, as far as its tests, examples and pages have
 // any, and compares what the plugins are told: their settings, with defaults, other spellings and paths resolved.

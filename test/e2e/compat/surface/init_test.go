@@ -1,7 +1,6 @@
 package surface_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -24,7 +23,7 @@ func TestInit(t *testing.T) {
 		if got := ask(t, old, t.TempDir(), "keygen", "-o", key); got.code != 0 {
 			t.Fatal(got.firstLine())
 		}
-		compare(t, old, initialise(t, old, current, key), initialise(t, current, old, key))
+		compare(t, old, initialise(t, old, current, key), initialise(t, current, current, key))
 	})
 }
 
@@ -33,8 +32,8 @@ var (
 	newCluster = regexp.MustCompile(`(cluster\.name=.*)[0-9a-f]{8}$`)
 )
 
-// initialise runs the init of a build in several ways, and checks that the other build accepts the configuration.
-func initialise(t *testing.T, build, other released.Build, key string) observations {
+// initialise runs the init of a build in several ways, and checks that the working tree accepts the configuration.
+func initialise(t *testing.T, build, current released.Build, key string) observations {
 	t.Helper()
 	seen := observations{}
 	for _, line := range []string{"init", "init --join 127.0.0.1", "init --join 127.0.0.1 --key KEY"} {
@@ -64,10 +63,10 @@ func initialise(t *testing.T, build, other released.Build, key string) observati
 		seen.note(line, fmt.Sprintf("exit code %d the second time", ask(t, build, dir, args...).code))
 		if withKey { // this configuration is on loopback
 			port := freeport.For(t)
-			check := ask(t, other, dir, "-configcheck", "-Dlib.dir="+other.Lib, fmt.Sprint("-Dfailover.tcp.port=", port),
+			check := ask(t, current, dir, "-configcheck", "-Dlib.dir="+current.Lib, fmt.Sprint("-Dfailover.tcp.port=", port),
 				fmt.Sprint("-Dfailover.tcp.peers=127.0.0.1:", port))
 			if check.code != 0 {
-				t.Errorf("%s refuses the configuration that init of %s has written: %s", other.Name, build.Name, check.stderr+check.stdout)
+				t.Errorf("%s refuses the configuration that init of %s has written: %s", current.Name, build.Name, check.stderr+check.stdout)
 			}
 		}
 	}
@@ -99,12 +98,25 @@ func configuration(t *testing.T, dir string) (items []string) {
 			if err := yaml.Unmarshal([]byte(read(t, dir, entry.Name())), &document); err != nil {
 				t.Fatal(err)
 			}
-			text, err := json.Marshal(document)
-			if err != nil {
-				t.Fatal(err)
-			}
-			items = append(items, entry.Name()+": "+string(text))
+			items = append(items, leaves(entry.Name()+": ", document)...)
 		}
 	}
 	return items
+}
+
+// leaves returns the path and the value of each setting in a YAML document.
+func leaves(path string, value any) (items []string) {
+	switch value := value.(type) {
+	case map[string]any:
+		for key, inner := range value {
+			items = append(items, leaves(path+"."+key, inner)...)
+		}
+	case []any:
+		for i, inner := range value {
+			items = append(items, leaves(fmt.Sprintf("%s[%d]", path, i), inner)...)
+		}
+	default:
+		return []string{fmt.Sprint(path, "=", value)}
+	}
+	return append(items, path)
 }

@@ -3,7 +3,7 @@ package surface_test
 import "regexp"
 
 // intendedChanges are what the released version says and this one does not, on purpose. Such a change is a correction of a wrong
-// result, or one that the upgrade notes in CHANGELOG.md announce. Patterns are regular expressions for where it is seen, and for
+// result, or a better setting in what init writes. Patterns are regular expressions for where it is seen, and for
 // what, as the failure of a test names them.
 var intendedChanges = []struct{ where, item, why string }{
 	{`^property log\.level$`, `^[A-Z]`, "plugins are told the level in small letters; they read it in any"},

@@ -20,6 +20,9 @@ import (
 
 const operatorToken = "0123456789abcdef0123456789abcdef"
 
+// notInTour are the paths that need a workflow on all nodes.
+var notInTour = []string{"/sharing", "/worker"}
+
 // TestPageRoutes sends the requests of the web page, and of scripts with a token, to a standby of each version. It compares the status
 // codes, the content types and the JSON.
 func TestPageRoutes(t *testing.T) {
@@ -37,7 +40,7 @@ func TestPageRoutes(t *testing.T) {
 		paths := routesOf(t, old)
 		want, got := newTour(t, old, settings), newTour(t, current, settings)
 		operate(t, want, paths)
-		for _, path := range paths {
+		for _, path := range without(paths, notInTour) {
 			if !slices.ContainsFunc(slices.Collect(maps.Keys(want.observations)), func(where string) bool {
 				return regexp.MustCompile(`^\w+ `+path+`[ ?]`).MatchString(where) && slices.Contains(want.observations[where], "status 200")
 			}) {
@@ -62,7 +65,8 @@ func operate(t *testing.T, c *tour, paths []string) {
 		t.Fatal(err)
 	}
 	browser := &http.Client{Jar: jar}
-	values := strings.NewReplacer("TOKEN", operatorToken, "FAILED", stand["FAILED"], "FLIGHT", stand["FLIGHT"], "STANDBY", standby.ID)
+	values := strings.NewReplacer("TOKEN", operatorToken, "FAILED", stand["FAILED"], "FLIGHT", stand["FLIGHT"], "STANDBY", standby.ID,
+		"DELIVERED", stand["DELIVERED"])
 	send := func(who, token string, lines ...string) {
 		t.Helper()
 		for _, line := range lines {
@@ -75,6 +79,11 @@ func operate(t *testing.T, c *tour, paths []string) {
 	send("with a session", "", `POST /login {"token": "TOKEN"}`, `GET /login`, `GET /failed/show?id=FAILED`, `GET /inflight/show?id=FLIGHT`,
 		`POST /pause {}`, `POST /resume {}`, `POST /logout {}`)
 	send("after the logout", "", `POST /resume {}`)
+	if slices.Contains(paths, "/history") {
+		send("with a token", operatorToken, `GET /history?key=text=hello`, `GET /history/show?id=DELIVERED&payload=true`,
+			`POST /history/resend {"messageId": "DELIVERED"}`, `POST /history/erase {"messageId": "DELIVERED"}`, `GET /failed/list?match=refused`,
+			`POST /failed/edit {"messageId": "FAILED", "content": "aGk="}`, `POST /failed/retry-batch {"messageIds": ["FAILED"]}`)
+	}
 	send("with a token", operatorToken, `GET /failed/show?id=unknown`, `POST /workflow/stop {"id": "failing"}`, `POST /workflow/start {"id": "failing"}`,
 		`POST /failed/retry {"messageId": "FAILED"}`, `POST /failed/drop {"messageId": "FAILED"}`,
 		`POST /handover {"to": "STANDBY", "timeoutNanos": "1000000000"}`)
@@ -87,7 +96,7 @@ func operate(t *testing.T, c *tour, paths []string) {
 	}
 }
 
-var route = regexp.MustCompile(`^(?:GET |POST )?(/[a-z][a-z/]*)$`)
+var route = regexp.MustCompile(`^(?:GET |POST )?(/[a-z][a-z/-]*)$`)
 
 // routesOf returns the paths that a release serves at management.listen, as its source names them.
 func routesOf(t *testing.T, old released.Build) (paths []string) {
@@ -118,9 +127,9 @@ func (c *tour) routes(t *testing.T, node *cluster.Node, role string, paths []str
 	for _, path := range paths {
 		for _, query := range []string{"", "?of=cluster"} {
 			got := request(t, http.DefaultClient, http.MethodGet, "http://"+c.http[node]+path+query, "", "")
-			if got.code != http.StatusNotFound && got.code != http.StatusMethodNotAllowed { // these may get a meaning later
+			if !slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed}, got.code) { // these may get a meaning later
 				// The words in a list of takeovers or messages depend on what has happened.
-				words := !slices.Contains([]string{"/takeovers", "/failed", "/inflight"}, path)
+				words := !slices.Contains([]string{"/takeovers", "/failed", "/inflight", "/history"}, path)
 				c.noteResponse(t, fmt.Sprintf("GET %s%s on the %s", path, query, role), got, words)
 			}
 		}

@@ -28,6 +28,7 @@ const tourAdapter = `adapter:
       workflows:
         - id: in-to-out
           metrics: {slice: 10s, slices: 10}
+          HISTORY
           consumer: {fs: {directory: DIR/in, poll: 20ms, quiet: 0}}
           services: [{id: wrap, mapping: root.content = content().string()}]
           producer: {fs: {directory: DIR/out, journal: data/journal.log}}
@@ -71,9 +72,13 @@ func newTour(t *testing.T, build released.Build, more map[string]string) *tour {
 	dir := folder(t, map[string]string{"tests.yaml": tourTests})
 	settings := map[string]string{"failover.members": "2", "log.level": "trace"}
 	maps.Copy(settings, more)
+	history := ""
+	if build.Since("0.3.0") {
+		history = "history: payloads\n          track: {text: content().string()}"
+	}
 	c, err := cluster.New(cluster.Options{
-		Nodes: 2, Dir: dir, Binaries: build.Binaries, Adapter: strings.ReplaceAll(tourAdapter, "DIR", filepath.ToSlash(dir)),
-		Properties: settings,
+		Nodes: 2, Dir: dir, Binaries: build.Binaries, Properties: settings,
+		Adapter: strings.NewReplacer("DIR", filepath.ToSlash(dir), "HISTORY", history).Replace(tourAdapter),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -205,11 +210,16 @@ func (c *tour) fill(t *testing.T) (master, standby *cluster.Node, stand map[stri
 		}
 	}
 	c.until(t, master, "status", `"produced": "(1)"`)
-	return master, standby, map[string]string{
+	stand = map[string]string{
 		"FAILED":  c.until(t, master, "failed list", `"messageId": "([^"]+)"`),
 		"FLIGHT":  c.until(t, master, "inflight list", `"messageId": "([^"]+)"[^}]*"workflow": "slow"`),
 		"STANDBY": standby.ID, "MASTER": master.ID,
 	}
+	if c.build.Since("0.3.0") {
+		c.until(t, master, "health", `"code": "(failed)`)
+		stand["DELIVERED"] = c.until(t, master, "history --outcome delivered", `"messageId": "([^"]+)"`)
+	}
+	return master, standby, stand
 }
 
 var (

@@ -1,0 +1,51 @@
+//go:build unix
+
+package connectors_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
+)
+
+// besideRelease counts with one node of a release and one of the working tree. Each takes over from the other after a crash.
+func (c count) besideRelease(t *testing.T, old released.Build) tally {
+	t.Helper()
+	c.FirstNode, c.Faults = &old.Binaries, []fault{killMaster, killMaster}
+	return c.run(t)
+}
+
+// TestReleaseKafka checks that each version continues from the state topic and the committed offsets of the other.
+func TestReleaseKafka(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartKafka(t, 1)
+	released.EachSince(t, "0.3.0", func(t *testing.T, old, _ released.Build) {
+		topics := newKafkaTopics(t, server, old.Name)
+		topics.checkOrder(topics.count(topics.adapter("pool: 8", "", "")).besideRelease(t, old))
+	})
+}
+
+// claimsAdapter has a slow step, so that a crash leaves claimed files on the server.
+const claimsAdapter = `adapter:
+  id: claims
+  channels:
+    - workflows:
+        - pool: 8
+          consumer: {sftp: {%[1]s, directory: %[2]q, poll: 20ms, quiet: 0s}}
+          services: [sleep: {duration: 50ms}]
+          producer: {sftp: {%[1]s, directory: %[3]q}}
+`
+
+// TestReleaseClaims checks that each version resumes the files that the other has claimed on a server.
+func TestReleaseClaims(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartOpenSSH(t, testserver.OpenSSHOptions{})
+	released.EachSince(t, "0.3.0", func(t *testing.T, old, _ released.Build) {
+		folders := newServedFolders(t)
+		adapter := fmt.Sprintf(claimsAdapter, sftpConnection(server, server.Address), folders.in, folders.out)
+		count{Cluster: cluster.Options{Adapter: adapter}, Put: folders.put, Received: folders.received}.besideRelease(t, old)
+	})
+}
