@@ -63,12 +63,13 @@ E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
 # Packages with many generated cases. make race runs the short selection, and make soak all.
 GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/formats/csv ./bootstrap/adapter/simulation \
-              ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/health/notify
+              ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/health/notify \
+              ./bootstrap/components/formats/xml ./bootstrap/components/formats/xml/dom ./bootstrap/components/formats/xml/xpath
 # Tests among them that call the mirror's store from one goroutine, and take a minute under the race detector. make soak runs them there.
 SEQUENTIAL := TestLargePayload$$|TestDamagedFile$$|TestPowerLossAtAnyOperation$$|CutAtAnyByte$$
 # The elections on servers of others, and what starts those servers.
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
-CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(patsubst .%,-e 'understudy%$$',$(CORES) $(GENERATED)))
+CONCURRENT  = $$(go list ./... | grep -v -e /test/e2e $(patsubst .%,-e 'understudy%$$',$(CORES) $(GENERATED) $(if $(TESTED),$(CONNECTOR_TESTS))))
 # The stories with real nodes that prove the main job: a master killed and one stopped under load, a handover, a mirror that survives the
 # whole cluster, failed messages, and the configuration's faults. The rules for imports are checked with them.
 STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration|TestImports$$
@@ -76,11 +77,15 @@ STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|T
 # $(call go-test,FLAGS,PACKAGES) is go test; -vet=off, because make lint runs go vet. CI sets RETRY_LOG. A failed test is then retried once
 # and listed in that file, unless the retry could hide a race, a lost or duplicated message or two masters: see internal/ci/runtests/policy.go.
 go-test = $(if $(RETRY_LOG),$(RUNTESTS) -gotestsum=$(GOTESTSUM) -log="$(RETRY_LOG)" -packages="$(2)" -- $(1),go test $(1) $(2))
+# The race detector needs cgo. Programs that the tests build must not inherit that, or their libraries would be compiled once more.
+race-test = CGO_ENABLED=1 $(call go-test,-race -exec='env CGO_ENABLED=0 GORACE=$(GORACE)' -vet=off $(1),$(2))
+# A program with the race detector sleeps for a second before it exits, and tests start hundreds of them.
+GORACE := atexit_sleep_ms=0
 TEST_TOOLS := $(if $(RETRY_LOG),$(GOTESTSUM) $(RUNTESTS))
 
 .PHONY: help
 help: ## list the targets
-	@sed -n 's/^\([a-z0-9]*\):.*## \(.*\)/\1\t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 8
+	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/\1\t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 16
 
 DIST ?= dist
 .PHONY: dist
@@ -135,7 +140,7 @@ test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real n
 
 .PHONY: stories
 stories: $(TEST_TOOLS) ## every story with real nodes on loopback, which takes some ten minutes; TESTED=1 leaves out those of make test
-	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=30m$(if $(TESTED), -skip='$(STORIES)'),$(E2E))
+	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=30m$(if $(TESTED), -skip='$(STORIES)|TestPipelines$$|TestFilesOfBenthos$$'),$(E2E))
 
 .PHONY: servers
 servers: $(ETCD) $(KUBE_APISERVER) ## install etcd, kube-apiserver and kubectl for tests into .tools/, by micromamba; without them those tests are skipped
@@ -155,28 +160,33 @@ connector-servers: $(CONNECTOR_SERVERS)
 
 .PHONY: connectors
 connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
-	CGO_ENABLED=1 UNDERSTUDY_CONNECTORS=1 $(call go-test,-race -count=1 -vet=off -p=2 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
+	UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
 
 .PHONY: debs
 debs: ## list the Debian packages that make connectors needs
 	@echo $(sort $(CONNECTOR_DEBS))
 
+# Each release has passed these comparisons with its predecessors, so QUICK=1 runs them only with the latest. Stored data, outputs,
+# adapter files, plugins and rolling upgrades are always compared with every release.
+OLDER      := (0.1.0|0.2.0)
+TRANSITIVE := Answers|PageRoutes|Commands|ExitCodes|Texts|Starts|Properties|WeaveFiles|EhcacheFiles|Init|Packages|API|Uses|ElectionRecords
+NOT_QUICK  := ^Test($(TRANSITIVE))$$/$(OLDER)|TestRollingUpgrade/$(OLDER)/memory|TestReturnedFiles/0.2.0
+
 .PHONY: compat
-compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both
-	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=20m,./test/e2e/compat/...)
+compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both; QUICK=1 compares less with older ones
+	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=30m$(if $(QUICK), -skip='$(NOT_QUICK)'),./test/e2e/compat/...)
+	$(if $(UNDERSTUDY_CONNECTORS),$(call go-test,-count=1 -vet=off -run='^TestRelease',./test/e2e/connectors))
 
 # Reports what has changed in the protocols since the tree in the folder AGAINST, and a node or plugin of that one would not understand.
 .PHONY: breaking
 breaking: $(BUF)
 	$(BUF) breaking --against $(AGAINST)
 
-# A program with the race detector sleeps for a second before it ends, and tests start hundreds of them.
 .PHONY: race
-race: export GORACE := atexit_sleep_ms=0
-race: $(TEST_TOOLS) ## the unit tests of all code with goroutines, and the story with real nodes, under the race detector
-	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
-	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on -skip='$(SEQUENTIAL)',$(GENERATED))
-	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
+race: $(TEST_TOOLS) ## the unit tests of all code with goroutines, and real nodes, under the race detector; TESTED=1 leaves out those of make connectors
+	$(call race-test,-shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
+	$(call race-test,-short -shuffle=on -skip='$(SEQUENTIAL)',$(GENERATED))
+	GORACE=$(GORACE) UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
 
 .PHONY: cores
 cores: $(TEST_TOOLS) ## all tests of the state machines, which have no goroutines and no clock
@@ -194,11 +204,20 @@ netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network
 wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine
 	.ci/wine/run
 
-.PHONY: soak
-soak: fuzz sim ## as root: what takes too long for make check: fuzzing, long simulations, all generated cases, all cluster sizes, random faults, and cross-builds
-	for system in linux darwin; do GOOS=$$system GOARCH=arm64 go build -o /dev/null ./...; done
-	CGO_ENABLED=1 go test -race -count=1 -vet=off -shuffle=on -timeout=30m $(GENERATED)
-	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=40m ./test/e2e/netns
+.PHONY: soak soak-builds soak-generated soak-netns soak-workers
+soak: fuzz sim compat soak-builds soak-generated soak-netns soak-workers ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
+
+soak-builds: ## compile and link everything for Linux and macOS on arm64
+	for system in linux darwin; do GOOS=$$system GOARCH=arm64 $(GO_BUILD) -o /dev/null ./...; done
+
+soak-generated: ## all generated cases, under the race detector
+	$(call race-test,-count=1 -shuffle=on -timeout=30m,$(GENERATED))
+
+soak-netns: ## as root: every network fault for every cluster size, and random faults; RUN=TestFaults selects tests
+	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=40m -run='$(RUN)' ./test/e2e/netns
+
+soak-workers: ## workflows on all nodes, while workers are killed, frozen and cut off
+	go test -count=1 -vet=off -timeout=30m -run=TestAllNodesUnderFaults ./test/e2e -shared.rounds=3
 
 .PHONY: bench
 bench: ## benchmarks, in the format that benchstat reads

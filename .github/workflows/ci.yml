@@ -34,7 +34,18 @@ jobs:
 
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
+    # Together these are make check. Steps that need the same compilation share a job.
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - format generated lint vet platforms cores
+          - test stories
+          - compat
+          - netns packages
+          - connectors race
+          - wine
     # make check installs its servers from Debian, and needs root for network namespaces and mounts.
     container:
       image: golang:1.26-bookworm
@@ -51,7 +62,7 @@ jobs:
           micromamba-version: 2.9.0-0
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: make check
+      - run: .ci/run ${{ matrix.steps }}
 
   # The zip is built as for a release, and tested on real Windows with the tests that make wine runs.
   zip:
@@ -97,17 +108,23 @@ jobs:
   soak:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 120
+    # Together these are make soak.
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [fuzz, sim, compat, soak-builds, soak-generated, soak-netns, soak-workers]
     container:
       image: golang:1.26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
+          fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: apt-get update -q && apt-get install -qy iproute2 nftables
-      - run: make soak
+      - run: apt-get update -q && apt-get install -qy iproute2 nftables libxml2-utils xsltproc
+      - run: make ${{ matrix.part }}
 
   vulnerabilities:
     runs-on: ubuntu-24.04

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -98,6 +99,9 @@ func BuildCommand(ctx context.Context, file, path string) error {
 func build(ctx context.Context, file, path string, flags ...string) error {
 	args := append([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", file + exeSuffix()}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, path)...)
+	if slices.Contains(flags, "-race") {
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
+	}
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build %s: %w\n%s", path, err, output)
 	}

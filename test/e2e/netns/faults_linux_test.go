@@ -245,6 +245,9 @@ func TestFaults(t *testing.T) {
 			}
 			f := start(t, group.nodes, group.members)
 			for _, fault := range group.faults {
+				if testing.Short() && group.nodes == 5 && !strings.Contains(fault.name, "partition MS") {
+					continue // Three nodes cover the faults of the master alone, and make soak runs them with five.
+				}
 				r, ok := f.suffer(t, fault, group.members)
 				if !ok {
 					t.Fatal("the cluster has not come to rest, so nothing more can be told of it")
