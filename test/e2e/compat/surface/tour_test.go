@@ -135,7 +135,9 @@ func (c *tour) command(t *testing.T, node *cluster.Node, role, line string, stan
 	if got.code == 2 && strings.Contains(got.stderr, "unknown command") {
 		return // a later release has added it
 	}
-	c.note(where, fmt.Sprintf("exit code %d", got.code))
+	if line != "health" { // Its exit code is the verdict, which depends on the load of the machine.
+		c.note(where, fmt.Sprintf("exit code %d", got.code))
+	}
 	if got.code != 0 {
 		t.Logf("%s: %s: %s", c.build.Dist, where, got.firstLine())
 	}
