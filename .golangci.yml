@@ -42,6 +42,7 @@ linters:
             - "**/plugins/nats/streamlog/*.go"
             - "**/bootstrap/adapter/flow/*.go"
             - "**/bootstrap/role/fitness/*.go"
+            - "**/bootstrap/config/release/rollout/*.go"
             - "!$test"
           deny:
             - pkg: net

@@ -46,19 +46,24 @@ func newReloadCommand(dataDir func() (string, error)) *cobra.Command {
 			return r.node(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	r.output.add(cmd)
-	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only show what would be changed, with a diff")
+	r.addFlags(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "reload every node of the cluster, the master last")
-	cmd.Flags().BoolVar(&r.previous, "previous", false, "return to the version of the adapter file that was in use before")
 	return cmd
 }
 
-// reloader has the flags of reload, and how long one node may take.
+func (r *reloader) addFlags(cmd *cobra.Command) {
+	r.output.add(cmd)
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only show what would be changed, with a diff")
+	cmd.Flags().BoolVar(&r.previous, "previous", false, "return to the release that was in use before")
+	cmd.Flags().BoolVar(&r.force, "force", false, "go back although only variables were changed last, or reload files that are older than a deployment")
+}
+
+// reloader has the flags of reload and deploy, and how long one node may take.
 type reloader struct {
-	dataDir          func() (string, error)
-	output           outputFlag
-	dryRun, previous bool
-	timeout          time.Duration
+	dataDir                 func() (string, error)
+	output                  outputFlag
+	dryRun, previous, force bool
+	timeout                 time.Duration
 }
 
 func (r *reloader) node(ctx context.Context, w io.Writer) error {
@@ -67,9 +72,9 @@ func (r *reloader) node(ctx context.Context, w io.Writer) error {
 			return c.Reload(ctx, request)
 		})
 	}
-	request := &controlv1.ReloadRequest{DryRun: r.dryRun, Previous: r.previous, Who: whoAmI()}
+	request := &controlv1.ReloadRequest{DryRun: r.dryRun, Previous: r.previous, Force: r.force, Who: whoAmI()}
 	if r.previous { // an older node would ignore the field, and reload its file
-		checked, err := send(&controlv1.ReloadRequest{DryRun: true, Previous: true})
+		checked, err := send(&controlv1.ReloadRequest{DryRun: true, Previous: true, Force: r.force})
 		if err != nil {
 			return err
 		}
@@ -92,38 +97,49 @@ func (r *reloader) node(ctx context.Context, w io.Writer) error {
 func (r *reloader) cluster(ctx context.Context, w io.Writer, nodes int) error {
 	done, err := ask(ctx, r.dataDir, time.Duration(nodes)*(2*control.ReloadCheckTimeout+r.timeout),
 		func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ReloadClusterResponse, error) {
-			return c.ReloadCluster(ctx, &controlv1.ReloadClusterRequest{DryRun: r.dryRun, Previous: r.previous, Who: whoAmI()})
+			return c.ReloadCluster(ctx, &controlv1.ReloadClusterRequest{DryRun: r.dryRun, Previous: r.previous, Force: r.force, Who: whoAmI()})
 		})
 	if err != nil {
 		return err
 	}
 	err = show(w, r.output, done, func(w io.Writer, shown *controlv1.ReloadClusterResponse) error {
-		if err := printNodeReloads(w, shown.Nodes); err != nil || done.Fault != "" {
-			return err
-		}
-		for _, node := range slices.Backward(shown.Nodes) { // the master, if there is one
-			if node.Reload != nil && !node.Worker {
-				return r.print(w, node.Reload)
-			}
-		}
-		return nil
+		return r.printCluster(w, shown.Nodes, shown.Fault, map[string]string{
+			control.NodeChecked: "checked, not reloaded", control.NodeStopped: "stopped; it reads its own file when it starts",
+		})
 	})
-	if err != nil || done.Fault == "" {
+	return cmp.Or(err, clusterError(done.Nodes, done.Fault))
+}
+
+// printCluster prints the state of each node, as results explains it, and the changes on the master.
+func (r *reloader) printCluster(w io.Writer, nodes []*controlv1.NodeReload, fault string, results map[string]string) error {
+	if err := printNodeReloads(w, nodes, results); err != nil || fault != "" {
 		return err
 	}
+	for _, node := range slices.Backward(nodes) { // the master, if there is one
+		if node.Reload != nil && !node.Worker {
+			return r.print(w, node.Reload)
+		}
+	}
+	return nil
+}
+
+func clusterError(nodes []*controlv1.NodeReload, fault string) error {
+	if fault == "" {
+		return nil
+	}
 	var faults []error
-	for _, node := range done.Nodes {
+	for _, node := range nodes {
 		if node.Error != "" {
 			faults = append(faults, fmt.Errorf("%s: %s", node.NodeId, strings.TrimPrefix(node.Error, "nothing was changed:\n")))
 		}
 	}
-	return errors.Join(append(faults, errors.New(done.Fault))...)
+	return errors.Join(append(faults, errors.New(fault))...)
 }
 
-func printNodeReloads(w io.Writer, nodes []*controlv1.NodeReload) error {
+func printNodeReloads(w io.Writer, nodes []*controlv1.NodeReload, results map[string]string) error {
 	t := table{titles: []string{"NODE", "ROLE", "IN USE", "NEW", "RESULT"}, heads: 1}
 	for _, node := range nodes {
-		role, inUse, result := "standby", node.Reload.GetDigestBefore(), node.State
+		role, inUse, result := "standby", node.Reload.GetDigestBefore(), cmp.Or(results[node.State], node.State)
 		switch {
 		case node.Master:
 			role = "master"
@@ -137,12 +153,8 @@ func printNodeReloads(w io.Writer, nodes []*controlv1.NodeReload) error {
 			inUse = node.Reload.Digest
 		case node.State == control.NodeUnknown:
 			inUse = ""
-		case node.State == control.NodeChecked:
-			result = "checked, not reloaded"
 		case node.State == control.NodePending:
 			result = "pending; it reloads when its disk has this version"
-		case node.State == control.NodeStopped:
-			result = "stopped; it reads its own file when it starts"
 		}
 		t.add(node.NodeId, role, fmt.Sprintf("%.12s", cmp.Or(inUse, "-")), fmt.Sprintf("%.12s", cmp.Or(node.Reload.GetDigest(), "-")), result)
 	}
@@ -175,6 +187,9 @@ func (r *reloader) print(w io.Writer, result *controlv1.ReloadResponse) error {
 	colours := screenOf(w)
 	for _, line := range result.Diff {
 		fmt.Fprintln(&out, colours.paint(map[string]tone{"+": good, "-": bad}[line[:min(len(line), 1)]], line))
+	}
+	for _, line := range result.Forecast {
+		fmt.Fprintln(&out, colours.paint(warn, line))
 	}
 	if result.KeptIn != "" && !r.dryRun {
 		fmt.Fprintf(&out, "the version in %s is in use, also after a restart, until the adapter file is changed or reloaded\n", result.KeptIn)

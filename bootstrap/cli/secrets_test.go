@@ -168,7 +168,7 @@ func TestRunningNodeShowsNoSecret(t *testing.T) {
 		t.Fatalf("%d messages have failed\n%s", len(failed.Messages), &log)
 	}
 	err = filepath.WalkDir("data", func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Name() == "adapter-versions" { // exact copies of the adapter file
+		if err == nil && entry.Name() == "releases" { // exact copies of the adapter file
 			return fs.SkipDir
 		}
 		if err == nil && entry.Type().IsRegular() {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -271,6 +272,9 @@ func printWorkload(t *rows, s *controlv1.StatusResponse) {
 	}
 	if s.AdapterId != "" && (s.Program == nil || len(s.Workflows) > 0) {
 		t.row("adapter", "%s  %s", s.AdapterId, s.AdapterState)
+	}
+	if r := s.Release; r != nil {
+		t.row("release", "%.12s since %s, %s", r.Digest, time.Unix(0, r.SinceUnixNano).Format(time.DateTime), strings.TrimSuffix(r.Origin+" by "+r.By, " by "))
 	}
 	if m := s.Mirror; m != nil {
 		printMirror(t, m)

@@ -31,6 +31,7 @@ type analyzer struct {
 	servers *servers
 	// lookupEnv finds variables. common is the part of the Env that all components share.
 	lookupEnv func(string) (string, bool)
+	relocate  func(*yaml.Node)
 	common    component.Env
 	// since04 is set from compatibility level 0.4 on.
 	since04 bool
@@ -81,7 +82,7 @@ func (a *analyzer) leaves(specs iter.Seq[ports.Spec]) (leaves []*steptree.Step) 
 }
 
 func (a *analyzer) source(file string) document.Source {
-	return document.Source{File: file, Lookup: a.lookupEnv}
+	return document.Source{File: file, Lookup: a.lookupEnv, Relocate: a.relocate}
 }
 
 func (a *analyzer) env(s *steptree.Step) component.Env {

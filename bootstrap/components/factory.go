@@ -43,6 +43,8 @@ type Options struct {
 	Dir string
 	// LookupEnv finds environment variables. Default: os.LookupEnv.
 	LookupEnv func(name string) (string, bool)
+	// Relocate is that of spec.Snapshot.
+	Relocate func(*yaml.Node)
 	// HTTP is the adapter file's mapping for the server that all http_server inputs without an address of their own
 	// share, or nil: such an input is a fault then.
 	HTTP *yaml.Node
@@ -110,7 +112,7 @@ func New(options Options) (*Factory, error) {
 
 	a := &analyzer{
 		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},
-		lookupEnv: options.LookupEnv, since04: options.Level.AtLeast(compatibility.V04), trees: map[ports.Spec]tree{},
+		lookupEnv: options.LookupEnv, relocate: options.Relocate, since04: options.Level.AtLeast(compatibility.V04), trees: map[ports.Spec]tree{},
 		common: component.Env{
 			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
 			Logger: slog.New(f.secrets.Handler(options.Logger.Handler())), Process: process, Adapter: &component.Scope{},

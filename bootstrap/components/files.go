@@ -31,9 +31,9 @@ func fileNames(node *yaml.Node) (names []string) {
 	for key, value := range document.Pairs(node) {
 		name := strings.ReplaceAll(key.Value, "-", "_")
 		switch {
-		case value.Kind == yaml.ScalarNode && (strings.HasSuffix(name, "_file") || name == "schema_path"):
+		case value.Kind == yaml.ScalarNode && (strings.HasSuffix(name, "_file") || slices.Contains([]string{"file", "schema", "schema_path", "stylesheet"}, name)):
 			names = append(names, strings.TrimPrefix(value.Value, "file://"))
-		case name == "import_paths": // folders with .proto files
+		case name == "import_paths", name == "pattern_paths": // folders with .proto files, and the patterns of grok
 			for _, item := range value.Content {
 				names = append(names, item.Value)
 			}

@@ -102,6 +102,8 @@ type Config struct {
 	StopTimeout time.Duration
 	// ConnectionTestInterval is the time between two tests of a component's connection, or 0 for no tests.
 	ConnectionTestInterval time.Duration
+	// Deploy is set if the node takes part in deployments.
+	Deploy bool
 	// PluginStartTimeout is how long a plugin may take from its launch to its first answer.
 	PluginStartTimeout time.Duration
 	PluginChecksums    Checksums

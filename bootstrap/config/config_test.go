@@ -105,7 +105,7 @@ func TestDefaults(t *testing.T) {
 		"health.certificate.warning": "336h", "notify.delay": "15s", "notify.interval": "5m", "notify.smtp.tls": "starttls",
 		"failover.check.timeout": "3s", "failover.check.rise": "2", "failover.check.fall": "3",
 		"failover.check.cooldown": "1m", "hooks.timeout": "30s",
-		"history.enabled": "true", "history.max.age": "720h", "history.max.size": "1GiB",
+		"adapter.deploy": "false", "history.enabled": "true", "history.max.age": "720h", "history.max.size": "1GiB",
 
 		"metrics.listen": "127.0.0.1:9464",
 		"trace.protocol": "grpc", "trace.service": "understudy", "trace.sample": "1",
@@ -174,7 +174,7 @@ func TestEveryField(t *testing.T) {
 			"failover.preempt=true", "failover.members=3", "failover.key.file=cluster.keys", "failover.check=curl -f 'http://localhost/a b'",
 			"failover.check.on=master", "failover.check.interval=1s", "failover.check.timeout=500", "failover.check.rise=4",
 			"failover.check.fall=5", "failover.check.cooldown=0", "hooks.on.role=/opt/move address", "hooks.timeout=1m",
-			"their.own=x", "history.enabled=false", "history.max.age=48h", "history.max.size=2MiB",
+			"their.own=x", "adapter.deploy=true", "history.enabled=false", "history.max.age=48h", "history.max.size=2MiB",
 		}, "\n"),
 		"orders.yaml":         "",
 		"config/cluster.keys": "",
@@ -186,8 +186,8 @@ func TestEveryField(t *testing.T) {
 		File: filepath.Join(dir, "bootstrap.properties"), NodeID: "orders-1", ClusterName: "Orders (test)", History: config.History{MaxAge: 48 * time.Hour, MaxSize: 2 << 20},
 		AdapterFile: filepath.Join(dir, "orders.yaml"), DataDir: "/var/lib/orders", LibDir: filepath.Join(dir, "plugins"),
 		WeaveFiles: []string{filepath.Join(dir, "config/weave.xml")}, LogFormat: config.LogJSON, LogLevel: slog.LevelWarn,
-		ConnectionTestInterval: time.Hour,
-		Health:                 config.Health{DiskMinFree: 2 << 30, CertificateWarning: 24 * time.Hour},
+		ConnectionTestInterval: time.Hour, Deploy: true,
+		Health: config.Health{DiskMinFree: 2 << 30, CertificateWarning: 24 * time.Hour},
 		Notify: config.Notify{
 			SMTPServer: "mail:465", SMTPEncryption: "tls", SMTPUser: "robot", MailFrom: "a@example.com", MailTo: "b@example.com",
 			Delay: time.Minute, Interval: time.Hour,

@@ -19,6 +19,10 @@ func (engine) RetryFailedBatch(_ context.Context, r *controlv1.RetryFailedBatchR
 	return &controlv1.RetryFailedBatchResponse{Results: []*controlv1.RetryFailedResult{{MessageId: r.MessageIds[0], Outcome: "done by " + r.Who}}}, nil
 }
 
+func (engine) Deploy(context.Context, *controlv1.DeployRequest) (*controlv1.DeployResponse, error) {
+	return &controlv1.DeployResponse{}, nil
+}
+
 func (engine) ReloadCluster(context.Context, *controlv1.ReloadClusterRequest) (*controlv1.ReloadClusterResponse, error) {
 	return &controlv1.ReloadClusterResponse{}, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/backup"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -23,7 +24,7 @@ func (r *runner) WriteBackup(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	w, data := backup.NewWriter(to, r.setup.cluster(), r.nodeID, r.Host().Role().Term.Number), os.DirFS(r.setup.cfg.DataDir)
-	for _, path := range []string{versionsFolder, levelName, identityFile, positionsFolder, tokensFolder} {
+	for _, path := range []string{release.Folder, levelName, identityFile, positionsFolder, tokensFolder} {
 		if err := w.AddTree(data, path); err != nil {
 			return err
 		}
@@ -63,7 +64,10 @@ func Restore(from io.ReadSeeker, dataDir string, markFor time.Duration) (m backu
 			return m, fmt.Errorf("data.dir: %s is in use: it contains %s; move the folder away, then restore", dataDir, e.Name())
 		}
 	}
-	return backup.Unpack(from, dataDir, markFor)
+	if m, err = backup.Unpack(from, dataDir, markFor); err != nil {
+		return m, err
+	}
+	return m, release.Store{DataDir: dataDir}.MarkRestored()
 }
 
 // watchRestore follows a restore until this node or another has applied it, and reports a backup that was not used.

@@ -35,9 +35,10 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*checker, 
 	faults = append(faults, s.checkLeased(), s.checkChannels(), s.checkWorker())
 	s.warnOfClusterWithoutElection()
 	if cfg.AdapterFile != "" {
-		faults = append(faults, s.level.load(s.cfg.DataDir))
-		s.adapter, err = s.level.apply(s.loadAdapter())
-		faults = append(faults, err)
+		faults = append(faults, s.loadAdapter())
+		if warning := s.releases.warning(); warning != "" && checkOnly {
+			s.warnings = append(s.warnings, warning)
+		}
 		if s.adapter != nil {
 			faults = append(faults, s.withComponents(ctx, func() error { return s.checkComponents(ctx) }))
 			faults = append(faults, s.checkAllNodes(s.adapter))

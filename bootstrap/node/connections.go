@@ -50,7 +50,7 @@ func TestConnections(ctx context.Context, options Options, workflow string, time
 		err = errors.New("this node has no adapter file, so it has no connections to test")
 	}
 	if err == nil {
-		s.adapter, err = s.readAdapter(s.cfg.AdapterFile)
+		err = s.loadAdapter()
 	}
 	if err == nil {
 		err = checkWorkflowID(s.adapter, workflow)

@@ -55,7 +55,7 @@ func TryChannels(ctx context.Context, options config.Options) ([]Delivery, error
 	}
 	s := &setup{cfg: cfg}
 	if cfg.AdapterFile != "" {
-		s.adapter, _ = s.readAdapter(cfg.AdapterFile) // only for the name of the cluster
+		_ = s.loadAdapter() // only for the name of the cluster
 	}
 	machine, _ := os.Hostname()
 	now, sender := time.Now(), cmp.Or(cfg.NodeID, machine)

@@ -16,7 +16,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/config/versions"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -29,32 +30,49 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	}
 	e.changing.Lock()
 	defer e.changing.Unlock()
-	old, w := e.Config(), e.workload
+	next, record, invalid := e.setup.releases.forReload(request)
+	if digest := request.Digest; invalid == nil && digest != "" && digest != next.Config.Digest && (!e.setup.isWorker() || !hasDigest(next.Config, digest)) {
+		return nil, status.Errorf(codes.FailedPrecondition, "nothing was changed:\nthe adapter file has changed since it was checked: its digest is "+
+			"%.12s, and was %.12s", next.Config.Digest, digest)
+	}
+	activate := &record
+	if request.DryRun {
+		activate = nil
+	}
+	out, err := e.change(ctx, next, invalid, activate)
+	if err == nil && request.Previous {
+		out.KeptIn = control.Text(e.setup.releases.store.Path(out.Digest))
+	}
+	return out, err
+}
+
+// change checks a release, and activates it unless record is nil. invalid is the error that came with next. The caller holds changing.
+func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error, record *rollout.Record) (*controlv1.ReloadResponse, error) {
+	if next == nil {
+		return nil, status.Error(codes.InvalidArgument, "nothing was changed:\n"+invalid.Error())
+	}
+	invalid = e.setup.applyLevel(next, invalid)
+	old, cfg, w, releases := e.Config(), next.Config, e.workload, e.setup.releases
 	var before *components.Factory
 	if w != nil {
 		before = w.current()
 	}
-	cfg, previous, err := e.setup.nextAdapter(old, request.Previous)
-	cfg, err = e.setup.level.apply(cfg, err)
-	var fresh *components.Factory
-	if cfg != nil {
-		fresh, err = e.checkAdapter(ctx, cfg, err, before)
-	}
+	fresh, err := e.checkAdapter(ctx, cfg, errors.Join(invalid, releases.store.Unpack(next)), before)
 	if err != nil {
-		return nil, status.Error(codes.InvalidArgument, "nothing was changed:\n"+err.Error())
+		return nil, status.Error(codes.InvalidArgument, "nothing was changed:\n"+next.Explain(err))
 	}
-	if err := e.checkReload(ctx, request, old, cfg, fresh); err != nil {
-		return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+errors.Join(err, fresh.Close(ctx)).Error())
+	if err := e.checkReload(ctx, record == nil, old, cfg, fresh); err != nil {
+		return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+next.Explain(errors.Join(err, fresh.Close(ctx))))
 	}
-	out := &controlv1.ReloadResponse{Digest: cfg.Digest, DigestBefore: old.Digest}
-	if previous != nil {
-		out.KeptIn = control.Text(previous.Folder)
-	}
-	if request.DryRun {
+	out := &controlv1.ReloadResponse{Digest: cfg.Digest, DigestBefore: old.Digest, FileDigest: cfg.FileDigest}
+	if record == nil {
 		if w != nil {
 			setChange(out, w.Compare(cfg, fresh))
+			for _, line := range w.Forecast(ctx, cfg, fresh) {
+				out.Forecast = append(out.Forecast, control.Text(line))
+			}
 		}
-		for line := range strings.Lines(e.setup.secrets.Hide(versions.Diff(old.Sources, cfg.Sources))) {
+		for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(releases.running, next))) {
 			out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
 		}
 		return out, fresh.Close(ctx)
@@ -70,15 +88,16 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	} else {
 		change, faults, err = w.changeOver(ctx, cfg, fresh, e.host().Guard)
 		if err != nil && !errors.Is(err, ports.ErrStopping) { // the next mastership's is built by the new file
-			return nil, status.Error(codes.FailedPrecondition, err.Error())
+			return nil, status.Error(codes.FailedPrecondition, next.Explain(err))
 		}
 		e.useConfig(cfg, fresh)
 		_, err = e.FailedStore() // it has new limits now
 		faults = append(faults, err)
 	}
-	faults = slices.DeleteFunc(append(faults, e.setup.keepVersion(cfg, previous, e.log)), func(err error) bool { return err == nil })
+	amended := cfg.Digest == old.Digest && (len(change.Changed) > 0 || cfg.FileDigest != old.FileDigest)
+	faults = slices.DeleteFunc(append(faults, releases.commit(next, *record, amended)), func(err error) bool { return err == nil })
 	e.log.Warn("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
-		"digest", cfg.Digest, "previous", request.Previous, "by", control.Text(request.Who), "faults", errors.Join(faults...))
+		"digest", cfg.Digest, "previous", record.Back, "deployed", record.Deployed, "by", control.Text(record.By), "faults", errors.Join(faults...))
 	setChange(out, change)
 	for _, fault := range faults {
 		out.Faults = append(out.Faults, control.Text(fault.Error()))
@@ -87,17 +106,14 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 }
 
 // checkReload returns why a valid file cannot replace the one in use. The caller holds changing.
-func (e *engine) checkReload(ctx context.Context, request *controlv1.ReloadRequest, old, cfg *spec.Config, fresh *components.Factory) error {
-	if request.Digest != "" && request.Digest != cfg.Digest {
-		return fmt.Errorf("the adapter file has changed since it was checked: its digest is %.12s, and was %.12s", cfg.Digest, request.Digest)
-	}
+func (e *engine) checkReload(ctx context.Context, dryRun bool, old, cfg *spec.Config, fresh *components.Factory) error {
 	if cfg.ID != old.ID {
 		return fmt.Errorf("adapter.id is %q, and was %q: it identifies the adapter in the cluster; restart to change it", cfg.ID, old.ID)
 	}
-	if err := e.surveyReload(request.DryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
+	if err := e.surveyReload(dryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
 		return err
 	}
-	if request.DryRun || e.workload == nil { // it is not built otherwise now
+	if dryRun || e.workload == nil { // it is not built otherwise now
 		return errors.Join(fresh.Build(ctx, e.setup.ownPart(cfg).Specs)...)
 	}
 	return nil

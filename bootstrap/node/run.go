@@ -57,7 +57,17 @@ func Check(ctx context.Context, options Options) error {
 }
 
 // Run runs a node until ctx ends, which is a clean stop.
-func Run(ctx context.Context, options Options) (err error) {
+func Run(ctx context.Context, options Options) error {
+	for {
+		running, restart := context.WithCancelCause(ctx)
+		err := runOnce(running, options, restart)
+		if restart(nil); err != nil || ctx.Err() != nil || !errors.Is(context.Cause(running), errRestart) {
+			return err
+		}
+	}
+}
+
+func runOnce(ctx context.Context, options Options, restart func(error)) (err error) {
 	s, err := configure(ctx, options, false)
 	if err != nil {
 		return err
@@ -91,6 +101,12 @@ func Run(ctx context.Context, options Options) (err error) {
 	if err := r.connectWorker(); err != nil {
 		return err
 	}
+	if s.releases != nil {
+		if s.releases.start(r.log); s.cfg.Deploy {
+			r.target = &deployTarget{engine: r.engine, releases: s.releases, restart: restart}
+			r.commands.AcceptDeployments(r.target)
+		}
+	}
 	r.shared = newSharedWork(r)
 	r.engine.history = r.newMessageHistory()
 	r.commands.UseHistory(r.engine.history)
@@ -120,6 +136,8 @@ type runner struct {
 	node atomic.Pointer[host.Node]
 	// engine is the adapter of this term, and the store of failed messages.
 	engine *engine
+	// target is nil unless the node accepts deployments.
+	target *deployTarget
 	// shared runs the workflows with nodes: all. uplink is nil unless the node is a worker.
 	shared  *sharedWork
 	uplink  *management.Uplink
@@ -202,7 +220,6 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	if err := r.plugins.attach(node, premain); err != nil {
 		return err
 	}
-	r.setup.keepFirstVersion(r.log)
 	defer r.startMessageHistory(ctx)()
 	r.startup.end()
 	defer func() { _ = closeControl() }() // before the plugins end: answers on the control socket need them
@@ -213,6 +230,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	defer func() { err = errors.Join(err, closeHTTP()) }()
 	defer r.engine.reloadAt(ctx, hangups)()
 	defer r.engine.watchLevel(ctx)()
+	defer r.watchReleases(ctx)()
 	defer r.watchConnections(ctx)()
 	supervised, over := context.WithCancel(ctx)
 	defer notifySystemd(supervised, func() { node.Role() }, r.log)()

@@ -9,11 +9,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
-	"github.com/understudy-ha/understudy/bootstrap/config/versions"
 	"github.com/understudy-ha/understudy/bootstrap/role/floating"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -59,8 +57,8 @@ type setup struct {
 	floating []floating.Address
 	weave    profiler.Weave
 	warnings []string
-	// rolledBack is the kept version that is in use in place of the adapter file; nil if the file is in use.
-	rolledBack atomic.Pointer[versions.Version]
+	// releases is nil without an adapter.
+	releases *releases
 	// level is for an adapter file that sets no compatibility level.
 	level inheritedLevel
 	// reattach are plugins that run already, under a debugger.

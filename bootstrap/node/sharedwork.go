@@ -50,6 +50,7 @@ type sharedWork struct {
 	cfg               *spec.Config
 	jobs              *supervisor.Jobs
 	retryAt, followAt time.Time
+	followed          string // the file digest in the orders that a worker has last followed
 }
 
 // orders is the master's response to a report about the workflows of cfg.
@@ -124,9 +125,11 @@ func (s *sharedWork) reconcile(ctx context.Context) error {
 	if orders == nil {
 		return nil
 	}
-	if r.uplink != nil && orders.AdapterDigest != r.engine.Config().Digest && time.Now().After(s.followAt) {
+	s.followed = cmp.Or(s.followed, orders.FileDigest)
+	outdated := !hasDigest(r.engine.Config(), orders.AdapterDigest) || s.followed != orders.FileDigest
+	if r.uplink != nil && outdated && time.Now().After(s.followAt) {
 		r.engine.followMaster(ctx, orders.AdapterDigest)
-		s.followAt = time.Now().Add(2 * control.ShareInterval) // a check of the file takes time
+		s.followed, s.followAt = orders.FileDigest, time.Now().Add(2*control.ShareInterval) // a check of the file takes time
 	}
 	cfg, w := r.engine.Config(), s.work.Load()
 	switch {

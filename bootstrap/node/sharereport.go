@@ -62,7 +62,7 @@ func (s *sharedWork) keepReporting(ctx context.Context) {
 // report lists each workflow that runs or that cfg has. One that does not run has no state.
 func (s *sharedWork) report(ctx context.Context, cfg *spec.Config, leaving bool) (*controlv1.ReportShareResponse, error) {
 	r := s.runner
-	share := &controlv1.Share{NodeId: r.nodeID, Worker: r.uplink != nil, AdapterDigest: cfg.Digest}
+	share := &controlv1.Share{NodeId: r.nodeID, Worker: r.uplink != nil, AdapterDigest: cfg.SharedDigest}
 	idle := ""
 	if s.starting.Load() { // before the adapter is read, which is set first
 		idle = "starting"
@@ -106,7 +106,7 @@ func (s *sharedWork) reportProblems() {
 			Code: code, Level: health.Degraded, Text: "the workflows with nodes: all do not run as configured on " + r.nodeID,
 			Remedy: "`bootstrap status` on " + r.nodeID + " has the cause.",
 		}}
-	case r.uplink != nil && orders != nil && orders.AdapterDigest != r.engine.Config().Digest:
+	case r.uplink != nil && orders != nil && !hasDigest(r.engine.Config(), orders.AdapterDigest):
 		reasons = []health.Reason{{
 			Code: code, Level: health.Degraded, Text: fmt.Sprintf("the worker %s has another adapter file than the master", r.nodeID),
 			Remedy: "Copy the master's file to it; the worker then reloads automatically. If it does not, run `bootstrap reload --dry-run` there.",

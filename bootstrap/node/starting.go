@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -95,7 +96,11 @@ func notifySystemd(ctx context.Context, answers func(), log *slog.Logger) (wait 
 	}
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		defer tell(daemon.SdNotifyStopping)
+		defer func() {
+			if !errors.Is(context.Cause(ctx), errRestart) {
+				tell(daemon.SdNotifyStopping)
+			}
+		}()
 		if interval == 0 {
 			<-ctx.Done()
 			return

@@ -51,7 +51,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 			out.Warnings = append(out.Warnings, "when the adapter file was read: "+what)
 		}
 	}
-	if warning := r.setup.rollbackWarning(); warning != "" {
+	if warning := r.setup.releases.warning(); warning != "" {
 		out.Warnings = append(out.Warnings, warning)
 	}
 	if out.StrandedFailed = r.commands.StrandedWarning(); out.StrandedFailed != "" {
@@ -70,7 +70,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 		out.Warnings = append(out.Warnings, fmt.Sprintf("this node gave the role up %s ago: %s", Age(int64(s.SetbackAge)), control.Text(s.Setback)))
 	}
 	if cfg := r.engine.Config(); cfg != nil {
-		out.AdapterDigest = r.setup.workloadDigest(cfg)
+		out.AdapterDigest, out.Release = r.setup.workloadDigest(cfg), r.setup.releases.status()
 	}
 	if s.Adapter != nil {
 		out.AdapterState = s.Adapter.State.String()
@@ -129,7 +129,7 @@ func (r *runner) askPlugins(ctx context.Context, node *host.Node, out *controlv1
 	case !hasElection:
 	case electedErr == nil:
 		out.Election = elected.Proto()
-		out.Warnings = append(append(out.Warnings, otherSettings(out)...), otherAdapters(out)...)
+		out.Warnings = append(append(out.Warnings, otherSettings(out)...), r.otherAdapters(out)...)
 	default:
 		out.Warnings = append(out.Warnings, "the election plugin did not answer: "+control.Text(electedErr.Error()))
 	}
@@ -159,13 +159,13 @@ func otherSettings(s *controlv1.StatusResponse) (warnings []string) {
 }
 
 // otherAdapters names the nodes that work by another adapter file, before that costs a message.
-func otherAdapters(s *controlv1.StatusResponse) (warnings []string) {
+func (r *runner) otherAdapters(s *controlv1.StatusResponse) (warnings []string) {
 	for _, p := range s.GetElection().GetPeers() {
-		if p.AdapterDigest == "" || s.AdapterDigest == "" || p.AdapterDigest == s.AdapterDigest || p.Witness {
+		if s.AdapterDigest == "" || !r.engine.differs(p.AdapterDigest) || p.Witness {
 			continue
 		}
 		warnings = append(warnings, fmt.Sprintf("%s has another adapter file (digest %.8s, this node's is %.8s): what is in flight may be held for an operator "+
-			"at a takeover; make the files equal, and run bootstrap reload on each node", p.NodeId, p.AdapterDigest, s.AdapterDigest))
+			"at a takeover; run bootstrap deploy, or make the files equal and run bootstrap reload on each node", p.NodeId, p.AdapterDigest, s.AdapterDigest))
 	}
 	return warnings
 }

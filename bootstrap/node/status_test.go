@@ -57,7 +57,7 @@ func TestStatusOfWhatWasMissing(t *testing.T) {
 	r.node.Store(host.New(host.Options{Log: r.log, Clock: func() time.Duration { return 0 }}))
 	r.assembly = &assembly{setup: r.setup}
 	r.engine = &engine{setup: r.setup}
-	r.commands, r.shared = &control.Service{}, newSharedWork(r)
+	r.commands, r.shared = control.New("a", r.setup.cfg, r, r.engine, r.log), newSharedWork(r)
 	r.startup.end()
 	r.engine.missing.Store(&[]string{"adapter.yaml:8: no folder"})
 	if w := r.statusWithoutHealth(t.Context()).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {

@@ -53,7 +53,7 @@ func (s *setup) checkAllNodes(cfg *spec.Config) error {
 	switch shared := cfg.HasAllNodes(); {
 	case s.isWorker() && !shared:
 		return fmt.Errorf("%s: a worker runs only workflows with nodes: all, and this file has none", cfg.File)
-	case shared && s.hasElection() && (s.cfg.FailoverKeyFile == "" || !s.mayMirror()):
+	case shared && s.hasElection() && !s.reachesPeers():
 		return fmt.Errorf("%s: nodes: all: the nodes send failed messages to the master over the connections of the cachesync plugin; "+
 			"turn that on, and set failover.key.file (bootstrap keygen makes a key)", cfg.File)
 	}
@@ -75,8 +75,13 @@ func (r *runner) connectWorker() (err error) {
 // followMaster changes a worker to the master's version of the adapter file, if that is the file on its disk or its previous version.
 func (e *engine) followMaster(ctx context.Context, digest string) {
 	for _, previous := range []bool{false, true} {
-		if _, err := e.Reload(ctx, &controlv1.ReloadRequest{Digest: digest, Previous: previous, Who: "the master"}); err == nil {
+		if _, err := e.Reload(ctx, &controlv1.ReloadRequest{Digest: digest, Previous: previous, Force: true, Who: "the master"}); err == nil {
 			return
 		}
 	}
+}
+
+// hasDigest reports whether a master means cfg by a digest. Masters up to 0.3.0 send that of their file.
+func hasDigest(cfg *spec.Config, digest string) bool {
+	return digest == cfg.SharedDigest || digest == cfg.FileDigest
 }

@@ -35,6 +35,11 @@ func nodeSection() Section {
 				Note: "It is looked for on the configuration path. A file: URL is read as well, but no other URL.",
 			},
 			{
+				Key: "adapter.deploy", Type: Bool, Default: "false", Example: "true", Users: []string{Host},
+				Help: "Whether this node sends and accepts releases with `bootstrap deploy`.",
+				Note: "Every holder of the cluster key can then run programs on this node.",
+			},
+			{
 				Key: "node.id", Type: Name, Users: []string{Host},
 				Help: "The name of this node in its cluster; two nodes must never share one.",
 				Note: "Without it the node generates an id at its first start and keeps it in `data.dir`, in the file `node-id`.",

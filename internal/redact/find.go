@@ -184,6 +184,21 @@ func InCommand(arguments []string) (found []string) {
 	return found
 }
 
+// programWord matches a string literal, or a word outside of one.
+var programWord = regexp.MustCompile(`"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"',\[\]]+)`)
+
+// InProgram returns the credentials in the command lines within a mapping or a script, whether they are lists or strings.
+func InProgram(text string) (found []string) {
+	var words []string
+	for _, match := range programWord.FindAllStringSubmatch(text, -1) {
+		literal := match[1] + match[2]
+		if words = append(words, literal+match[3]); strings.Contains(literal, " ") {
+			found = append(found, InProgram(strings.ReplaceAll(literal, `\"`, `"`))...)
+		}
+	}
+	return append(found, InCommand(words)...)
+}
+
 // InYAML returns the credentials in YAML text that may not parse, in the forms in which a syntax error may quote them.
 func InYAML(text string) (found []string) {
 	for line := range strings.Lines(text) {

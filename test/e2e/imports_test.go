@@ -244,7 +244,7 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/role/supervisor",
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
-			"bootstrap/adapter/budget", "bootstrap/config/versions", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/adapter/budget", "bootstrap/config/release/...", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property", "bootstrap/backup",
 		},
@@ -254,10 +254,10 @@ var importRules = []importRule{
 		why: "node puts the parts of the host together",
 	},
 	{
-		packages: []string{"bootstrap/config/versions"},
-		ours:     []string{"bootstrap/adapter/spec", "bootstrap/components/config/secrets", "internal/durable"},
+		packages: []string{"bootstrap/config/release/..."},
+		ours:     []string{"bootstrap/adapter/spec", "bootstrap/components/config/...", "bootstrap/config/release/rollout", "internal/durable", "internal/textfile"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/rogpeppe/go-internal/diff"},
-		why:      "versions keeps and compares adapter files, and builds nothing from them",
+		why:      "release keeps and compares the files of an adapter, and builds nothing from them",
 	},
 	{
 		packages: []string{"bootstrap/config/interlok/..."},
@@ -284,7 +284,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/management/control"},
 		ours: []string{
-			"bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
+			"bootstrap/config/release/...", "bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
 			"proto/gen/...",
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},

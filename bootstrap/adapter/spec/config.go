@@ -67,9 +67,10 @@ func (a Acknowledge) String() string {
 
 // Config is a parsed and validated adapter file. It is immutable.
 type Config struct {
-	// File is the name that Load was given, Digest the SHA-256 of the file's bytes in hex.
-	File, Digest string
-	ID           string
+	// File is the name that Load was given, and FileDigest the digest of the Sources.
+	File, FileDigest string
+	Snapshot
+	ID string
 	// Compatibility is the level whose defaults the settings and the components have.
 	Compatibility Compatibility
 	// Sources are the adapter file and the files that it includes, as they were read.
@@ -87,6 +88,16 @@ type Config struct {
 	Warnings []error
 	// Secrets are the credentials that environment variables have put into included files, where components cannot recognize them.
 	Secrets []string
+}
+
+// Snapshot ties a Config to its release. Package release completes it.
+type Snapshot struct {
+	// Digest identifies the release, and SharedDigest the part of it that a worker needs.
+	Digest, SharedDigest string
+	// GeneratedFrom is the digest of the XML that the adapter file was translated from, if it was.
+	GeneratedFrom string
+	// Relocate points the settings of a component, with their variables replaced, at the copies of their files. It may be nil.
+	Relocate func(*yaml.Node)
 }
 
 // FailedConfig bounds the failed-message store. A message that would exceed a limit is not stored, and so not

@@ -39,7 +39,11 @@ func (c *Config) Assuming(level compatibility.Level) (*Config, error) {
 	if c.Compatibility.Declared || c.Compatibility.Level == level {
 		return c, nil
 	}
-	return loadSources(c.File, c.Sources, level)
+	other, err := loadSources(c.File, c.Sources, level)
+	if other != nil {
+		other.Snapshot = c.Snapshot
+	}
+	return other, err
 }
 
 // LevelNotes returns, for a file that sets no level, a line for each workflow whose results may differ between 0.2.0 and 0.3.0.

@@ -48,8 +48,10 @@ func parse(file string, text []byte) (*Config, error) { return LoadGenerated(fil
 
 // LoadGenerated is Load for a text that was generated from file. lines maps its lines to those of the file, which errors then name.
 func LoadGenerated(file string, text []byte, lines map[int]int) (*Config, error) {
-	return parseWith(file, text, lines, compatibility.Base, func(_, path string) ([]byte, error) { return os.ReadFile(path) })
+	return parseWith(file, text, lines, compatibility.Base, fromDisk)
 }
+
+func fromDisk(_, path string) ([]byte, error) { return os.ReadFile(path) }
 
 func renumber(n *yaml.Node, lines map[int]int) {
 	if line, found := lines[n.Line]; found {
@@ -80,13 +82,14 @@ func parseWith(file string, text []byte, lines map[int]int, level compatibility.
 	r.compatibility = Compatibility{Level: level, added: map[string][]string{}}
 	renumber(root, lines)
 	root = r.expand(root)
-	r.applyVariableFiles(root)
+	r.applyVariableFiles(root, nil)
 	cfg := r.config(root)
 	sum := sha256.Sum256(text)
 	if len(r.included) > 0 {
 		sum = sha256.Sum256(append(sum[:], strings.Join(r.included, " ")...))
 	}
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
+	cfg.FileDigest = cfg.Digest
 	r.addResources(cfg)
 	r.compatibility.apply(cfg.ID, compatibility.Resources, cfg.Resources)
 	cfg.Secrets, cfg.Sources, cfg.Compatibility = r.secrets, r.sources, r.compatibility

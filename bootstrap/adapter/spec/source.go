@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -21,7 +22,11 @@ type Source struct {
 	Text []byte
 }
 
+// Variables reports whether it is a file of variables.
+func (s Source) Variables() bool { return strings.HasSuffix(s.Path, variablesSuffix) }
+
 // LoadSources is Load for the Sources of an earlier Config. file is where the adapter file is now, for relative paths and for errors.
+// Files of variables that are not among the sources are read from there.
 func LoadSources(file string, sources []Source) (*Config, error) {
 	return loadSources(file, sources, compatibility.Base)
 }
@@ -30,11 +35,14 @@ func loadSources(file string, sources []Source, level compatibility.Level) (*Con
 	if len(sources) == 0 {
 		return nil, errors.New("the adapter file is missing")
 	}
-	return parseWith(file, sources[0].Text, nil, level, func(name, _ string) ([]byte, error) {
+	return parseWith(file, sources[0].Text, nil, level, func(name, path string) ([]byte, error) {
 		for _, s := range sources[1:] {
 			if s.Path == name {
 				return s.Text, nil
 			}
+		}
+		if strings.HasSuffix(name, variablesSuffix) {
+			return os.ReadFile(path)
 		}
 		return nil, fmt.Errorf("%s was not kept with this version: %w", name, fs.ErrNotExist)
 	})
@@ -54,7 +62,7 @@ func (r *reader) include(name, path string) ([]byte, error) {
 
 // Tree parses the file, and writes out its aliases. It returns nil for a file that is YAML only when its variables are replaced.
 func (s Source) Tree() *yaml.Node {
-	if strings.HasSuffix(s.Path, variablesSuffix) {
+	if s.Variables() {
 		return variablesTree(s.Text)
 	}
 	text, err := textfile.UTF8(s.Text)
@@ -67,4 +75,17 @@ func (s Source) Tree() *yaml.Node {
 	}
 	root, _ = yamltree.Expand(root, maxNodes) // Load has reported the problems
 	return root
+}
+
+// Settings returns the tree that Load makes of an adapter file, and the credentials in its files of variables. overrides replace the
+// definitions of those files. The tree is nil if the source is no adapter file.
+func (s Source) Settings(overrides Variables) (root *yaml.Node, secrets []string, err error) {
+	text, _ := textfile.UTF8(s.Text) // without a text there is no document
+	if root, _ = document(s.Path, text); valueAt(root, "adapter") == nil {
+		return nil, nil, nil
+	}
+	r := &reader{file: s.Path, readFile: fromDisk, sources: []Source{s}}
+	root = r.expand(root)
+	r.applyVariableFiles(root, overrides)
+	return root, r.secrets, r.err()
 }

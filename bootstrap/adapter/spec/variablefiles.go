@@ -83,7 +83,7 @@ func (v Variables) Expand() error {
 }
 
 // applyVariableFiles reads the files of adapter.variables, and replaces the variables that they define. Others are left to the environment.
-func (r *reader) applyVariableFiles(root *yaml.Node) {
+func (r *reader) applyVariableFiles(root *yaml.Node, overrides Variables) {
 	const path = "adapter.variables"
 	files := valueAt(valueAt(root, "adapter"), "variables")
 	if files == nil {
@@ -112,6 +112,11 @@ func (r *reader) applyVariableFiles(root *yaml.Node) {
 		}
 		sum := sha256.Sum256(text)
 		r.included = append(r.included, hex.EncodeToString(sum[:]))
+	}
+	for name, value := range overrides {
+		if _, defined := variables[name]; defined {
+			variables[name] = value
+		}
 	}
 	if err := variables.Expand(); err != nil {
 		r.fault(files, path, "%v", err)

@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -40,6 +41,8 @@ type preprocessor struct {
 	variables spec.Variables
 	// size is the number of bytes so far.
 	size int
+	// sum covers the XML files so far.
+	sum [sha256.Size]byte
 }
 
 func newPreprocessor(file string, options Options) (*preprocessor, error) {
@@ -157,13 +160,18 @@ func (p *preprocessor) read(file *os.File, err error) ([]byte, error) {
 	return text, err
 }
 
+func (p *preprocessor) parse(file string, text []byte) (*element, error) {
+	p.sum = sha256.Sum256(append(p.sum[:], text...))
+	return parseXML(file, text)
+}
+
 // document reads adapter.xml.
 func (p *preprocessor) document(file string) (*element, error) {
 	text, err := p.read(os.Open(file))
 	if err != nil {
 		return nil, fmt.Errorf("adapter file %s: %w", file, err)
 	}
-	root, err := parseXML(file, text)
+	root, err := p.parse(file, text)
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +232,7 @@ func (p *preprocessor) include(e *element, depth int) (*element, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be included: %w", href, err)
 	}
-	return parseXML(filepath.Join(p.dir, name), text)
+	return p.parse(filepath.Join(p.dir, name), text)
 }
 
 var (

@@ -3,6 +3,7 @@ package interlok
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -38,6 +39,8 @@ type Result struct {
 	runs bool
 	// lines has the line in adapter.xml for each line of YAML.
 	lines map[int]int
+	// digest is that of the XML files.
+	digest string
 }
 
 // Workflow is the outcome for one workflow.
@@ -69,6 +72,7 @@ func Translate(file string, options Options) (*Result, error) {
 	}
 	a := newAdapter(root, p)
 	result := a.translate()
+	result.digest = hex.EncodeToString(p.sum[:])
 	if result.YAML, result.lines, err = a.print(result, cmp.Or(options.Level, compatibility.Newest)); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
@@ -145,7 +149,7 @@ func Load(file string, properties map[string]string) (*spec.Config, error) {
 	}
 	cfg, err := spec.LoadGenerated(file, result.YAML, result.lines)
 	if cfg != nil {
-		cfg.Warnings = append(cfg.Warnings, differences...)
+		cfg.Warnings, cfg.GeneratedFrom = append(cfg.Warnings, differences...), result.digest
 	}
 	return cfg, err
 }

@@ -61,7 +61,8 @@ func workload(written Written, options Options) string {
 	case len(options.Program) > 0:
 		return "# The master runs this program.\nworkload.command=" + escape(JoinWords(options.Program)) + "\n"
 	}
-	return "adapter.config=" + adapterFile + "\n# Messages in flight survive a power cut of all nodes.\ncachesync.store=disk\n"
+	return "adapter.config=" + adapterFile + "\n# bootstrap deploy on any node changes the workflows of all.\nadapter.deploy=true\n" +
+		"# Messages in flight survive a power cut of all nodes.\ncachesync.store=disk\n"
 }
 
 func quorum(members int) string {

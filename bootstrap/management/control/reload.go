@@ -70,7 +70,7 @@ func (s *reloadHandler) ReloadCluster(ctx context.Context, request *controlv1.Re
 		s.log.Error("the reload of the cluster did not complete", "by", Text(request.Who), "reason", out.Fault)
 	}
 	if cfg := s.engine.Config(); !request.DryRun && out.Fault == "" && cfg != nil && cfg.HasAllNodes() {
-		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.Digest, s.workflows.sharesOfMaster)...)
+		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.SharedDigest, s.workflows.sharesOfMaster)...)
 	}
 	return out, nil
 }
@@ -181,7 +181,7 @@ func (r *clusterReload) run(ctx context.Context) *controlv1.ReloadClusterRespons
 func (r *clusterReload) check(ctx context.Context, node *controlv1.NodeReload) {
 	ctx, cancel := context.WithTimeout(ctx, ReloadCheckTimeout)
 	defer cancel()
-	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{DryRun: true, Previous: r.request.Previous})
+	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{DryRun: true, Previous: r.request.Previous, Force: r.request.Force})
 	switch refusal, answered := status.FromError(err); {
 	case err == nil:
 		node.State, node.Reload = NodeChecked, response
@@ -196,7 +196,7 @@ func (r *clusterReload) check(ctx context.Context, node *controlv1.NodeReload) {
 func (r *clusterReload) reload(ctx context.Context, node *controlv1.NodeReload) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{Previous: r.request.Previous, Digest: node.Reload.GetDigest(), Who: r.request.Who})
+	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{Previous: r.request.Previous, Force: r.request.Force, Digest: node.Reload.GetDigest(), Who: r.request.Who})
 	switch refusal, answered := status.FromError(err); {
 	case err == nil && len(response.GetFaults()) == 0:
 		node.State, node.Reload = NodeReloaded, response
@@ -220,10 +220,15 @@ func (r *clusterReload) refusal() string {
 	}
 	var files []string
 	digests := map[string]bool{}
+	mixed := slices.ContainsFunc(r.nodes, func(n *controlv1.NodeReload) bool { return n.State == NodeChecked && n.Reload.GetFileDigest() == "" })
 	for _, node := range r.nodes {
 		if node.State == NodeChecked {
-			digests[node.Reload.GetDigest()] = true
-			files = append(files, fmt.Sprintf("%s has %.12s", node.NodeId, node.Reload.GetDigest()))
+			digest := node.Reload.GetDigest()
+			if mixed { // nodes up to 0.3.0 have only the digest of their file
+				digest = cmp.Or(node.Reload.GetFileDigest(), digest)
+			}
+			digests[digest] = true
+			files = append(files, fmt.Sprintf("%s has %.12s", node.NodeId, digest))
 		}
 	}
 	switch {
@@ -234,7 +239,8 @@ func (r *clusterReload) refusal() string {
 	case r.request.Previous:
 		return "nothing was changed: the previous versions differ (" + strings.Join(files, ", ") + "); run bootstrap reload --previous on the nodes that need it"
 	}
-	return "nothing was changed: the adapter files differ (" + strings.Join(files, ", ") + "); copy the same file to all nodes"
+	return "nothing was changed: the adapter files differ (" + strings.Join(files, ", ") + "), or files that they refer to; " +
+		"copy the same files to all nodes, or run bootstrap deploy"
 }
 
 // stoppedAt describes the cluster after the reload of a node has failed.
@@ -271,7 +277,7 @@ func (r *clusterReload) stoppedAt(at *controlv1.NodeReload) string {
 
 // ReloadApplied reports whether a node is known to use the version of its reload.
 func ReloadApplied(node *controlv1.NodeReload) bool {
-	return node.State == NodeReloaded || len(node.Reload.GetFaults()) > 0
+	return node.State == NodeReloaded || node.State == NodeDeployed || node.State == NodeFailed && len(node.Reload.GetFaults()) > 0
 }
 
 // inState lists the nodes that have a state.

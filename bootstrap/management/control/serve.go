@@ -23,11 +23,12 @@ type handler func(ctx context.Context, s *Service, request proto.Message) (proto
 var handlers = func() map[protoreflect.FullName]handler {
 	table := map[protoreflect.FullName]handler{
 		// These are not rpcs of the control socket.
-		proto.MessageName(&controlv1.TakeoversRequest{}):      handle((*Service).Takeovers),
-		proto.MessageName(&controlv1.ReportShareRequest{}):    handle((*Service).recordShare),
-		proto.MessageName(&controlv1.AdoptFailedRequest{}):    handle((*Service).adoptFailed),
-		proto.MessageName(&controlv1.ExchangeHealthRequest{}): handle((*Service).exchangeHealth),
-		proto.MessageName(&historyv1.ExchangeRequest{}):       handle((*Service).exchangeHistory),
+		proto.MessageName(&controlv1.TakeoversRequest{}):       handle((*Service).Takeovers),
+		proto.MessageName(&controlv1.ReportShareRequest{}):     handle((*Service).recordShare),
+		proto.MessageName(&controlv1.AdoptFailedRequest{}):     handle((*Service).adoptFailed),
+		proto.MessageName(&controlv1.ExchangeHealthRequest{}):  handle((*Service).exchangeHealth),
+		proto.MessageName(&controlv1.ExchangeReleaseRequest{}): handle((*Service).exchangeRelease),
+		proto.MessageName(&historyv1.ExchangeRequest{}):        handle((*Service).exchangeHistory),
 	}
 	methods := controlv1.File_understudy_control_v1_control_proto.Services().ByName("ControlService").Methods()
 	for _, method := range controlv1.ControlService_ServiceDesc.Methods {
@@ -97,7 +98,10 @@ var _ management.WorkerRelay = (*Service)(nil)
 
 // ServeWorker implements management.WorkerRelay.
 func (s *Service) ServeWorker(ctx context.Context, worker string, request []byte) ([]byte, error) {
+	var forwarded controlv1.ForwardedRequest
 	switch master := s.otherMaster(); {
+	case proto.Unmarshal(request, &forwarded) == nil && forwarded.GetExchangeRelease() != nil:
+		return nil, errors.New("releases are exchanged only between holders of the cluster key")
 	case s.uplink != nil:
 		return nil, errors.New(s.nodeID + " is a worker too; worker.join must name nodes that take part in the election")
 	case master != "":

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -66,6 +67,7 @@ type Service struct {
 	Node
 	*router
 	backupHandler
+	*deployHandler
 	*electionHandler
 	*failedHandler
 	*historyHandler
@@ -88,6 +90,7 @@ func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.
 	s.failedHandler = &failedHandler{r, s.historyHandler, s.strandedHandler}
 	s.inflightHandler = &inflightHandler{r, s.historyHandler}
 	s.workflowHandler = &workflowHandler{router: r, stopTimeout: cfg.StopTimeout}
+	s.deployHandler = &deployHandler{router: r, store: release.Store{DataDir: cfg.DataDir}, stopTimeout: cfg.StopTimeout, workflows: s.workflowHandler}
 	s.reloadHandler = &reloadHandler{r, cfg.StopTimeout, s.workflowHandler}
 	return s
 }

@@ -141,7 +141,10 @@ func (s *workflowHandler) recordShare(_ context.Context, request *controlv1.Repo
 	}
 	s.shares.record(request)
 	cfg := s.engine.Config()
-	orders, shared := &controlv1.ReportShareResponse{MasterId: s.nodeID, AdapterDigest: cfg.Digest, Stopped: a.Stopped()}, cfg.OnAllNodes()
+	orders, shared := &controlv1.ReportShareResponse{MasterId: s.nodeID, AdapterDigest: cfg.SharedDigest, Stopped: a.Stopped()}, cfg.OnAllNodes()
+	if orders.FileDigest = cfg.FileDigest; request.Share.AdapterDigest == cfg.FileDigest { // as a worker up to 0.3.0 computes it
+		orders.AdapterDigest = cfg.FileDigest
+	}
 	identity, format, err := a.KeyBasis()
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())

@@ -131,9 +131,6 @@ func byManual(t testing.TB, command, file string) []string {
 // restore starts the nodes from the backup of TestRestore, and checks each payment.
 func (p payments) restore(file string) {
 	for _, node := range p.Nodes {
-		if err := os.WriteFile(node.ConfigFile("adapter.yaml"), []byte(paymentsAdapter), 0o644); err != nil {
-			p.t.Fatal(err)
-		}
 		p.prints(node, "1 in flight, 1 failed, 2 finished", byManual(p.t, "restore", file)...)
 	}
 	p.prints(p.Nodes[0], "is in use", "restore", file)

@@ -66,7 +66,7 @@ func Find(paths []string) ([]Target, error) {
 func filesOfBenthos(file string) (files []string) {
 	text, err := os.ReadFile(file)
 	var root yaml.Node
-	if err != nil || yaml.Unmarshal(text, &root) != nil || !isAdapterFile(&root) {
+	if err != nil || yaml.Unmarshal(text, &root) != nil || len(root.Content) != 1 {
 		return nil
 	}
 	for _, channel := range items(valueOf(valueOf(root.Content[0], "adapter"), "channels")) {

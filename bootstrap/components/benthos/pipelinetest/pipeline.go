@@ -37,36 +37,39 @@ type pipeline struct {
 	secrets []string
 }
 
-// readPipeline reads a file. lookup finds environment variables.
-func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, error) {
+// readPipeline reads a file. environment has the variables that a test has set.
+func readPipeline(file string, environment map[string]string) (*pipeline, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	var root yaml.Node
-	if err := yaml.Unmarshal(text, &root); err != nil || !isAdapterFile(&root) {
+	root, inVariables, err := adapterfile.Source{Path: file, Text: text}.Settings(environment)
+	if err != nil {
+		return nil, err
+	}
+	if root == nil {
 		// Benthos replaces variables before it parses the YAML, so anything that still looks like a variable is literal text.
-		replaced, faults := adapterfile.ReplaceVariables(string(text), lookup)
+		replaced, faults := adapterfile.ReplaceVariables(string(text), os.LookupEnv)
 		if len(faults) > 0 {
 			return nil, fmt.Errorf("%s: %w", file, faults[0])
 		}
-		root = yaml.Node{}
-		if err := yaml.Unmarshal([]byte(replaced), &root); err != nil {
+		root = &yaml.Node{}
+		if err := yaml.Unmarshal([]byte(replaced), root); err != nil {
 			var secrets redact.Secrets
 			secrets.Add(redact.InYAML(replaced)...)
 			return nil, fmt.Errorf("%s: %w", file, secrets.Error(err))
 		}
-		replace(&root, adapterfile.KeepVariables)
+		replace(root, adapterfile.KeepVariables)
 	}
 	p := &pipeline{
-		file: file, isAdapter: isAdapterFile(&root), names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node][]*yaml.Node{},
-		secrets: adapterfile.SecretVariables(string(text), lookup),
+		file: file, names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node][]*yaml.Node{},
+		secrets: append(inVariables, adapterfile.SecretVariables(string(text), os.LookupEnv)...),
 	}
-	if p.root, err = expand(file, &root); err != nil {
+	if p.root, err = expand(file, root); err != nil {
 		return nil, err
 	}
 	p.collect(p.root)
-	if p.isAdapter {
+	if p.isAdapter = valueOf(p.root, "adapter") != nil; p.isAdapter {
 		p.collectIDs()
 	}
 	return p, nil
@@ -83,10 +86,6 @@ func (p *pipeline) level() (compatibility.Level, error) {
 		return "", fmt.Errorf("%s:%d: adapter.compatibility: want one of %q", p.file, node.Line, compatibility.Levels())
 	}
 	return compatibility.Level(level), nil
-}
-
-func isAdapterFile(document *yaml.Node) bool {
-	return len(document.Content) == 1 && valueOf(document.Content[0], "adapter") != nil
 }
 
 // expand writes out aliases and merge keys. Variables are left to the components.

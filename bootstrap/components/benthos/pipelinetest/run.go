@@ -200,13 +200,13 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 			file = within(dir, other)
 		}
 	}
-	p, err := readPipeline(file, os.LookupEnv)
+	p, err := readPipeline(file, c.Environment)
 	if err != nil {
 		return nil, err
 	}
 	others := make([]*pipeline, 0, len(options.Resources))
 	for _, file := range options.Resources {
-		other, err := readPipeline(file, os.LookupEnv)
+		other, err := readPipeline(file, c.Environment)
 		if err != nil {
 			return nil, err
 		}

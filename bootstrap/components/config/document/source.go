@@ -20,6 +20,8 @@ type Source struct {
 	File string
 	// Lookup finds environment variables.
 	Lookup func(name string) (string, bool)
+	// Relocate, if set, points resolved settings at the files of the release.
+	Relocate func(*yaml.Node)
 }
 
 // Fault makes a fault of this file.
@@ -45,6 +47,9 @@ func (s Source) Resolve(node *yaml.Node) (*yaml.Node, []error) {
 		}
 	}
 	resolved := r.copy(expanded)
+	if s.Relocate != nil {
+		s.Relocate(resolved)
+	}
 	return resolved, r.faults
 }
 

@@ -49,6 +49,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_RetryFailedBatch
 	//	*ForwardedRequest_EditFailed
 	//	*ForwardedRequest_Reload
+	//	*ForwardedRequest_ExchangeRelease
 	//	*ForwardedRequest_ExchangeHealth
 	//	*ForwardedRequest_ReportShare
 	//	*ForwardedRequest_Pause
@@ -250,6 +251,15 @@ func (x *ForwardedRequest) GetReload() *ReloadRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetExchangeRelease() *ExchangeReleaseRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ExchangeRelease); ok {
+			return x.ExchangeRelease
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedRequest) GetExchangeHealth() *ExchangeHealthRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_ExchangeHealth); ok {
@@ -376,6 +386,10 @@ type ForwardedRequest_Reload struct {
 	Reload *ReloadRequest `protobuf:"bytes,32,opt,name=reload,proto3,oneof"`
 }
 
+type ForwardedRequest_ExchangeRelease struct {
+	ExchangeRelease *ExchangeReleaseRequest `protobuf:"bytes,47,opt,name=exchange_release,json=exchangeRelease,proto3,oneof"`
+}
+
 type ForwardedRequest_ExchangeHealth struct {
 	ExchangeHealth *ExchangeHealthRequest `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
 }
@@ -434,6 +448,8 @@ func (*ForwardedRequest_EditFailed) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_Reload) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ExchangeRelease) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_ExchangeHealth) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ReportShare) isForwardedRequest_Request() {}
@@ -470,6 +486,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_RetryFailedBatch
 	//	*ForwardedResponse_EditFailed
 	//	*ForwardedResponse_Reload
+	//	*ForwardedResponse_ExchangeRelease
 	//	*ForwardedResponse_ExchangeHealth
 	//	*ForwardedResponse_ReportShare
 	//	*ForwardedResponse_Pause
@@ -685,6 +702,15 @@ func (x *ForwardedResponse) GetReload() *ReloadResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetExchangeRelease() *ExchangeReleaseResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ExchangeRelease); ok {
+			return x.ExchangeRelease
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedResponse) GetExchangeHealth() *ExchangeHealthResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_ExchangeHealth); ok {
@@ -811,6 +837,10 @@ type ForwardedResponse_Reload struct {
 	Reload *ReloadResponse `protobuf:"bytes,32,opt,name=reload,proto3,oneof"`
 }
 
+type ForwardedResponse_ExchangeRelease struct {
+	ExchangeRelease *ExchangeReleaseResponse `protobuf:"bytes,47,opt,name=exchange_release,json=exchangeRelease,proto3,oneof"`
+}
+
 type ForwardedResponse_ExchangeHealth struct {
 	ExchangeHealth *ExchangeHealthResponse `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
 }
@@ -868,6 +898,8 @@ func (*ForwardedResponse_RetryFailedBatch) isForwardedResponse_Response() {}
 func (*ForwardedResponse_EditFailed) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_Reload) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ExchangeRelease) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ExchangeHealth) isForwardedResponse_Response() {}
 
@@ -2390,8 +2422,10 @@ type ReportShareResponse struct {
 	// What the keys of messages depend on. A master up to 0.3.0 sends neither.
 	ClusterIdentity string `protobuf:"bytes,10,opt,name=cluster_identity,json=clusterIdentity,proto3" json:"cluster_identity,omitempty"`
 	FormatVersion   uint32 `protobuf:"varint,11,opt,name=format_version,json=formatVersion,proto3" json:"format_version,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Changes when the master has reloaded other variables, so that a worker rereads its own.
+	FileDigest    string `protobuf:"bytes,20,opt,name=file_digest,json=fileDigest,proto3" json:"file_digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportShareResponse) Reset() {
@@ -2457,6 +2491,13 @@ func (x *ReportShareResponse) GetFormatVersion() uint32 {
 		return x.FormatVersion
 	}
 	return 0
+}
+
+func (x *ReportShareResponse) GetFileDigest() string {
+	if x != nil {
+		return x.FileDigest
+	}
+	return ""
 }
 
 // The master has the message, or the message is done.
@@ -3687,7 +3728,9 @@ type ReloadRequest struct {
 	// If set, the reload is refused unless the file has this digest.
 	Digest string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
 	// Who asks, for the log.
-	Who           string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
+	Who string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
+	// With previous: also if the last change was to something outside the release. Without: also if the files are older than a deployment.
+	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3750,12 +3793,20 @@ func (x *ReloadRequest) GetWho() string {
 	return ""
 }
 
+func (x *ReloadRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
 type ReloadClusterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in ReloadRequest.
 	DryRun        bool   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	Previous      bool   `protobuf:"varint,2,opt,name=previous,proto3" json:"previous,omitempty"`
 	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	Force         bool   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3809,6 +3860,13 @@ func (x *ReloadClusterRequest) GetWho() string {
 		return x.Who
 	}
 	return ""
+}
+
+func (x *ReloadClusterRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type ReloadClusterResponse struct {
@@ -3970,7 +4028,11 @@ type ReloadResponse struct {
 	// The digest of the file that was in use before.
 	DigestBefore string `protobuf:"bytes,8,opt,name=digest_before,json=digestBefore,proto3" json:"digest_before,omitempty"`
 	// With previous: the folder that keeps that version.
-	KeptIn        string `protobuf:"bytes,9,opt,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
+	KeptIn string `protobuf:"bytes,9,opt,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
+	// Of a dry run: what the change would do to unfinished messages.
+	Forecast []string `protobuf:"bytes,10,rep,name=forecast,proto3" json:"forecast,omitempty"`
+	// The digest as nodes up to 0.3.0 compute it.
+	FileDigest    string `protobuf:"bytes,20,opt,name=file_digest,json=fileDigest,proto3" json:"file_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4068,6 +4130,481 @@ func (x *ReloadResponse) GetKeptIn() string {
 	return ""
 }
 
+func (x *ReloadResponse) GetForecast() []string {
+	if x != nil {
+		return x.Forecast
+	}
+	return nil
+}
+
+func (x *ReloadResponse) GetFileDigest() string {
+	if x != nil {
+		return x.FileDigest
+	}
+	return ""
+}
+
+type DeployRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ReloadRequest.
+	DryRun        bool   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Previous      bool   `protobuf:"varint,2,opt,name=previous,proto3" json:"previous,omitempty"`
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	Force         bool   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeployRequest) Reset() {
+	*x = DeployRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeployRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeployRequest) ProtoMessage() {}
+
+func (x *DeployRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeployRequest.ProtoReflect.Descriptor instead.
+func (*DeployRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *DeployRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DeployRequest) GetPrevious() bool {
+	if x != nil {
+		return x.Previous
+	}
+	return false
+}
+
+func (x *DeployRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *DeployRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+type DeployResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Digest string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The files of the release that the adapter refers to.
+	Files []string `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`
+	// As in ReloadClusterResponse, with two more states. deployed: it runs the release; undone: it has gone back.
+	Nodes []*NodeReload `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Why the deployment was refused, undone or not confirmed; empty if it has succeeded.
+	Fault         string   `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeployResponse) Reset() {
+	*x = DeployResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeployResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeployResponse) ProtoMessage() {}
+
+func (x *DeployResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeployResponse.ProtoReflect.Descriptor instead.
+func (*DeployResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *DeployResponse) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *DeployResponse) GetFiles() []string {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *DeployResponse) GetNodes() []*NodeReload {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *DeployResponse) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *DeployResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// The release that a node runs.
+type ReleaseStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	SinceUnixNano int64                  `protobuf:"varint,2,opt,name=since_unix_nano,json=sinceUnixNano,proto3" json:"since_unix_nano,omitempty"`
+	// How it became active, for people: "deployed", "reloaded" and so on.
+	Origin string `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
+	// The operator; empty after a start with changed files.
+	By            string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseStatus) Reset() {
+	*x = ReleaseStatus{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseStatus) ProtoMessage() {}
+
+func (x *ReleaseStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseStatus.ProtoReflect.Descriptor instead.
+func (*ReleaseStatus) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *ReleaseStatus) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ReleaseStatus) GetSinceUnixNano() int64 {
+	if x != nil {
+		return x.SinceUnixNano
+	}
+	return 0
+}
+
+func (x *ReleaseStatus) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *ReleaseStatus) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+// A request of another node. It sets at most one of fetch, check and activate; without any it asks only for the record.
+type ExchangeReleaseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The digest of a release to return, or to check.
+	Fetch    string         `protobuf:"bytes,1,opt,name=fetch,proto3" json:"fetch,omitempty"`
+	Check    string         `protobuf:"bytes,2,opt,name=check,proto3" json:"check,omitempty"`
+	Activate *ReleaseRecord `protobuf:"bytes,3,opt,name=activate,proto3" json:"activate,omitempty"`
+	// The nodes that may have the release.
+	From          []string `protobuf:"bytes,4,rep,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeReleaseRequest) Reset() {
+	*x = ExchangeReleaseRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeReleaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeReleaseRequest) ProtoMessage() {}
+
+func (x *ExchangeReleaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeReleaseRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeReleaseRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *ExchangeReleaseRequest) GetFetch() string {
+	if x != nil {
+		return x.Fetch
+	}
+	return ""
+}
+
+func (x *ExchangeReleaseRequest) GetCheck() string {
+	if x != nil {
+		return x.Check
+	}
+	return ""
+}
+
+func (x *ExchangeReleaseRequest) GetActivate() *ReleaseRecord {
+	if x != nil {
+		return x.Activate
+	}
+	return nil
+}
+
+func (x *ExchangeReleaseRequest) GetFrom() []string {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+type ExchangeReleaseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's record after the request, also if that has failed.
+	Record *ReleaseRecord `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	Error  string         `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The fetched release, in the JSON of package release.
+	Release       []byte          `protobuf:"bytes,3,opt,name=release,proto3" json:"release,omitempty"`
+	Reload        *ReloadResponse `protobuf:"bytes,4,opt,name=reload,proto3" json:"reload,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeReleaseResponse) Reset() {
+	*x = ExchangeReleaseResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeReleaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeReleaseResponse) ProtoMessage() {}
+
+func (x *ExchangeReleaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeReleaseResponse.ProtoReflect.Descriptor instead.
+func (*ExchangeReleaseResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *ExchangeReleaseResponse) GetRecord() *ReleaseRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *ExchangeReleaseResponse) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *ExchangeReleaseResponse) GetRelease() []byte {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *ExchangeReleaseResponse) GetReload() *ReloadResponse {
+	if x != nil {
+		return x.Reload
+	}
+	return nil
+}
+
+// The Record of package rollout.
+type ReleaseRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Serial        int64                  `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
+	NodeId        string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Undone        bool                   `protobuf:"varint,3,opt,name=undone,proto3" json:"undone,omitempty"`
+	Digest        string                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	Deployed      bool                   `protobuf:"varint,5,opt,name=deployed,proto3" json:"deployed,omitempty"`
+	Back          bool                   `protobuf:"varint,6,opt,name=back,proto3" json:"back,omitempty"`
+	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`
+	Replaces      string                 `protobuf:"bytes,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseRecord) Reset() {
+	*x = ReleaseRecord{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseRecord) ProtoMessage() {}
+
+func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
+func (*ReleaseRecord) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *ReleaseRecord) GetSerial() int64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *ReleaseRecord) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *ReleaseRecord) GetUndone() bool {
+	if x != nil {
+		return x.Undone
+	}
+	return false
+}
+
+func (x *ReleaseRecord) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ReleaseRecord) GetDeployed() bool {
+	if x != nil {
+		return x.Deployed
+	}
+	return false
+}
+
+func (x *ReleaseRecord) GetBack() bool {
+	if x != nil {
+		return x.Back
+	}
+	return false
+}
+
+func (x *ReleaseRecord) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *ReleaseRecord) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
 type HandoverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who shall lead; empty for the best one.
@@ -4084,7 +4621,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4633,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4646,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -4159,7 +4696,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4708,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4721,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HandoverResponse) GetTerm() *v11.Term {
@@ -4254,7 +4791,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4266,7 +4803,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4279,7 +4816,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -4309,7 +4846,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4858,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4871,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -4369,7 +4906,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4381,7 +4918,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4394,7 +4931,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -4420,7 +4957,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4432,7 +4969,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4445,7 +4982,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -4465,7 +5002,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4477,7 +5014,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4490,7 +5027,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -4513,7 +5050,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4525,7 +5062,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4538,7 +5075,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -4575,7 +5112,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4587,7 +5124,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4600,7 +5137,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -4627,7 +5164,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +5176,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +5189,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -4696,7 +5233,7 @@ type WorkflowStatus struct {
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +5245,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +5258,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -4870,7 +5407,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4882,7 +5419,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4895,7 +5432,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -4995,7 +5532,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5007,7 +5544,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5020,7 +5557,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -5097,7 +5634,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5646,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5659,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -5153,7 +5690,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5165,7 +5702,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5178,7 +5715,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -5218,7 +5755,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5767,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5780,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -5316,7 +5853,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5328,7 +5865,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5341,7 +5878,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -5452,7 +5989,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5464,7 +6001,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5477,7 +6014,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -5506,7 +6043,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5518,7 +6055,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5531,7 +6068,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -5576,7 +6113,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +6125,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +6138,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -5670,7 +6207,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5682,7 +6219,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5695,7 +6232,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Figure) GetName() string {
@@ -5774,8 +6311,10 @@ type StatusResponse struct {
 	StopTimeoutNanos int64 `protobuf:"varint,30,opt,name=stop_timeout_nanos,json=stopTimeoutNanos,proto3" json:"stop_timeout_nanos,omitempty"`
 	// Not set if the workload is an adapter.
 	Program *ProgramStatus `protobuf:"bytes,40,opt,name=program,proto3" json:"program,omitempty"`
-	// The SHA-256 of the adapter file that counts now, in hex; those of the others are in election.peers.
+	// The digest of the release in use, in hex; those of the others are in election.peers.
 	AdapterDigest string `protobuf:"bytes,41,opt,name=adapter_digest,json=adapterDigest,proto3" json:"adapter_digest,omitempty"`
+	// Missing on a node without an adapter, and from older nodes.
+	Release *ReleaseStatus `protobuf:"bytes,47,opt,name=release,proto3" json:"release,omitempty"`
 	// The steps since the node has started, over all masterships, of the kinds that an agent asks for (understudy.profiler.v1.Interest.totals).
 	Steps []*StepTotals `protobuf:"bytes,42,rep,name=steps,proto3" json:"steps,omitempty"`
 	// What the nodes that this one hears say of themselves, if the request was for the cluster.
@@ -5796,7 +6335,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +6347,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +6360,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -6048,6 +6587,13 @@ func (x *StatusResponse) GetAdapterDigest() string {
 	return ""
 }
 
+func (x *StatusResponse) GetRelease() *ReleaseStatus {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
 func (x *StatusResponse) GetSteps() []*StepTotals {
 	if x != nil {
 		return x.Steps
@@ -6105,7 +6651,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6663,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6676,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
 }
 
 type AspectsResponse struct {
@@ -6150,7 +6696,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6162,7 +6708,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6175,7 +6721,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -6241,7 +6787,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6253,7 +6799,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6266,7 +6812,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -6340,7 +6886,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6898,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6911,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -6407,7 +6953,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xce\x0e\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xaa\x0f\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12Q\n" +
@@ -6430,14 +6976,15 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2..understudy.control.v1.RetryFailedBatchRequestH\x00R\x10retryFailedBatch\x12K\n" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
 	"editFailed\x12>\n" +
-	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reload\x12W\n" +
+	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reload\x12Z\n" +
+	"\x10exchange_release\x18/ \x01(\v2-.understudy.control.v1.ExchangeReleaseRequestH\x00R\x0fexchangeRelease\x12W\n" +
 	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealth\x12N\n" +
 	"\freport_share\x18F \x01(\v2).understudy.control.v1.ReportShareRequestH\x00R\vreportShare\x12;\n" +
 	"\x05pause\x18G \x01(\v2#.understudy.control.v1.PauseRequestH\x00R\x05pause\x12T\n" +
 	"\x0ereload_cluster\x18H \x01(\v2+.understudy.control.v1.ReloadClusterRequestH\x00R\rreloadCluster\x12S\n" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistoryB\t\n" +
-	"\arequest\"\x91\x0f\n" +
+	"\arequest\"\xee\x0f\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -6462,7 +7009,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2/.understudy.control.v1.RetryFailedBatchResponseH\x00R\x10retryFailedBatch\x12L\n" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
 	"editFailed\x12?\n" +
-	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reload\x12X\n" +
+	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reload\x12[\n" +
+	"\x10exchange_release\x18/ \x01(\v2..understudy.control.v1.ExchangeReleaseResponseH\x00R\x0fexchangeRelease\x12X\n" +
 	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealth\x12O\n" +
 	"\freport_share\x18F \x01(\v2*.understudy.control.v1.ReportShareResponseH\x00R\vreportShare\x12<\n" +
 	"\x05pause\x18G \x01(\v2$.understudy.control.v1.PauseResponseH\x00R\x05pause\x12U\n" +
@@ -6596,14 +7144,16 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\tin_flight\x18\x06 \x01(\x04R\binFlight\"b\n" +
 	"\x12ReportShareRequest\x122\n" +
 	"\x05share\x18\x01 \x01(\v2\x1c.understudy.control.v1.ShareR\x05share\x12\x18\n" +
-	"\aleaving\x18\x02 \x01(\bR\aleaving\"\xc5\x01\n" +
+	"\aleaving\x18\x02 \x01(\bR\aleaving\"\xe6\x01\n" +
 	"\x13ReportShareResponse\x12\x1b\n" +
 	"\tmaster_id\x18\x01 \x01(\tR\bmasterId\x12%\n" +
 	"\x0eadapter_digest\x18\x02 \x01(\tR\radapterDigest\x12\x18\n" +
 	"\astopped\x18\x03 \x03(\tR\astopped\x12)\n" +
 	"\x10cluster_identity\x18\n" +
 	" \x01(\tR\x0fclusterIdentity\x12%\n" +
-	"\x0eformat_version\x18\v \x01(\rR\rformatVersion\"\x15\n" +
+	"\x0eformat_version\x18\v \x01(\rR\rformatVersion\x12\x1f\n" +
+	"\vfile_digest\x18\x14 \x01(\tR\n" +
+	"fileDigest\"\x15\n" +
 	"\x13AdoptFailedResponse\"\xbc\x03\n" +
 	"\x0fInflightMessage\x12\x1d\n" +
 	"\n" +
@@ -6702,16 +7252,18 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x03who\x18\x04 \x01(\tR\x03who\"{\n" +
 	"\x18ControlWorkflowsResponse\x12C\n" +
 	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"n\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x84\x01\n" +
 	"\rReloadRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x10\n" +
-	"\x03who\x18\x04 \x01(\tR\x03who\"]\n" +
+	"\x03who\x18\x04 \x01(\tR\x03who\x12\x14\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force\"s\n" +
 	"\x14ReloadClusterRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x10\n" +
-	"\x03who\x18\x03 \x01(\tR\x03who\"f\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12\x14\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"f\n" +
 	"\x15ReloadClusterResponse\x127\n" +
 	"\x05nodes\x18\x01 \x03(\v2!.understudy.control.v1.NodeReloadR\x05nodes\x12\x14\n" +
 	"\x05fault\x18\x02 \x01(\tR\x05fault\"\xc0\x01\n" +
@@ -6722,7 +7274,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12=\n" +
 	"\x06reload\x18\x05 \x01(\v2%.understudy.control.v1.ReloadResponseR\x06reload\x12\x16\n" +
-	"\x06worker\x18\x06 \x01(\bR\x06worker\"\xfa\x01\n" +
+	"\x06worker\x18\x06 \x01(\bR\x06worker\"\xb7\x02\n" +
 	"\x0eReloadResponse\x12\x1c\n" +
 	"\tunchanged\x18\x01 \x03(\tR\tunchanged\x12\x18\n" +
 	"\achanged\x18\x02 \x03(\tR\achanged\x12\x14\n" +
@@ -6732,7 +7284,46 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06faults\x18\x06 \x03(\tR\x06faults\x12\x12\n" +
 	"\x04diff\x18\a \x03(\tR\x04diff\x12#\n" +
 	"\rdigest_before\x18\b \x01(\tR\fdigestBefore\x12\x17\n" +
-	"\akept_in\x18\t \x01(\tR\x06keptIn\"u\n" +
+	"\akept_in\x18\t \x01(\tR\x06keptIn\x12\x1a\n" +
+	"\bforecast\x18\n" +
+	" \x03(\tR\bforecast\x12\x1f\n" +
+	"\vfile_digest\x18\x14 \x01(\tR\n" +
+	"fileDigest\"l\n" +
+	"\rDeployRequest\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
+	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12\x14\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"\xa9\x01\n" +
+	"\x0eDeployResponse\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
+	"\x05files\x18\x02 \x03(\tR\x05files\x127\n" +
+	"\x05nodes\x18\x03 \x03(\v2!.understudy.control.v1.NodeReloadR\x05nodes\x12\x14\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"w\n" +
+	"\rReleaseStatus\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12&\n" +
+	"\x0fsince_unix_nano\x18\x02 \x01(\x03R\rsinceUnixNano\x12\x16\n" +
+	"\x06origin\x18\x03 \x01(\tR\x06origin\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"\x9a\x01\n" +
+	"\x16ExchangeReleaseRequest\x12\x14\n" +
+	"\x05fetch\x18\x01 \x01(\tR\x05fetch\x12\x14\n" +
+	"\x05check\x18\x02 \x01(\tR\x05check\x12@\n" +
+	"\bactivate\x18\x03 \x01(\v2$.understudy.control.v1.ReleaseRecordR\bactivate\x12\x12\n" +
+	"\x04from\x18\x04 \x03(\tR\x04from\"\xc6\x01\n" +
+	"\x17ExchangeReleaseResponse\x12<\n" +
+	"\x06record\x18\x01 \x01(\v2$.understudy.control.v1.ReleaseRecordR\x06record\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x18\n" +
+	"\arelease\x18\x03 \x01(\fR\arelease\x12=\n" +
+	"\x06reload\x18\x04 \x01(\v2%.understudy.control.v1.ReloadResponseR\x06reload\"\xcc\x01\n" +
+	"\rReleaseRecord\x12\x16\n" +
+	"\x06serial\x18\x01 \x01(\x03R\x06serial\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x16\n" +
+	"\x06undone\x18\x03 \x01(\bR\x06undone\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\tR\x06digest\x12\x1a\n" +
+	"\bdeployed\x18\x05 \x01(\bR\bdeployed\x12\x12\n" +
+	"\x04back\x18\x06 \x01(\bR\x04back\x12\x0e\n" +
+	"\x02by\x18\a \x01(\tR\x02by\x12\x1a\n" +
+	"\breplaces\x18\b \x01(\tR\breplaces\"u\n" +
 	"\x0fHandoverRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
@@ -6883,7 +7474,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\f\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -6922,7 +7513,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05alone\x18\x1d \x01(\bR\x05alone\x12,\n" +
 	"\x12stop_timeout_nanos\x18\x1e \x01(\x03R\x10stopTimeoutNanos\x12>\n" +
 	"\aprogram\x18( \x01(\v2$.understudy.control.v1.ProgramStatusR\aprogram\x12%\n" +
-	"\x0eadapter_digest\x18) \x01(\tR\radapterDigest\x127\n" +
+	"\x0eadapter_digest\x18) \x01(\tR\radapterDigest\x12>\n" +
+	"\arelease\x18/ \x01(\v2$.understudy.control.v1.ReleaseStatusR\arelease\x127\n" +
 	"\x05steps\x18* \x03(\v2!.understudy.control.v1.StepTotalsR\x05steps\x129\n" +
 	"\x06others\x18+ \x03(\v2!.understudy.control.v1.NodeStatusR\x06others\x127\n" +
 	"\afigures\x18, \x03(\v2\x1d.understudy.control.v1.FigureR\afigures\x12'\n" +
@@ -6955,7 +7547,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xff\x13\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xd6\x14\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -6984,7 +7576,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
-	"\rReloadCluster\x12+.understudy.control.v1.ReloadClusterRequest\x1a,.understudy.control.v1.ReloadClusterResponse\x12X\n" +
+	"\rReloadCluster\x12+.understudy.control.v1.ReloadClusterRequest\x1a,.understudy.control.v1.ReloadClusterResponse\x12U\n" +
+	"\x06Deploy\x12$.understudy.control.v1.DeployRequest\x1a%.understudy.control.v1.DeployResponse\x12X\n" +
 	"\aAspects\x12%.understudy.control.v1.AspectsRequest\x1a&.understudy.control.v1.AspectsResponseB\xee\x01\n" +
 	"\x19com.understudy.control.v1B\fControlProtoP\x01ZMgithub.com/understudy-ha/understudy/proto/gen/understudy/control/v1;controlv1\xa2\x02\x03UCX\xaa\x02\x15Understudy.Control.V1\xca\x02\x15Understudy\\Control\\V1\xe2\x02!Understudy\\Control\\V1\\GPBMetadata\xea\x02\x17Understudy::Control::V1b\x06proto3"
 
@@ -7000,7 +7593,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),         // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),        // 1: understudy.control.v1.ForwardedResponse
@@ -7047,54 +7640,60 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ReloadClusterResponse)(nil),    // 42: understudy.control.v1.ReloadClusterResponse
 	(*NodeReload)(nil),               // 43: understudy.control.v1.NodeReload
 	(*ReloadResponse)(nil),           // 44: understudy.control.v1.ReloadResponse
-	(*HandoverRequest)(nil),          // 45: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),         // 46: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),             // 47: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),            // 48: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),     // 49: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),    // 50: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),            // 51: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),               // 52: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),         // 53: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),        // 54: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),           // 55: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                  // 56: understudy.control.v1.Account
-	(*StepTotals)(nil),               // 57: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),               // 58: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),              // 59: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),            // 60: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),             // 61: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),     // 62: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),    // 63: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),            // 64: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                   // 65: understudy.control.v1.Figure
-	(*StatusResponse)(nil),           // 66: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),           // 67: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),          // 68: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),           // 69: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),              // 70: understudy.control.v1.AgentEvents
-	nil,                              // 71: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                              // 72: understudy.control.v1.Figure.LabelsEntry
-	(*ExchangeHealthRequest)(nil),    // 73: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),       // 74: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),  // 75: understudy.history.v1.ResendHistoryRequest
-	(*ExchangeHealthResponse)(nil),   // 76: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),      // 77: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil), // 78: understudy.history.v1.ResendHistoryResponse
-	(*v1.Key)(nil),                   // 79: understudy.history.v1.Key
-	(*v11.Position)(nil),             // 80: understudy.cluster.v1.Position
-	(*v11.Term)(nil),                 // 81: understudy.cluster.v1.Term
-	(*v12.HeardAge)(nil),             // 82: understudy.failover.v1.HeardAge
-	(v12.Role)(0),                    // 83: understudy.failover.v1.Role
-	(*v12.StatusResponse)(nil),       // 84: understudy.failover.v1.StatusResponse
-	(*v13.StatusResponse)(nil),       // 85: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 86: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),  // 87: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),    // 88: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),   // 89: understudy.history.v1.EraseHistoryRequest
-	(*v1.SearchHistoryResponse)(nil), // 90: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),   // 91: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),  // 92: understudy.history.v1.EraseHistoryResponse
+	(*DeployRequest)(nil),            // 45: understudy.control.v1.DeployRequest
+	(*DeployResponse)(nil),           // 46: understudy.control.v1.DeployResponse
+	(*ReleaseStatus)(nil),            // 47: understudy.control.v1.ReleaseStatus
+	(*ExchangeReleaseRequest)(nil),   // 48: understudy.control.v1.ExchangeReleaseRequest
+	(*ExchangeReleaseResponse)(nil),  // 49: understudy.control.v1.ExchangeReleaseResponse
+	(*ReleaseRecord)(nil),            // 50: understudy.control.v1.ReleaseRecord
+	(*HandoverRequest)(nil),          // 51: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),         // 52: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),             // 53: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),            // 54: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),     // 55: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),    // 56: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),            // 57: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),               // 58: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),         // 59: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),        // 60: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),           // 61: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                  // 62: understudy.control.v1.Account
+	(*StepTotals)(nil),               // 63: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),               // 64: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),              // 65: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),            // 66: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),             // 67: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),     // 68: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),    // 69: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),            // 70: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                   // 71: understudy.control.v1.Figure
+	(*StatusResponse)(nil),           // 72: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),           // 73: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),          // 74: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),           // 75: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),              // 76: understudy.control.v1.AgentEvents
+	nil,                              // 77: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                              // 78: understudy.control.v1.Figure.LabelsEntry
+	(*ExchangeHealthRequest)(nil),    // 79: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),       // 80: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),  // 81: understudy.history.v1.ResendHistoryRequest
+	(*ExchangeHealthResponse)(nil),   // 82: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),      // 83: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil), // 84: understudy.history.v1.ResendHistoryResponse
+	(*v1.Key)(nil),                   // 85: understudy.history.v1.Key
+	(*v11.Position)(nil),             // 86: understudy.cluster.v1.Position
+	(*v11.Term)(nil),                 // 87: understudy.cluster.v1.Term
+	(*v12.HeardAge)(nil),             // 88: understudy.failover.v1.HeardAge
+	(v12.Role)(0),                    // 89: understudy.failover.v1.Role
+	(*v12.StatusResponse)(nil),       // 90: understudy.failover.v1.StatusResponse
+	(*v13.StatusResponse)(nil),       // 91: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 92: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),  // 93: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),    // 94: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),   // 95: understudy.history.v1.EraseHistoryRequest
+	(*v1.SearchHistoryResponse)(nil), // 96: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),   // 97: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),  // 98: understudy.history.v1.EraseHistoryResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -7104,143 +7703,152 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	16,  // 4: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	51,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	53,  // 8: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	57,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	59,  // 8: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 9: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
 	27,  // 10: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	45,  // 11: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	51,  // 11: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
 	38,  // 12: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
 	18,  // 13: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
 	11,  // 14: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
 	14,  // 15: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
 	40,  // 16: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	73,  // 17: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 18: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	47,  // 19: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	41,  // 20: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	74,  // 21: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	75,  // 22: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	31,  // 23: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 24: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	35,  // 25: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
-	10,  // 26: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 27: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 28: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 29: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	66,  // 30: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	54,  // 31: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 32: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 33: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	46,  // 34: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	39,  // 35: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	23,  // 36: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 37: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 38: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	44,  // 39: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	76,  // 40: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 41: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	48,  // 42: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	42,  // 43: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	77,  // 44: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	78,  // 45: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	79,  // 46: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 47: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 48: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	71,  // 49: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 50: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 51: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 52: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 53: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 54: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 55: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	80,  // 56: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 57: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 58: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 59: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 60: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	55,  // 61: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	43,  // 62: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	44,  // 63: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	81,  // 64: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	81,  // 65: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	82,  // 66: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	66,  // 67: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	60,  // 68: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	59,  // 69: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	56,  // 70: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	58,  // 71: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	61,  // 72: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	61,  // 73: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	72,  // 74: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	83,  // 75: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	81,  // 76: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	55,  // 77: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	61,  // 78: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	84,  // 79: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	85,  // 80: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	64,  // 81: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	57,  // 82: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	52,  // 83: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	65,  // 84: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	86,  // 85: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 86: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	69,  // 87: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	70,  // 88: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	51,  // 89: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	45,  // 90: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	47,  // 91: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	49,  // 92: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 93: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 94: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 95: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 96: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 97: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 98: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 99: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 100: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 101: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 102: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 103: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 104: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	87,  // 105: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	88,  // 106: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	75,  // 107: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	89,  // 108: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	38,  // 109: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	62,  // 110: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	40,  // 111: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	41,  // 112: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	67,  // 113: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	66,  // 114: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	46,  // 115: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	48,  // 116: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	50,  // 117: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 118: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 119: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 120: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 121: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 122: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 123: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 124: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 125: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 126: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 127: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 128: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 129: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	90,  // 130: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	91,  // 131: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	78,  // 132: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	92,  // 133: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	39,  // 134: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	63,  // 135: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	44,  // 136: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	42,  // 137: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	68,  // 138: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	114, // [114:139] is the sub-list for method output_type
-	89,  // [89:114] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	48,  // 17: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
+	79,  // 18: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 19: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	53,  // 20: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	41,  // 21: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	80,  // 22: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	81,  // 23: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	31,  // 24: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 25: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 26: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 27: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 28: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 29: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 30: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	72,  // 31: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	60,  // 32: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 33: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 34: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	52,  // 35: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 36: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	23,  // 37: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 38: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 39: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	44,  // 40: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	49,  // 41: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	82,  // 42: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 43: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	54,  // 44: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	42,  // 45: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	83,  // 46: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	84,  // 47: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	85,  // 48: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 49: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 50: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	77,  // 51: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 52: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 53: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 54: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 55: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 56: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 57: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	86,  // 58: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 59: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 60: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 61: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 62: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	61,  // 63: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	43,  // 64: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	44,  // 65: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	43,  // 66: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	50,  // 67: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	50,  // 68: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	44,  // 69: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	87,  // 70: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	87,  // 71: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	88,  // 72: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	72,  // 73: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	66,  // 74: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	65,  // 75: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	62,  // 76: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	64,  // 77: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	67,  // 78: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	67,  // 79: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	78,  // 80: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	89,  // 81: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	87,  // 82: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	61,  // 83: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	67,  // 84: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	90,  // 85: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	91,  // 86: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	70,  // 87: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	47,  // 88: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	63,  // 89: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	58,  // 90: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	71,  // 91: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	92,  // 92: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 93: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	75,  // 94: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	76,  // 95: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	57,  // 96: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	51,  // 97: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	53,  // 98: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	55,  // 99: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 100: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 101: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 102: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 103: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 104: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 105: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 106: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 107: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 108: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 109: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 110: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 111: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	93,  // 112: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	94,  // 113: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	81,  // 114: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	95,  // 115: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	38,  // 116: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	68,  // 117: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	40,  // 118: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	41,  // 119: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	45,  // 120: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	73,  // 121: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	72,  // 122: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	52,  // 123: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	54,  // 124: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	56,  // 125: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 126: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 127: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 128: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 129: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 130: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 131: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 132: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 133: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 134: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 135: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 136: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 137: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	96,  // 138: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	97,  // 139: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	84,  // 140: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	98,  // 141: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	39,  // 142: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	69,  // 143: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	44,  // 144: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	42,  // 145: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	46,  // 146: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	74,  // 147: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	122, // [122:148] is the sub-list for method output_type
+	96,  // [96:122] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -7267,6 +7875,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_RetryFailedBatch)(nil),
 		(*ForwardedRequest_EditFailed)(nil),
 		(*ForwardedRequest_Reload)(nil),
+		(*ForwardedRequest_ExchangeRelease)(nil),
 		(*ForwardedRequest_ExchangeHealth)(nil),
 		(*ForwardedRequest_ReportShare)(nil),
 		(*ForwardedRequest_Pause)(nil),
@@ -7292,6 +7901,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_RetryFailedBatch)(nil),
 		(*ForwardedResponse_EditFailed)(nil),
 		(*ForwardedResponse_Reload)(nil),
+		(*ForwardedResponse_ExchangeRelease)(nil),
 		(*ForwardedResponse_ExchangeHealth)(nil),
 		(*ForwardedResponse_ReportShare)(nil),
 		(*ForwardedResponse_Pause)(nil),
@@ -7306,7 +7916,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   73,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -46,6 +46,7 @@ const (
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
 	ControlService_ReloadCluster_FullMethodName    = "/understudy.control.v1.ControlService/ReloadCluster"
+	ControlService_Deploy_FullMethodName           = "/understudy.control.v1.ControlService/Deploy"
 	ControlService_Aspects_FullMethodName          = "/understudy.control.v1.ControlService/Aspects"
 )
 
@@ -109,6 +110,8 @@ type ControlServiceClient interface {
 	Reload(ctx context.Context, in *ReloadRequest, opts ...grpc.CallOption) (*ReloadResponse, error)
 	// ReloadCluster checks the adapter file on every node, and then reloads the standbys and at last the master.
 	ReloadCluster(ctx context.Context, in *ReloadClusterRequest, opts ...grpc.CallOption) (*ReloadClusterResponse, error)
+	// Deploy sends the release of this node to all nodes, which check and activate it.
+	Deploy(ctx context.Context, in *DeployRequest, opts ...grpc.CallOption) (*DeployResponse, error)
 	// Aspects tells for each component who hooks its joinpoints, and what became of the step events. Every node answers it.
 	Aspects(ctx context.Context, in *AspectsRequest, opts ...grpc.CallOption) (*AspectsResponse, error)
 }
@@ -370,6 +373,16 @@ func (c *controlServiceClient) ReloadCluster(ctx context.Context, in *ReloadClus
 	return out, nil
 }
 
+func (c *controlServiceClient) Deploy(ctx context.Context, in *DeployRequest, opts ...grpc.CallOption) (*DeployResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeployResponse)
+	err := c.cc.Invoke(ctx, ControlService_Deploy_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) Aspects(ctx context.Context, in *AspectsRequest, opts ...grpc.CallOption) (*AspectsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AspectsResponse)
@@ -440,6 +453,8 @@ type ControlServiceServer interface {
 	Reload(context.Context, *ReloadRequest) (*ReloadResponse, error)
 	// ReloadCluster checks the adapter file on every node, and then reloads the standbys and at last the master.
 	ReloadCluster(context.Context, *ReloadClusterRequest) (*ReloadClusterResponse, error)
+	// Deploy sends the release of this node to all nodes, which check and activate it.
+	Deploy(context.Context, *DeployRequest) (*DeployResponse, error)
 	// Aspects tells for each component who hooks its joinpoints, and what became of the step events. Every node answers it.
 	Aspects(context.Context, *AspectsRequest) (*AspectsResponse, error)
 	mustEmbedUnimplementedControlServiceServer()
@@ -523,6 +538,9 @@ func (UnimplementedControlServiceServer) Reload(context.Context, *ReloadRequest)
 }
 func (UnimplementedControlServiceServer) ReloadCluster(context.Context, *ReloadClusterRequest) (*ReloadClusterResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReloadCluster not implemented")
+}
+func (UnimplementedControlServiceServer) Deploy(context.Context, *DeployRequest) (*DeployResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Deploy not implemented")
 }
 func (UnimplementedControlServiceServer) Aspects(context.Context, *AspectsRequest) (*AspectsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Aspects not implemented")
@@ -973,6 +991,24 @@ func _ControlService_ReloadCluster_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_Deploy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeployRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).Deploy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_Deploy_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).Deploy(ctx, req.(*DeployRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_Aspects_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AspectsRequest)
 	if err := dec(in); err != nil {
@@ -1089,6 +1125,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReloadCluster",
 			Handler:    _ControlService_ReloadCluster_Handler,
+		},
+		{
+			MethodName: "Deploy",
+			Handler:    _ControlService_Deploy_Handler,
 		},
 		{
 			MethodName: "Aspects",

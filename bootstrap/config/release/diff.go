@@ -1,9 +1,9 @@
-package versions
+package release
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -30,13 +30,19 @@ var (
 	hunkHeader = regexp.MustCompile(`(?m)^@@ .* @@$`)
 	// keyArgument matches the key in a call of a Bloblang method that signs or encrypts.
 	keyArgument = regexp.MustCompile(`(?:(?:hash|(?:en|de)crypt_aes)\([^,()]*,|jwt_\w+\()\s*(?:\w+:\s*)?"([^"]+)"`)
+	// xmlParameter matches the name and the value of a parameter in a stylesheet, or of an element.
+	xmlParameter = regexp.MustCompile(`(?:name=["']([\w.-]+)["']|<(?:\w+:)?([\w.-]+))\s*(?:>|select=["']+)([^<"']+)`)
 	// onlyVariable matches a value that names a credential and does not contain it.
 	onlyVariable = regexp.MustCompile(`^(?:[A-Z][a-z]+ )?\$\{[\w.]+(?:\|\w+)?\}$`)
 )
 
-// Diff returns how the settings of two versions differ, in the unified format. It has no comments, variables are not replaced, and
+// Diff returns how two releases differ, in the unified format. Settings have no comments, variables are not replaced, and
 // credentials are hidden.
-func Diff(before, after []spec.Source) string {
+func Diff(old, next *Loaded) string {
+	before, after, oldFiles, files := old.Config.Sources, next.Config.Sources, old.Referred(), next.Referred()
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(oldFiles)), maps.Keys(files))
+	slices.Sort(paths)
+	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return bytes.Equal(oldFiles[path], files[path]) })
 	hide := hider{values: map[string]bool{}}
 	for _, source := range slices.Concat(before, after) {
 		hide.learn(source)
@@ -50,6 +56,9 @@ func Diff(before, after []spec.Source) string {
 		if included(after, source.Path).Text == nil {
 			out.WriteString(hide.diff(source.Path, source, spec.Source{}))
 		}
+	}
+	for _, path := range paths {
+		out.WriteString(hide.diffText(path, oldFiles[path], files[path]))
 	}
 	text := out.String()
 	if len(text) > maxDiff {
@@ -90,17 +99,36 @@ func (h *hider) learn(source spec.Source) {
 				h.values[n.Value] = true
 			}
 			h.add(found)
-			h.add(redact.InPrivateText(n.Value))
-			h.add(redact.InYAML(n.Value)) // assignments in mappings and scripts
-			h.add(redact.InProperty(n.Value))
-			for _, call := range keyArgument.FindAllStringSubmatch(n.Value, -1) {
-				h.add(call[1:])
-			}
+			h.learnText(n.Value)
 			// Defaults of variables are in the file. Their values are hidden too, in case the file also has one as a literal.
 			h.add(spec.SecretVariables(key+": "+n.Value, func(string) (string, bool) { return "", false }))
 			h.add(spec.SecretVariables(key+": "+n.Value, os.LookupEnv))
 		}
 	})
+}
+
+// learnText finds the credentials in a setting, a mapping, a script or a stylesheet.
+func (h *hider) learnText(text string) {
+	h.add(slices.Concat(redact.InPrivateText(text), redact.InYAML(text), redact.InProperty(text), redact.InProgram(text)))
+	for _, call := range keyArgument.FindAllStringSubmatch(text, -1) {
+		h.add(call[1:])
+	}
+	for _, parameter := range xmlParameter.FindAllStringSubmatch(text, -1) {
+		h.add(redact.InSetting(parameter[1]+parameter[2], strings.TrimSpace(parameter[3])))
+	}
+}
+
+func (h *hider) diffText(path string, before, after []byte) string {
+	if both := string(before) + "\n" + string(after); len(both) > 2*maxDiff || strings.Contains(both, "\x00") {
+		return header(path) + "(the file differs, and is not shown because it is large or not UTF-8)\n"
+	}
+	h.learnText(string(before))
+	h.learnText(string(after))
+	return unified(path, []byte(h.hide(string(before))), []byte(h.hide(string(after))))
+}
+
+func header(path string) string {
+	return fmt.Sprintf("--- %s (in use)\n+++ %s (after the reload)\n", path, path)
 }
 
 func (h *hider) add(found []string) {
@@ -113,16 +141,19 @@ func (h *hider) diff(path string, before, after spec.Source) string {
 	}
 	old, oldParses := h.render(before)
 	now, nowParses := h.render(after)
-	header := fmt.Sprintf("--- %s (in use)\n+++ %s (after the reload)\n", path, path)
 	if !oldParses || !nowParses {
-		return header + "(the file differs, and is not shown because it is not YAML until its variables are replaced)\n"
+		return header(path) + "(the file differs, and is not shown because it is not YAML until its variables are replaced)\n"
 	}
+	return unified(path, old, now)
+}
+
+func unified(path string, old, now []byte) string {
 	text := string(diff.Diff("", old, "", now))
 	at := hunkHeader.FindStringIndex(text)
 	if at == nil {
-		return header + "(only comments or the layout differ)\n"
+		return header(path) + "(only comments or the layout differ)\n"
 	}
-	return header + changeMark.ReplaceAllString(hunkHeader.ReplaceAllString(text[at[0]:], "@@"), "")
+	return header(path) + changeMark.ReplaceAllString(hunkHeader.ReplaceAllString(text[at[0]:], "@@"), "")
 }
 
 // render returns a file in block style, with one setting on each line.
@@ -134,9 +165,11 @@ func (h *hider) render(source spec.Source) (text []byte, ok bool) {
 	if root == nil {
 		return nil, false
 	}
-	visit(root, "", "", func(_, _ string, n *yaml.Node) {
+	visit(root, "", "", func(_, key string, n *yaml.Node) {
 		n.Style, n.HeadComment, n.LineComment, n.FootComment = 0, "", "", ""
-		if hidden := h.hide(n.Value); hidden != n.Value {
+		if source.Variables() && key != "" { // any of them may be a credential
+			n.Value, n.Tag = redact.Hidden+mark(n.Value), "!!str"
+		} else if hidden := h.hide(n.Value); hidden != n.Value {
 			n.Value, n.Tag = hidden, "!!str"
 		}
 	})
@@ -147,9 +180,10 @@ func (h *hider) render(source spec.Source) (text []byte, ok bool) {
 	return out.Bytes(), ok
 }
 
+func mark(text string) string { return "_hidden_" + digestOf(text) + "_" }
+
 // hide returns a value without its credentials. Each line that had one gets a changeMark.
 func (h *hider) hide(value string) string {
-	mark := func(text string) string { return fmt.Sprintf("_hidden_%x_", sha256.Sum256([]byte(text))) }
 	whole := h.values[value] || strings.Contains(value, "PRIVATE KEY-----")
 	if whole && value != "" && value != "true" && value != "false" && !onlyVariable.MatchString(value) {
 		return redact.Hidden + mark(value)

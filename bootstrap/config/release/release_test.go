@@ -1,0 +1,184 @@
+package release
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
+)
+
+// site makes the working directory a node's folder with these files, and captures its release.
+func site(t *testing.T, service string, files map[string]string) *Loaded {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	write(t, "adapter.yaml", "adapter: {id: a, variables: [site.properties], channels: [{workflows: [{id: w, consumer: {stdin: {}}, "+
+		"services: [{"+service+"}], producer: {drop: {}}}]}]}")
+	write(t, "site.properties", "PASSWORD=XYZ-one")
+	for name, text := range files {
+		write(t, name, text)
+	}
+	return own(t)
+}
+
+func own(t *testing.T) *Loaded {
+	t.Helper()
+	cfg, err := spec.Load("adapter.yaml")
+	must(t, err)
+	return Capture(cfg)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, name, text string) {
+	t.Helper()
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)))
+}
+
+var store = Store{DataDir: "data"}
+
+func TestWhatBelongsToARelease(t *testing.T) {
+	files := map[string]string{
+		"m/a.blobl": "# import \"unused\"\nimport \"../lib/b.blobl\"\nroot = [file(\"rates.csv\").parse_csv(), file_rel(\"pin\")]", "m/unused": "", "m/pin": "XYZ",
+		"lib/b.blobl": `map b { root = file_rel("t.json").parse_json() }`, "lib/t.json": "{}", "rates.csv": "a", "db.json": `{"password": "XYZ"}`,
+		"x/a.xsl": `<xsl:import href='../x/b%20c.xsl'/><a select="document('t.xml') | document('')"/><!-- document($x) -->`, "x/b c.xsl": "", "x/t.xml": "",
+		"x/open.xsl": `<a select="document($x)"/>`, "a.xsd": `<xs:include schemaLocation="x/b.xsd"/>`, "x/b.xsd": `<include schemaLocation="../a.xsd"/>`,
+		"s/a.json": `[{"$ref": "#/x"}, {"$ref": "b.json#/x"}, {"$ref": "file://./lib/t.json"}]`, "s/b.json": "{}", "a.js": "",
+	}
+	for service, want := range map[string]string{
+		`mapping: from "m/a.blobl"`:                                       "lib/b.blobl,lib/t.json,m/a.blobl,rates.csv",
+		`try: [{xslt: {stylesheet: x/a.xsl}}]`:                            "x/a.xsl,x/b c.xsl,x/t.xml",
+		`xsd: {schema: a.xsd}`:                                            "a.xsd,x/b.xsd",
+		`json_schema: {schema_path: "file://./s/a.json"}`:                 "lib/t.json,s/a.json,s/b.json",
+		`javascript: {file: "${UNSET:a}.js"}`:                             "a.js",
+		`xslt: {stylesheet: x/open.xsl}`:                                  "",
+		`mapping: 'root = [file("m/pin"), file("db.json").parse_json()]'`: "",
+		`mapping: 'root = file("rates.csv", true).parse_csv()'`:           "",
+		`sql: {statement: select * from "a.js", key-file: m/pin}`:         "",
+	} {
+		first := site(t, service, files)
+		names := slices.Sorted(maps.Keys(first.Referred()))
+		if got := filepath.ToSlash(strings.Join(names, ",")); got != want || len(first.Outside) != strings.Count(service, "open.xsl") {
+			t.Errorf("%s has %q, want %q; outside: %q", service, got, want, first.Outside)
+		}
+		for _, name := range names {
+			before := own(t)
+			write(t, name, files[filepath.ToSlash(name)]+"\nchanged\n")
+			if after := own(t); after.Digest() == before.Digest() || !strings.Contains(Diff(before, after), "\n+changed\n") {
+				t.Errorf("%s: the change of %s is not noticed", service, name)
+			}
+		}
+		sent, err := json.Marshal(first.Release)
+		must(t, err)
+
+		// Another node has none of the files. What its components read must be complete.
+		site(t, service, nil)
+		received, err := Decode(sent, first.Digest())
+		must(t, err)
+		there, err := received.Load("adapter.yaml")
+		must(t, err)
+		must(t, store.Unpack(there))
+		step := &there.Config.Channels[0].Workflows[0].Services[0]
+		step.Node, _ = document.Source{Lookup: os.LookupEnv, Relocate: there.Config.Relocate}.Resolve(step.Node)
+		if copies := Capture(there.Config).Referred(); len(copies) != len(names) {
+			t.Errorf("%s: another node finds only %q", service, slices.Collect(maps.Keys(copies)))
+		}
+	}
+}
+
+func TestVariablesStayOutside(t *testing.T) {
+	const service = `javascript: {file: "${SCRIPTS}/a.js"}`
+	one := site(t, service, map[string]string{"site.properties": "SCRIPTS=one\nPW=XYZ1", "one/a.js": "1"})
+	two := site(t, service, map[string]string{"site.properties": "SCRIPTS=two\nPW=XYZ2", "two/a.js": "1"})
+	if diff := Diff(one, two); one.Digest() != two.Digest() || len(one.Sources) != 1 || strings.Contains(diff, "XYZ") || !strings.Contains(diff, "+PW:") {
+		t.Errorf("%s and %s:\n%s", one.Digest(), two.Digest(), diff)
+	}
+}
+
+func TestKeptReleaseOverridesFilesUntilTheyChange(t *testing.T) {
+	good := site(t, "javascript: {file: a.js}", map[string]string{"a.js": "good"})
+	write(t, "a.js", "bad")
+	must(t, errors.Join(store.Put(good.Release), store.Save(new(State{}.With(rollout.Record{Digest: good.Digest()}, own(t), time.Now())))))
+	expect := func(overridden bool) {
+		t.Helper()
+		if _, kept, err := store.Open("adapter.yaml", own(t)); err != nil || (kept != nil) != overridden {
+			t.Fatal(kept, err)
+		}
+	}
+	expect(true)
+	write(t, "a.js", "corrected")
+	expect(false)
+	must(t, store.MarkRestored())
+	expect(true)
+	write(t, filepath.Join(store.Path(good.Digest()), "1", "a.js"), "damaged")
+	if _, _, err := store.Open("adapter.yaml", own(t)); !errors.Is(err, errDamaged) {
+		t.Error(err)
+	}
+}
+
+func TestEarlierReleases(t *testing.T) {
+	var s State
+	for n := range 12 {
+		s = s.With(rollout.Record{Digest: strconv.Itoa(n)}, nil, time.Time{})
+	}
+	for _, step := range []struct {
+		record rollout.Record
+		want   string
+	}{
+		{rollout.Record{Digest: "11"}, "10 9 8 7 6 5 4 3 2"},
+		{rollout.Record{Digest: "4", Back: true}, "3 2"},
+		{rollout.Record{Digest: "a", Replaces: "4"}, "4 3 2"},
+		{rollout.Record{Digest: "c", Replaces: "missed"}, "missed"},
+		{rollout.Record{Digest: "unknown", Back: true}, ""},
+	} {
+		if s = s.With(step.record, nil, time.Time{}); strings.Join(s.Earlier, " ") != step.want {
+			t.Errorf("after %+v: %q", step.record, s.Earlier)
+		}
+	}
+}
+
+func TestRollbackOfVersion030StaysInEffect(t *testing.T) {
+	old := site(t, "mapping: root = 1", nil)
+	rejected := site(t, "mapping: root = 2", map[string]string{
+		"data/adapter-versions/7/adapter.yaml": string(old.Sources[0].Text), "data/adapter-versions/7/included-1.yaml": "PASSWORD=XYZ-one",
+	})
+	write(t, "data/adapter-versions/7/version.json", fmt.Sprintf(`{"version": 1, "digest": %q, "saved": "2026-01-01T00:00:00Z", "instead_of": %q, "files": [
+		{"name": "adapter.yaml", "path": "adapter.yaml"}, {"name": "included-1.yaml", "path": "site.properties"}]}`, old.Config.FileDigest, rejected.Config.FileDigest))
+	for range 2 {
+		state, kept, err := store.Open("adapter.yaml", rejected)
+		if err != nil || kept == nil || kept.Digest() != old.Digest() {
+			t.Fatal(kept, err)
+		}
+		must(t, store.Save(&state))
+	}
+	must(t, store.Save(&State{Current: rollout.Record{Digest: rejected.Digest()}}))
+	if _, err := os.Stat("data/adapter-versions"); err == nil {
+		t.Error("the copies of the variables outlast a change")
+	}
+}
+
+func TestInvalidReleaseIsRefused(t *testing.T) {
+	for _, rest := range []string{
+		`"sources": []`, `"places": {"a": 0}`, `"bundles": [{}]`, `"bundles": [{"files": [{"name": "../a"}]}]`,
+		`"bundles": [{"files": [{"name": "a"}], "links": {"b": 1}}]`, `"sources": [{"text": "YQ=="}]`,
+	} {
+		if _, err := Decode([]byte(`{"sources": [{}], `+rest+`}`), digestOf()); !errors.Is(err, errDamaged) {
+			t.Errorf("%s: %v", rest, err)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package rollout
+
+import (
+	"slices"
+	"time"
+)
+
+// Phase is how far a deployment has come.
+type Phase int
+
+// A deployment sends requests in the first three phases. The others are its results.
+const (
+	Checking Phase = iota
+	Activating
+	Undoing
+	// Refused: a check has failed, and nothing was changed.
+	Refused
+	// Active: every node has activated the release.
+	Active
+	// Unconfirmed: a node has not answered. The followers complete or undo the deployment.
+	Unconfirmed
+	// Undone: a node could not activate the release, and the cluster goes back.
+	Undone
+	// Superseded: a node has a later change.
+	Superseded
+)
+
+// Answer is a node's response to a request.
+type Answer struct {
+	// Silent is set if there was none, and Failed if it was an error.
+	Silent, Failed bool
+	// Record is that of the node after the request.
+	Record Record
+}
+
+// Deployment checks a release on all live nodes, and then activates it on one after the other.
+type Deployment struct {
+	phase  Phase
+	record Record
+	now    time.Time
+	nodes  []string
+	// answers are those of the current phase, in the order of nodes.
+	answers []Answer
+}
+
+// NewDeployment begins a deployment of a record, which needs no serial. The master must be the last of the nodes, so that the standbys
+// have the release before it touches a message.
+func NewDeployment(record Record, nodes []string, now time.Time) *Deployment {
+	record.Deployed = true
+	return &Deployment{record: record, nodes: nodes, now: now}
+}
+
+// Phase returns the current phase.
+func (d *Deployment) Phase() Phase { return d.phase }
+
+// Next returns the node that has to check or activate a record now. ok is false when the deployment has ended.
+func (d *Deployment) Next() (node string, record Record, ok bool) {
+	if d.phase > Undoing {
+		return "", d.record, false
+	}
+	return d.nodes[len(d.answers)], d.record, true
+}
+
+// Step takes the answer to the request of Next.
+func (d *Deployment) Step(a Answer) {
+	d.answers = append(d.answers, a)
+	if d.phase == Checking {
+		d.record.Serial, d.record.Replaces = max(d.record.Serial, a.Record.NextSerial(d.now)), a.Record.Digest
+	}
+	flawed := slices.ContainsFunc(d.answers, func(a Answer) bool { return a.Silent || a.Failed })
+	switch undone := d.record.Undo(a.Record.Digest); {
+	case d.phase == Activating && a.Record == undone: // the master has gone back already
+		d.record = undone
+		d.enter(Undoing)
+	case d.phase == Activating && a.Record.After(d.record):
+		d.enter(Superseded)
+	case d.phase == Activating && a.Failed:
+		d.record = d.record.Undo(d.record.Replaces)
+		d.enter(Undoing)
+	case len(d.answers) < len(d.nodes):
+	case d.phase == Undoing:
+		d.enter(Undone)
+	case d.phase == Checking && flawed:
+		d.enter(Refused)
+	case d.phase == Checking:
+		d.enter(Activating)
+	case flawed:
+		d.enter(Unconfirmed)
+	default:
+		d.enter(Active)
+	}
+}
+
+func (d *Deployment) enter(phase Phase) { d.phase, d.answers = phase, nil }

@@ -1,0 +1,56 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Patience is how long a node waits for the record of a peer with another release. Without a limit, two nodes that cannot query each
+// other would both refuse to lead.
+const Patience = 30 * time.Second
+
+// Follower decides which deployment a node activates, and whether it may lead. The zero value is that of a node that has just started.
+type Follower struct {
+	// wanted is the newest deployment seen. It outlasts the peer that had it.
+	wanted Record
+	// joined is set once the node has compared its release with the cluster's.
+	joined       bool
+	waitingSince time.Time
+}
+
+// View is the result of one poll.
+type View struct {
+	Now   time.Time
+	Own   Record
+	Peers []Peer
+	// Quorate is set if enough nodes are alive to elect a master. One of them has then taken part in the last deployment.
+	Quorate bool
+}
+
+// Comparing is the obstacle of a node that has just started.
+const Comparing = "it has not yet compared its release with those of the other nodes"
+
+// Observe returns the deployment to activate, if any, and why the node may not lead, or "" if it may.
+func (f *Follower) Observe(v View) (activate *Record, obstacle string) {
+	for _, p := range v.Peers {
+		if p.Record.Deployed && p.Record.After(f.wanted) {
+			f.wanted = p.Record
+		}
+	}
+	// A deployment is obsolete once the master has gone on to its own files.
+	if slices.ContainsFunc(v.Peers, func(p Peer) bool { return p.Master && !p.Record.Deployed && !f.wanted.After(p.Record) }) {
+		f.wanted = Record{}
+	}
+	if f.wanted.After(v.Own) {
+		return new(f.wanted), fmt.Sprintf("it does not run the deployed release %.12s yet", f.wanted.Digest)
+	}
+	if !v.Quorate || f.waitingSince.IsZero() {
+		f.waitingSince = v.Now
+	}
+	unknown := slices.ContainsFunc(v.Peers, func(p Peer) bool { return p.Differs && p.Silent })
+	if f.joined = f.joined || v.Quorate && (!unknown || v.Now.Sub(f.waitingSince) >= Patience); !f.joined {
+		return nil, Comparing
+	}
+	return nil, ""
+}

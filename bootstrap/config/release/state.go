@@ -1,0 +1,193 @@
+package release
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
+)
+
+const (
+	// Kept is how many releases a node keeps, including the one in use.
+	Kept = 10
+
+	format = 1
+	// legacyFolder, in the data folder, is where version 0.3.0 kept adapter files.
+	legacyFolder = "adapter-versions"
+)
+
+// State records which release a node runs, and which it ran before.
+type State struct {
+	Version int            `json:"version"`
+	Current rollout.Record `json:"current"`
+	Since   time.Time      `json:"since"`
+	// Earlier are digests, the newest first.
+	Earlier []string `json:"earlier,omitempty"`
+	// InsteadOf is the fingerprint of the node's own files while it runs another release. They are not used until they change.
+	InsteadOf string `json:"instead_of,omitempty"`
+	// Amended is set if the last change was to variables or files outside the release, which a return to an earlier one would not undo.
+	Amended bool `json:"amended,omitempty"`
+
+	// imported are the releases of legacyFolder, until they are saved.
+	imported []*Release
+}
+
+// anyFiles is the InsteadOf of a state that was restored from a backup.
+const anyFiles = "any"
+
+// Overrides reports whether the current release takes the place of the node's own files.
+func (s State) Overrides(own *Loaded) bool {
+	return s.InsteadOf == own.Fingerprint() || s.InsteadOf == anyFiles
+}
+
+// With returns the state after an activation. own are the node's files at that time.
+func (s State) With(r rollout.Record, own *Loaded, now time.Time) State {
+	if r.Digest != s.Current.Digest {
+		s.Since, s.Amended = now.UTC(), false
+		switch i := slices.Index(s.Earlier, r.Digest); {
+		case r.Back && i >= 0:
+			s.Earlier = s.Earlier[i+1:]
+		case r.Back, r.Replaces == r.Digest: // this node has missed changes, so its list is not the cluster's
+			s.Earlier = nil
+		case r.Replaces != "" && r.Replaces != s.Current.Digest:
+			s.Earlier = []string{r.Replaces}
+		case s.Current.Digest != "":
+			s.Earlier = slices.Concat([]string{s.Current.Digest}, s.Earlier[:min(len(s.Earlier), Kept-2)])
+		}
+	}
+	// A deployed adapter.xml also outlasts an upgrade that translates it differently, as it does on the other nodes.
+	if s.Current, s.InsteadOf = r, ""; r.Deployed || own == nil || own.Config.Digest != r.Digest {
+		s.InsteadOf = own.Fingerprint()
+	}
+	return s
+}
+
+// Open returns the state and, if that overrides own, its release. path is that of the adapter file. Open writes nothing.
+func (s Store) Open(path string, own *Loaded) (State, *Release, error) {
+	state, err := s.state()
+	if err == nil && state.Current.Digest == "" {
+		if state = s.legacy(path, own); state.Overrides(own) {
+			return state, state.imported[0], nil
+		}
+	}
+	var kept *Release
+	if err == nil && state.Overrides(own) && (own == nil || own.Config.Digest != state.Current.Digest) {
+		kept, err = s.Get(state.Current.Digest)
+	}
+	if err != nil {
+		err = fmt.Errorf("%w; remove %s to start with this node's own files, or with the release that other nodes have deployed", err, s.Path(""))
+	}
+	return state, kept, err
+}
+
+func (s Store) state() (state State, err error) {
+	if _, err := os.Stat(s.Path(stateFile)); err != nil {
+		return state, nil //nolint:nilerr // a data folder that cannot be used is reported when it is opened
+	}
+	text, err := os.ReadFile(s.Path(stateFile))
+	if err == nil {
+		err = json.Unmarshal(text, &state)
+	}
+	if err == nil && state.Version != format {
+		err = fmt.Errorf("format version %d is not known here, want %d", state.Version, format)
+	}
+	if err != nil {
+		return state, fmt.Errorf("%s cannot be read: %w", s.Path(stateFile), err)
+	}
+	return state, nil
+}
+
+// Save replaces the state, and removes the releases that are no longer needed.
+func (s Store) Save(state *State) error {
+	for _, r := range state.imported {
+		if err := s.Put(r); err != nil {
+			return err
+		}
+	}
+	before, _ := s.state() // a damaged state is replaced
+	state.Version, state.imported = format, nil
+	if err := ensureJSON(s.Path(stateFile), *state); err != nil {
+		return err
+	}
+	prune(s.Path(""), func(dir fs.FileInfo) bool {
+		return dir.Name() == state.Current.Digest || slices.Contains(state.Earlier, dir.Name()) || time.Since(dir.ModTime()) < stagedFor
+	})
+	// The old folder serves a downgrade until the first change. It must not stay longer, because it has copies of variables.
+	if before.Current.Digest != "" && (before.Current != state.Current || state.Amended) {
+		_ = os.RemoveAll(filepath.Join(s.DataDir, legacyFolder)) // it is tried again at the next change
+	}
+	return nil
+}
+
+// MarkRestored makes the next start use the current release, whatever files the node has.
+func (s Store) MarkRestored() error {
+	state, err := s.state()
+	if err != nil || state.Current.Digest == "" {
+		return err
+	}
+	state.InsteadOf = anyFiles
+	return s.Save(&state)
+}
+
+// legacy converts the versions in legacyFolder, from the newest back to the first damaged one.
+func (s Store) legacy(path string, own *Loaded) (state State) {
+	entries, _ := os.ReadDir(filepath.Join(s.DataDir, legacyFolder)) // most nodes have none
+	newest, ownDigest := 0, unreadable
+	for _, e := range entries {
+		n, _ := strconv.Atoi(e.Name())
+		newest = max(newest, n)
+	}
+	if own != nil {
+		ownDigest = own.Config.FileDigest
+	}
+	var digests []string
+	for n := newest; n > 0; n-- {
+		v, r := readLegacy(filepath.Join(s.DataDir, legacyFolder, strconv.Itoa(n)), path)
+		if r == nil {
+			break
+		}
+		if n == newest {
+			if state.Since = v.Saved; v.InsteadOf == ownDigest {
+				state.InsteadOf, state.Current.Back = own.Fingerprint(), true
+			} else if v.Digest == ownDigest {
+				r = own.Release
+			}
+		}
+		state.imported, digests = append(state.imported, r), append(digests, r.Digest())
+	}
+	if digests = slices.Compact(digests); len(digests) > 0 {
+		state.Current.Digest, state.Earlier = digests[0], digests[1:]
+	}
+	return state
+}
+
+type legacyVersion struct {
+	Digest    string
+	Saved     time.Time
+	InsteadOf string `json:"instead_of"`
+	Files     []struct{ Name, Path string }
+}
+
+// readLegacy returns no release if the version is damaged.
+func readLegacy(dir, path string) (v legacyVersion, r *Release) {
+	text, err := os.ReadFile(filepath.Join(dir, "version.json"))
+	if err != nil || json.Unmarshal(text, &v) != nil {
+		return v, nil
+	}
+	var sources []spec.Source
+	for _, f := range v.Files {
+		text, _ := os.ReadFile(filepath.Join(dir, filepath.Base(f.Name))) // the digest reveals an error
+		sources = append(sources, spec.Source{Path: f.Path, Text: text})
+	}
+	if cfg, _ := spec.LoadSources(path, sources); cfg != nil && cfg.FileDigest == v.Digest { // errors are reported if it is ever used
+		r = ofSources(cfg.Sources)
+	}
+	return v, r
+}

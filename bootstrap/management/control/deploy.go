@@ -1,0 +1,271 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
+	"github.com/understudy-ha/understudy/plugins/contract"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
+)
+
+// Releases is a node's part in deployments.
+type Releases interface {
+	Record() rollout.Record
+	// Stage puts the release that a request deploys into the store.
+	Stage(request *controlv1.DeployRequest) (*release.Loaded, error)
+	// Check is a dry run of a release in the store.
+	Check(ctx context.Context, digest string) (*controlv1.ReloadResponse, error)
+	// Activate changes to a release in the store, unless the node has a later record. The response is nil if there was nothing to do.
+	Activate(ctx context.Context, record rollout.Record) (*controlv1.ReloadResponse, error)
+}
+
+// The results of a deployment on a node, in addition to those of a reload.
+const (
+	NodeDeployed = "deployed"
+	NodeUndone   = "undone"
+)
+
+var errNoDeployments = status.Error(codes.FailedPrecondition, "this node accepts no deployments; set adapter.deploy=true on all nodes and "+
+	"restart them, or copy the files and run bootstrap reload --all")
+
+// deployHandler carries out what package rollout decides. A node takes the files of a release only from the answers to its own requests,
+// so they come from a holder of the cluster key.
+type deployHandler struct {
+	*router
+	store       release.Store
+	stopTimeout time.Duration
+	workflows   *workflowHandler
+	releases    Releases // nil without adapter.deploy
+}
+
+// AcceptDeployments is called before any command.
+func (s *deployHandler) AcceptDeployments(releases Releases) { s.releases = releases }
+
+// Deploy implements management.Source. Once the checks have passed, it continues when the caller disconnects.
+func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployRequest) (*controlv1.DeployResponse, error) {
+	own := s.node.OwnStatus(ctx)
+	if err := s.refusal(own); err != nil {
+		return nil, err
+	}
+	staged, err := s.releases.Stage(request)
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, Text("nothing was changed:\n"+err.Error()))
+	}
+	out := &controlv1.DeployResponse{Digest: staged.Config.Digest, Nodes: reloadOrder(own)}
+	for _, path := range slices.Sorted(maps.Keys(staged.Referred())) {
+		out.Files = append(out.Files, Text(path))
+	}
+	for _, warning := range staged.Outside {
+		out.Warnings = append(out.Warnings, Text(warning))
+	}
+	if !request.DryRun {
+		s.logCommand(request.Who, fmt.Sprintf("deploy (release %.12s)", out.Digest))
+	}
+	out.Fault = deployFaults[s.roll(ctx, request, out, ReloadTimeout(len(own.Workflows), s.stopTimeout))]
+	switch cfg := s.engine.Config(); {
+	case request.DryRun:
+	case out.Fault != "":
+		s.log.Error("the deployment did not complete", "by", Text(request.Who), "reason", out.Fault)
+	case cfg.HasAllNodes():
+		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.SharedDigest, s.workflows.sharesOfMaster)...)
+	}
+	return out, nil
+}
+
+var deployFaults = map[rollout.Phase]string{
+	rollout.Refused:     "nothing was changed: the release did not pass the check on every running node",
+	rollout.Undone:      "the release could not be activated, so the cluster goes back to the master's previous release",
+	rollout.Superseded:  "a later deployment or reload has replaced this one; bootstrap status shows the release in use",
+	rollout.Unconfirmed: "a node has not answered; the nodes complete or undo the deployment automatically, and bootstrap status shows the result",
+}
+
+// refusal returns why this node cannot deploy.
+func (s *deployHandler) refusal(own *controlv1.StatusResponse) error {
+	switch {
+	case s.engine.Config() == nil:
+		return ErrNoAdapter
+	case s.uplink != nil:
+		return status.Error(codes.FailedPrecondition, "a worker has no cluster key; deploy from a node that takes part in the election")
+	case s.releases == nil:
+		return errNoDeployments
+	case !own.Alone && own.Election == nil:
+		return status.Error(codes.FailedPrecondition, "nothing was changed: the election plugin does not answer, so the nodes are not known")
+	case !Quorate(own.Election, own.PatienceNanos):
+		return status.Error(codes.FailedPrecondition, "nothing was changed: a deployment needs a majority of the voters; start them, or "+
+			"run bootstrap reload for this node alone")
+	}
+	return nil
+}
+
+// Quorate reports whether a majority of the voters is alive. It is true for an election without voters.
+func Quorate(election *failoverv1.StatusResponse, patience int64) bool {
+	quorum, alive := election.GetQuorum(), 0
+	voters := quorum.GetVoters()
+	if len(voters) == 0 || quorum.Voter {
+		alive++
+	}
+	for _, p := range election.GetPeers() {
+		if Hears(p, patience) && (len(voters) == 0 || slices.Contains(voters, p.NodeId)) {
+			alive++
+		}
+	}
+	return 2*alive > cmp.Or(len(voters), int(quorum.GetMembers()))
+}
+
+// roll sends the requests of a deployment, and records their results in out. timeout limits the reload of one node.
+func (s *deployHandler) roll(ctx context.Context, request *controlv1.DeployRequest, out *controlv1.DeployResponse, timeout time.Duration) rollout.Phase {
+	var live []string
+	nodes := map[string]*controlv1.NodeReload{}
+	for _, node := range out.Nodes {
+		if node.State == "" {
+			live, nodes[node.NodeId] = append(live, node.NodeId), node
+		}
+	}
+	d := rollout.NewDeployment(rollout.Record{
+		Node: s.nodeID, Digest: out.Digest, Back: request.Previous, By: strings.TrimSpace(request.Who + " on node " + s.nodeID),
+	}, live, time.Now())
+	for {
+		id, record, ok := d.Next()
+		if !ok || request.DryRun && d.Phase() != rollout.Checking {
+			return d.Phase()
+		}
+		question := &controlv1.ExchangeReleaseRequest{Check: record.Digest, From: live}
+		if d.Phase() != rollout.Checking {
+			ctx, question.Check, question.Activate = context.WithoutCancel(ctx), "", recordProto(record)
+		}
+		response, err := s.send(ctx, id, question, ReloadCheckTimeout+timeout)
+		describe(nodes[id], d.Phase(), response, err)
+		d.Step(rollout.Answer{Silent: err != nil, Failed: response.GetError() != "", Record: recordOf(response.GetRecord())})
+	}
+}
+
+// describe records the answer of a node for the operator. Its first failure stays.
+func describe(node *controlv1.NodeReload, phase rollout.Phase, response *controlv1.ExchangeReleaseResponse, err error) {
+	_, answered := status.FromError(err)
+	switch {
+	case node.State == NodeFailed:
+	case status.Code(err) == codes.Unimplemented:
+		node.State, node.Error = NodeFailed, "this node is older than 0.4.0; upgrade it, or copy the files and run bootstrap reload --all"
+	case !answered:
+		node.State, node.Error = NodeUnknown, Text(err.Error())
+	case err != nil || response.GetError() != "":
+		node.State, node.Error = NodeFailed, cmp.Or(response.GetError(), status.Convert(err).Message())
+	case phase == rollout.Checking:
+		node.State, node.Reload = NodeChecked, cmp.Or(response.GetReload(), &controlv1.ReloadResponse{})
+	case phase == rollout.Undoing:
+		node.State = NodeUndone
+	case response.GetReload() != nil:
+		node.State, node.Reload.Faults = NodeDeployed, response.Reload.Faults
+	}
+}
+
+// send sends a request to this node or to another one. An error without a gRPC status means that there is no answer.
+func (s *deployHandler) send(ctx context.Context, node string, request *controlv1.ExchangeReleaseRequest, timeout time.Duration,
+) (*controlv1.ExchangeReleaseResponse, error) {
+	// A forwarded check fetches its release. A fetch causes no further request, so this cannot loop.
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, forwardedKey{}, nil), timeout)
+	defer cancel()
+	if node == s.nodeID {
+		return s.exchangeRelease(ctx, request)
+	}
+	response, err := s.forward(ctx, node, request)
+	if err != nil {
+		return nil, fmt.Errorf("no answer: %s", status.Convert(err).Message())
+	}
+	return response.GetExchangeRelease(), status.Error(codes.Code(response.Code), response.Error)
+}
+
+// exchangeRelease serves the requests of send.
+func (s *deployHandler) exchangeRelease(ctx context.Context, request *controlv1.ExchangeReleaseRequest) (*controlv1.ExchangeReleaseResponse, error) {
+	if s.releases == nil {
+		return nil, errNoDeployments
+	}
+	if waits := s.node.Starting(); waits != "" {
+		return nil, status.Errorf(codes.Unavailable, "this node is starting: %s", waits)
+	}
+	out := &controlv1.ExchangeReleaseResponse{}
+	var err error
+	switch {
+	case request.Fetch != "":
+		out.Release, err = s.encoded(request.Fetch)
+	case request.Check != "":
+		if err = s.FetchRelease(ctx, request.Check, request.From); err == nil {
+			out.Reload, err = s.releases.Check(ctx, request.Check)
+		}
+	case request.Activate != nil:
+		if err = s.FetchRelease(ctx, request.Activate.Digest, request.From); err == nil {
+			out.Reload, err = s.releases.Activate(ctx, recordOf(request.Activate))
+		}
+	}
+	out.Record, out.Error = recordProto(s.releases.Record()), Text(status.Convert(err).Message())
+	return out, nil
+}
+
+func (s *deployHandler) encoded(digest string) ([]byte, error) {
+	kept, err := s.store.Get(digest)
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(kept)
+	if len(text) > contract.MaxPayload {
+		return nil, fmt.Errorf("it has more than %d MiB; copy the files and run bootstrap reload --all", contract.MaxPayload/4*3>>20)
+	}
+	return text, err
+}
+
+// FetchRelease copies a release from the first node that has it, unless the store of this node does.
+func (s *deployHandler) FetchRelease(ctx context.Context, digest string, from []string) error {
+	if _, err := s.store.Get(digest); err == nil {
+		return nil
+	}
+	failure := fmt.Sprintf("no node has sent the release %.12s", digest)
+	for _, node := range from {
+		if node == s.nodeID {
+			continue
+		}
+		response, err := s.send(ctx, node, &controlv1.ExchangeReleaseRequest{Fetch: digest}, ReloadCheckTimeout)
+		fetched, invalid := release.Decode(response.GetRelease(), digest)
+		if invalid == nil {
+			return s.store.Put(fetched)
+		}
+		failure += "; " + node + ": " + cmp.Or(status.Convert(err).Message(), response.GetError(), invalid.Error())
+	}
+	return errors.New(failure)
+}
+
+// AskRecords fills in the records of peers. One that does not accept deployments has none.
+func (s *deployHandler) AskRecords(ctx context.Context, peers []rollout.Peer) {
+	for i := range peers {
+		response, err := s.send(ctx, peers[i].ID, &controlv1.ExchangeReleaseRequest{}, othersTimeout)
+		peers[i].Record = recordOf(response.GetRecord())
+		peers[i].Silent = !slices.Contains([]codes.Code{codes.OK, codes.Unimplemented, codes.FailedPrecondition}, status.Code(err))
+	}
+}
+
+func recordProto(r rollout.Record) *controlv1.ReleaseRecord {
+	return &controlv1.ReleaseRecord{
+		Serial: r.Serial, NodeId: r.Node, Undone: r.Undone, Digest: r.Digest, Deployed: r.Deployed, Back: r.Back, By: r.By, Replaces: r.Replaces,
+	}
+}
+
+func recordOf(r *controlv1.ReleaseRecord) rollout.Record {
+	if r == nil {
+		return rollout.Record{}
+	}
+	return rollout.Record{
+		Serial: r.Serial, Node: r.NodeId, Undone: r.Undone, Digest: r.Digest, Deployed: r.Deployed, Back: r.Back, By: r.By, Replaces: r.Replaces,
+	}
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// errRestart ends a run of the node that is followed by another.
+var errRestart = errors.New("the deployed release has another adapter.id, so the node starts again")
+
+// deployTarget implements control.Releases.
+type deployTarget struct {
+	engine   *engine
+	releases *releases
+	restart  func(error)
+	// last is the latest activation, which both a deployment and the follower may ask for. engine.changing guards it.
+	last struct {
+		record rollout.Record
+		result *controlv1.ReloadResponse
+		err    error
+	}
+}
+
+func (t *deployTarget) Record() rollout.Record { return t.releases.state.Load().Current }
+
+func (t *deployTarget) Stage(request *controlv1.DeployRequest) (*release.Loaded, error) {
+	t.engine.changing.Lock()
+	defer t.engine.changing.Unlock()
+	if request.Previous {
+		return t.releases.previous(request.Force)
+	}
+	own, err := t.engine.setup.readOwn()
+	// If the deployment is refused, a restart must not activate these files on this node alone. But another id needs just that.
+	if !request.DryRun && (err != nil || own.Config.ID == t.engine.Config().ID) {
+		state := t.releases.state.Load()
+		err = errors.Join(err, t.releases.save(state.With(state.Current, own, time.Now())))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return own, t.releases.store.Put(own.Release)
+}
+
+func (t *deployTarget) Check(ctx context.Context, digest string) (*controlv1.ReloadResponse, error) {
+	t.engine.changing.Lock()
+	defer t.engine.changing.Unlock()
+	next, err := t.releases.load(digest)
+	return t.engine.change(ctx, next, err, nil)
+}
+
+func (t *deployTarget) Activate(ctx context.Context, record rollout.Record) (result *controlv1.ReloadResponse, err error) {
+	e := t.engine
+	e.changing.Lock()
+	defer e.changing.Unlock()
+	own := t.Record()
+	switch newer := record.After(own); {
+	case !newer && record == t.last.record:
+		return t.last.result, t.last.err
+	case !newer:
+		return nil, nil
+	case record.Undone && record.Digest == own.Digest:
+		return nil, t.releases.commit(t.releases.running, record, false)
+	}
+	next, err := t.releases.load(record.Digest)
+	working := e.host().Status().Phase == host.PhaseRunning
+	if err == nil && next.Config.ID != e.Config().ID && e.setup.cfg.ClusterName != "" {
+		return nil, t.restartWith(ctx, next, record)
+	}
+	if result, err = e.change(ctx, next, err, &record); err != nil && ctx.Err() == nil {
+		if instead := rollout.Refuse(record, own, working); instead != own {
+			e.log.Error("the master cannot run the deployed release, so the cluster goes back", "digest", record.Digest,
+				"error", errors.Join(errors.New(status.Convert(err).Message()), t.releases.commit(t.releases.running, instead, false)))
+		}
+	}
+	t.last.record, t.last.result, t.last.err = record, result, err
+	return result, err
+}
+
+// restartWith activates a release of another adapter, as a new node needs it whose own file is only an example.
+func (t *deployTarget) restartWith(ctx context.Context, next *release.Loaded, record rollout.Record) error {
+	factory, err := t.engine.checkAdapter(ctx, next.Config, t.releases.store.Unpack(next), nil)
+	if err != nil {
+		return err
+	}
+	defer t.restart(errRestart)
+	return errors.Join(factory.Close(ctx), t.releases.commit(next, record, false))
+}

@@ -1,0 +1,174 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// readOwn reads the node's own files. The adapter file may be Interlok's XML. As with spec.Load, a result can accompany an error.
+func (s *setup) readOwn() (*release.Loaded, error) {
+	cfg, err := interlok.Load(s.cfg.AdapterFile, s.cfg.Properties())
+	if cfg == nil {
+		return nil, err
+	}
+	return release.Capture(cfg), err
+}
+
+// loadAdapter chooses the release at a start: the one that ran last, unless the node's own files have changed since.
+func (s *setup) loadAdapter() error {
+	own, err := s.readOwn()
+	r := &releases{setup: s, store: release.Store{DataDir: s.cfg.DataDir}, running: own}
+	state, kept, damaged := r.store.Open(s.cfg.AdapterFile, own)
+	if damaged != nil {
+		return errors.Join(damaged, err)
+	}
+	if kept != nil {
+		if r.running, err = kept.Load(s.cfg.AdapterFile); err == nil {
+			err = r.store.Unpack(r.running)
+		}
+	}
+	if r.running == nil {
+		return err
+	}
+	err = s.applyLevel(r.running, errors.Join(err, s.level.load(s.cfg.DataDir)))
+	s.releases, s.adapter, s.warnings = r, r.running.Config, append(s.warnings, r.running.Outside...)
+	record := state.Current
+	if record.Digest != s.adapter.Digest { // it keeps its serial, so that a deployment that it has missed still replaces it
+		record = rollout.Record{Serial: record.Serial, Node: record.Node, Undone: record.Undone, Digest: s.adapter.Digest}
+	}
+	r.state.Store(new(state.With(record, own, time.Now())))
+	return err
+}
+
+// applyLevel gives a release the inherited compatibility level. invalid is the error that came with it.
+func (s *setup) applyLevel(l *release.Loaded, invalid error) error {
+	cfg, err := s.level.apply(l.Config, invalid)
+	l.Config = cmp.Or(cfg, l.Config)
+	return err
+}
+
+// releases tracks which release a node runs. Once the node is up, engine.changing guards running and all changes.
+type releases struct {
+	setup   *setup
+	store   release.Store
+	state   atomic.Pointer[release.State]
+	running *release.Loaded
+}
+
+// start takes the snapshot that the node starts with. The caller has the lock of the data folder. A full disk does not prevent the start.
+func (r *releases) start(log *slog.Logger) {
+	if warning := r.warning(); warning != "" {
+		log.Warn(warning)
+	}
+	err := errors.Join(r.store.Unpack(r.running), r.save(*r.state.Load()))
+	if err != nil {
+		log.Warn("the release could not be kept, so workflows may read their files directly, and --previous cannot return to it", "error", err)
+	}
+	r.store.RemoveUnpacked(r.running)
+}
+
+func (r *releases) save(state release.State) error {
+	defer r.state.Store(&state)
+	if err := r.store.Put(r.running.Release); err != nil {
+		return err
+	}
+	return r.store.Save(&state)
+}
+
+// commit records that a release runs. amended is set if it ran before, and workflows have changed nevertheless.
+func (r *releases) commit(next *release.Loaded, record rollout.Record, amended bool) error {
+	own, _ := r.setup.readOwn() // it may have errors, which is a reason for a rollback
+	state := r.state.Load().With(record, own, time.Now())
+	r.running, state.Amended = next, state.Amended || amended
+	if err := r.save(state); err != nil {
+		return fmt.Errorf("the release is in use, but was not recorded, so a restart may use another: %w", err)
+	}
+	return nil
+}
+
+// load parses a kept release with the current variables.
+func (r *releases) load(digest string) (*release.Loaded, error) {
+	kept, err := r.store.Get(digest)
+	if err != nil {
+		return nil, err
+	}
+	return kept.Load(r.setup.cfg.AdapterFile)
+}
+
+// previous returns the release before the one in use.
+func (r *releases) previous(force bool) (*release.Loaded, error) {
+	switch state := r.state.Load(); {
+	case state.Amended && !force:
+		return nil, errors.New("the last change was to variables or files that are not part of a release, so --previous would undo an older " +
+			"change; restore them and reload, or add --force")
+	case len(state.Earlier) == 0:
+		return nil, errors.New("this node has kept no earlier version of the adapter file")
+	default:
+		if _, err := os.Stat(r.store.Path(state.Earlier[0])); err != nil {
+			return nil, fmt.Errorf("this node has missed the previous release, %.12s; run bootstrap deploy --previous on another node", state.Earlier[0])
+		}
+		return r.load(state.Earlier[0])
+	}
+}
+
+// forReload returns what a reload changes to. Own files that are older than a deployment do not replace it.
+func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Loaded, record rollout.Record, err error) {
+	state := r.state.Load()
+	if request.Previous {
+		next, err = r.previous(request.Force)
+	} else if next, err = r.setup.readOwn(); state.Current.Deployed && state.Overrides(next) && !request.Force {
+		next, err = r.running.Load(r.setup.cfg.AdapterFile)
+	}
+	if next == nil || next.Config.Digest == state.Current.Digest {
+		return next, state.Current, err
+	}
+	return next, rollout.Record{Serial: state.Current.NextSerial(time.Now()), Digest: next.Config.Digest, Back: request.Previous, By: request.Who}, err
+}
+
+// warning is empty unless the node's own files have been rejected. r may be nil.
+func (r *releases) warning() string {
+	if r == nil {
+		return ""
+	}
+	state := r.state.Load()
+	if state.InsteadOf == "" || state.Current.Deployed {
+		return ""
+	}
+	cause := "a refused deployment or a restore"
+	if state.Current.Back {
+		cause = "reload --previous"
+	}
+	return control.Text(fmt.Sprintf("after %s this node uses the release in %s, not %s; correct its files and reload",
+		cause, r.store.Path(state.Current.Digest), r.setup.cfg.AdapterFile))
+}
+
+// status returns nil on a node without an adapter, where r is nil.
+func (r *releases) status() *controlv1.ReleaseStatus {
+	if r == nil {
+		return nil
+	}
+	state := r.state.Load()
+	out := &controlv1.ReleaseStatus{Digest: state.Current.Digest, SinceUnixNano: state.Since.UnixNano(), By: control.Text(state.Current.By), Origin: "reloaded"}
+	switch record := state.Current; {
+	case record.Deployed && record.Undone:
+		out.Origin = "restored after a failed deployment"
+	case record.Back:
+		out.Origin = "rolled back"
+	case record.Deployed:
+		out.Origin = "deployed"
+	case record.By == "":
+		out.Origin = "read at the start"
+	}
+	return out
+}
