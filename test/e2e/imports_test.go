@@ -389,7 +389,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable", "internal/diskspace"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",

@@ -171,7 +171,8 @@ func holds(ctx context.Context, storage Storage, name string, content *component
 
 // sameVersion reports whether two results of Stat show the same content.
 func sameVersion(a, b Entry) bool {
-	return a.Size == b.Size && a.ModTime.Equal(b.ModTime) && a.Version == b.Version
+	return a.Size == b.Size && a.ModTime.Equal(b.ModTime) && a.Version == b.Version &&
+		(a.Inode == 0 || b.Inode == 0 || a.Inode == b.Inode && a.Born == b.Born)
 }
 
 // verify returns ErrChanged if a file is not as it was.

@@ -39,10 +39,10 @@ var setAside = regexp.MustCompile(`-[0-9a-f]{16}(\.[^./\\]*)?\.unreadable$`)
 // receiptsRoot is the folder, in an archive, with a receipt for each file that a retention applies to: CONSUMER/DAY/SECONDS-ID.
 const receiptsRoot = ".understudy-archived"
 
-// receipt identifies an archived file. The retention removes only files that match their receipts. A receipt is written after its file, so
-// a crash in between keeps that file for ever.
+// receipt identifies an archived or a rescued file. The retention removes only files that match their receipts. A receipt is written after
+// its file, so a crash in between keeps that file for ever.
 type receipt struct {
-	// Name is the path below the archive.
+	// Name is the path below the archive or the consumer's folder.
 	Name    []byte    `json:"name"`
 	Size    int64     `json:"size"`
 	ModTime time.Time `json:"modTime"`
@@ -177,7 +177,7 @@ func (d *Disposal) sweep(ctx context.Context, before time.Time) (failure error) 
 		}
 		dir := join(d.receipts, day.Name)
 		receipts, err := list(ctx, storage, dir)
-		if err != nil {
+		if unless(err, ErrTruncated) != nil {
 			return err
 		}
 		folders := map[string]bool{}

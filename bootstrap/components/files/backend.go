@@ -13,9 +13,6 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// ErrChanged is the error for a file that is no longer the version that was asked for.
-var ErrChanged = errors.New("the file has changed")
-
 // Backend describes a kind of server.
 type Backend struct {
 	// Name is that of the consumer and the producer, such as sftp.
@@ -41,9 +38,12 @@ type Location struct {
 	Directory string
 }
 
+// isRemote reports whether another party runs the storage.
+func (l Location) isRemote() bool { return l.Server != "" }
+
 // address returns a name together with its server.
 func (l Location) address(name string) string {
-	if l.Server == "" {
+	if !l.isRemote() {
 		return name
 	}
 	return l.Server + "/" + strings.TrimPrefix(name, "/")
@@ -117,13 +117,8 @@ func (s *site) ensure(ctx context.Context) error {
 	return err
 }
 
-// report records the result of the latest access, and returns that of the one before.
-func (s *site) report(err error) (before error) {
-	if last := s.trouble.Swap(&err); last != nil {
-		return *last
-	}
-	return nil
-}
+// report records the result of the latest access.
+func (s *site) report(err error) { s.trouble.Store(&err) }
 
 // Unconnected implements component.Connector.
 func (s *site) Unconnected() error {

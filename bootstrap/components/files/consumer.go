@@ -22,13 +22,12 @@ const (
 )
 
 // Consumer reads the files of a folder on a Storage.
-//
-// If the storage can rename, it claims a file as order.csv.5f0c9a7d21be44a0.wip. The id follows from that name, so every master that finds
-// the claimed file knows the id, and a new order.csv is another file. Otherwise, and if files are kept, it reads a file in place, and the
-// id follows from name, size, time and version.
+// It claims a file by a rename. If the storage cannot rename, or files are kept, it reads them in place.
 type Consumer struct {
 	site
 	config ConsumerConfig
+	// openLocal is nil unless the folder is on this machine, and its files are claimed.
+	openLocal func(component.Host) Folder
 	// opened is nil when the consumer is not open.
 	opened atomic.Pointer[opened]
 }
@@ -56,25 +55,50 @@ func NewConsumer(at Location, config ConsumerConfig) *Consumer {
 	return &Consumer{site: site{at: at, create: config.Create}, config: config}
 }
 
-// Open does not connect: Receive does.
-func (c *Consumer) Open(ctx context.Context) error {
+// NewLocalConsumer returns the consumer of a folder with its own way to claim files. The storage need list only names.
+func NewLocalConsumer(at Location, config ConsumerConfig, open func(component.Host) Folder) *Consumer {
+	c := NewConsumer(at, config)
+	c.openLocal = open
+	return c
+}
+
+// Open lists a local folder. It does not connect to a server: Receive does.
+func (c *Consumer) Open(ctx context.Context) (err error) {
 	if c.opened.Load() != nil {
 		return errors.New("already open")
 	}
-	config := &c.config
-	in := newInbox(&c.site, config, component.HostFrom(ctx))
-	if config.Keep || config.Records != nil {
-		var err error
-		if in.memory, err = OpenMemory(ctx, config.StateDir, config.Path, config.Logger); err != nil {
+	config, storage := &c.config, c.at.Storage
+	s := &source{
+		site: &c.site, storage: storage, folder: plainFolder{c.at, config}, config: config, host: component.HostFrom(ctx),
+		claims: storage.Features().Rename && !config.Keep, local: c.openLocal != nil,
+	}
+	if config.Keep || config.Records != nil || config.Schedule != nil {
+		if s.memory, err = OpenMemory(ctx, config.StateDir, config.Path, config.Logger); err != nil {
 			return err
 		}
 	}
-	in.disposal = StartDisposal(ctx, c.at.Storage, config.Archive, config.Path, config.Logger)
-	now := &opened{inbox: in, gauge: NewGauge(ctx, config.Poll, in.waiting)}
-	if config.Records != nil {
-		now.records = StartRecords(ctx, &config.Handling, in.memory, config.Logger, in.next, in.rescanned)
+	if s.downloads, err = openDownloads(ctx, c.at, config); err != nil {
+		s.memory.Close(ctx)
+		return err
 	}
-	c.opened.Store(now)
+	if s.local {
+		s.folder = c.openLocal(s.host)
+	}
+	s.files = newCandidates(s.folder)
+	in := &inbox{
+		source: s, rounds: newRounds(config.Schedule, s.memory), rescanned: make(chan struct{}),
+		taker: taker{s, Markers{storage, config.Marker}, StartDisposal(ctx, storage, config.Archive, config.Path, config.Logger)},
+	}
+	now := &opened{inbox: in, gauge: NewGauge(ctx, config.Poll, s.waiting)}
+	if config.Records != nil {
+		now.records = StartRecords(ctx, &config.Handling, s.memory, config.Logger, in.next, in.rescanned)
+	}
+	if c.opened.Store(now); s.local {
+		if err := in.refresh(ctx); err != nil {
+			return errors.Join(err, c.Close(ctx))
+		}
+		in.noteRescan()
+	}
 	return nil
 }
 
@@ -98,10 +122,11 @@ func (c *Consumer) Close(ctx context.Context) error {
 	}
 	now.records.Close(ctx)
 	now.gauge.Close()
-	now.inbox.disposal.Close()
+	now.inbox.taker.disposal.Close()
+	now.inbox.downloads.close()
 	now.inbox.memory.Close(ctx)
-	_ = c.report(nil)
-	return c.at.Storage.Close()
+	c.report(nil)
+	return errors.Join(now.inbox.folder.Close(), c.at.Storage.Close())
 }
 
 // Rescanned is closed when the files that an earlier master may have begun have been delivered.
@@ -116,9 +141,9 @@ func (c *Consumer) Rescanned() <-chan struct{} {
 	}
 }
 
-// Backlog implements component.Backlogger. It counts files, not records.
+// Backlog implements component.Backlogger. It counts files, not records. With a schedule, files are meant to wait.
 func (c *Consumer) Backlog() (component.Backlog, bool) {
-	if now := c.opened.Load(); now != nil {
+	if now := c.opened.Load(); now != nil && c.config.Schedule == nil {
 		return now.gauge.Backlog()
 	}
 	return component.Backlog{}, false
@@ -154,9 +179,9 @@ func Metadata(name, dir, relative string, size int64, modified time.Time) map[st
 	}
 }
 
-// Decode turns the content of a part into UTF-8, if decoder is not nil. What cannot be decoded stays as it is, and the step that reads it
+// decode turns the content of a part into UTF-8, if decoder is not nil. What cannot be decoded stays as it is, and the step that reads it
 // reports that.
-func Decode(part *component.Message, decoder *charset.Decoder, log *slog.Logger) {
+func decode(part *component.Message, decoder *charset.Decoder, log *slog.Logger) {
 	if decoder == nil {
 		return
 	}

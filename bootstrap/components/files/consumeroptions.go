@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"path/filepath"
@@ -25,6 +26,8 @@ type ConsumerConfig struct {
 	Descending bool
 	// Poll is how long to wait before the folder is listed again.
 	Poll time.Duration
+	// Schedule is nil if files are taken at any time.
+	Schedule Schedule
 	// Quiet is how long a file must not have changed before it is taken.
 	Quiet time.Duration
 	// MinAge is how old the modification time of a file must be; 0 for any.
@@ -62,15 +65,15 @@ func (c *ConsumerConfig) streams(size int64) bool {
 	return c.Stream || c.StreamLarger && size > c.MaxSize
 }
 
-// ByReference reports whether a file of this size is not read into memory.
-func (c *ConsumerConfig) ByReference(size int64) bool { return c.streams(size) || c.Records != nil }
+// byReference reports whether a file of this size is not read into memory.
+func (c *ConsumerConfig) byReference(size int64) bool { return c.streams(size) || c.Records != nil }
 
-// ErrMixedCluster is the reason why a file waits for which [ConsumerConfig.AwaitsUpgrade] holds.
-var ErrMixedCluster = errors.New("it is larger than max-size, and is streamed when all nodes have version 0.3.0 or later, or with stream: true")
+// errMixedCluster is the reason why a file waits for which awaitsUpgrade holds.
+var errMixedCluster = errors.New("it is larger than max-size, and is streamed when all nodes have version 0.3.0 or later, or with stream: true")
 
-// AwaitsUpgrade reports whether a file would be streamed, but an older node may take over. That node accepts the same adapter file, and
+// awaitsUpgrade reports whether a file would be streamed, but an older node may take over. That node accepts the same adapter file, and
 // would continue the message from the mirror without its content.
-func (c *ConsumerConfig) AwaitsUpgrade(size int64, host component.Host) bool {
+func (c *ConsumerConfig) awaitsUpgrade(size int64, host component.Host) bool {
 	return !c.Stream && c.streams(size) && host.Format() < component.FormatRows
 }
 
@@ -115,6 +118,8 @@ func ConsumerOptions(poll string) []component.Option {
 			Doc: "Which file is taken first. With `time` it is the oldest, with `size` the smallest."},
 		{Name: "direction", Type: component.TypeString, Default: "up", Choices: []string{"up", "down"}, Doc: "`down` reverses the order."},
 		{Name: "poll", Type: component.TypeDuration, Default: poll, Min: "1ms", Doc: "How often the folder is listed while there is no work."},
+		{Name: "schedule", Type: component.TypeString, Doc: "Take files only [at these times](files.md#read-on-a-schedule), such as `0 6 * * MON-FRI`."},
+		{Name: "timezone", Type: component.TypeString, Doc: "The time zone of `schedule`, such as `Europe/Berlin`; by default the node's."},
 		{Name: "quiet", Type: component.TypeDuration, Default: "3s", Doc: "How long a file must be unchanged; see [complete files](files.md#complete-files-only). " +
 			"`0` takes it at once, which is safe only if all files are renamed into the folder."},
 		{Name: "min-age", Type: component.TypeDuration, Doc: "Take a file only when its modification time is at least this old."},
@@ -146,6 +151,7 @@ func ConsumerTraits(options *component.Config) component.Traits {
 
 // ReadConsumerConfig converts the options, and reports their errors to them. The directory of the archive is as it was written.
 func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
+	refuseTemplates(options)
 	config := ConsumerConfig{
 		Path: env.Path, Logger: env.Logger,
 		Filter:     Filter{Include: readPatterns(options, "filter"), Exclude: readPatterns(options, "exclude"), Hidden: options.Bool("hidden")},
@@ -154,6 +160,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		Order:      Order(options.String("order")),
 		Descending: options.String("direction") == "down",
 		Poll:       options.Duration("poll"),
+		Schedule:   readSchedule(options),
 		Quiet:      options.Duration("quiet"),
 		MaxSize:    options.Size("max-size"),
 		Create:     options.Bool("create"),
@@ -239,9 +246,41 @@ func checkSuffix(options *component.Config, option, suffix string) {
 	}
 }
 
-// TooYoung reports whether a file with this modification time has not reached min-age.
-func (c *ConsumerConfig) TooYoung(modified time.Time) bool {
-	return c.MinAge > 0 && time.Since(modified) < c.MinAge
+// maxBehindUTC is the offset of the westernmost time zone.
+const maxBehindUTC = 12 * time.Hour
+
+// tooYoung reports whether a file may not have reached min-age. It is at least as old as it has been seen unchanged, whatever the server's
+// clock shows.
+func (c *ConsumerConfig) tooYoung(file Entry, unchanged time.Duration) bool {
+	age := time.Since(file.ModTime)
+	if file.LocalTime {
+		age -= maxBehindUTC
+	}
+	return max(age, unchanged) < c.MinAge
+}
+
+// compare is the order in which files are taken.
+func (c *ConsumerConfig) compare(a, b Entry) (order int) {
+	switch c.Order {
+	case OrderTime:
+		order = a.ModTime.Compare(b.ModTime)
+	case OrderSize:
+		order = cmp.Compare(a.Size, b.Size)
+	case OrderName:
+	}
+	if order = cmp.Or(order, strings.Compare(a.Name, b.Name)); c.Descending {
+		return -order
+	}
+	return order
+}
+
+// refuseTemplates reports ${! } in the options that are not evaluated for each message.
+func refuseTemplates(options *component.Config) {
+	options.Walk(func(_ string, option component.Option, owner *component.Config) {
+		if option.Type == component.TypeString && !option.Secret && strings.Contains(owner.String(option.Name), "${!") {
+			owner.Errorf(option.Name, "${! } is not evaluated here; for a folder that depends on the message, use a producer's name with subfolders: true")
+		}
+	})
 }
 
 // hidden reports whether a path has an element that begins with a dot.

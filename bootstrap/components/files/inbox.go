@@ -6,393 +6,425 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
-	"regexp"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// ClaimSuffix ends the names of claimed files.
-const ClaimSuffix = ".wip"
+// ChunkSize is the most new files that one listing of a local folder adds, so that a million files do not fill the memory.
+const ChunkSize = 50_000
 
-var claimMark = regexp.MustCompile(`\.[0-9a-f]{16}\.wip$`)
-
-// originalName returns the name that a file had before its claim.
-func originalName(name string) (original string, claimed bool) {
-	if !strings.HasSuffix(name, ClaimSuffix) {
-		return name, false
-	}
-	original = claimMark.ReplaceAllString(name, "")
-	return original, original != name
-}
-
-// inbox decides which file is next. It lists the folder, works through that listing, and lists again. next is called from one goroutine.
+// inbox decides which file is next, for every kind of folder. It lists the folder, hands the files of that listing to its taker, and lists
+// again. Its methods are called from one goroutine.
 type inbox struct {
-	*site
-	storage  Storage
-	config   *ConsumerConfig
-	host     component.Host
-	markers  Markers
-	disposal *Disposal
-	// memory is nil unless files are kept or read as records.
-	memory *Memory
-	// claims is set if files are renamed before they are read.
-	claims    bool
+	*source
+	taker     taker
+	rounds    *rounds
 	rescanned chan struct{}
-	// wake interrupts the wait for the next listing.
-	wake chan struct{}
 
-	// Only next's goroutine uses these.
 	queue []*candidate
-	// listings counts those that have succeeded. due is the time of the next, and rested the earliest time for it while there is no work,
-	// so that listing a large folder does not take all the time.
-	listings    int
-	due, rested time.Time
-	// firstListed is the time of the first listing.
-	firstListed time.Time
-	// worked is set if the present listing had something to deliver, and unbroken while no outage has cut it short. isRescanned is set
-	// once rescanned is closed.
-	worked, unbroken, isRescanned bool
-
-	mu sync.Mutex
-	// files are those of the last listing that are not done, and those in flight, by their names. Guarded by mu, as are their fields.
-	files map[string]*candidate
-	// claimed counts the claimed ones among them by their original names.
-	claimed map[string]int
+	// markers are those of the last listing, by the names of their files.
+	markers map[string]Entry
+	// listings counts those that have succeeded. due is the time of the next, and earliest the earliest time for it while there is no
+	// work, so that listing a large folder does not take all the time.
+	listings      int
+	due, earliest time.Time
+	// again is set if the next listing follows at once, and down from an outage until a listing succeeds. isRescanned is set once
+	// rescanned is closed.
+	again, down, isRescanned bool
+	// logged is the error of the last listing, or "".
+	logged string
 }
 
-// candidate is a file in the folder.
-type candidate struct {
-	// name is its present path below the folder.
-	name string
-	// listed is how it was last listed, and since when it has been like that.
-	listed Entry
-	since  time.Time
-	// listing is the number of the last listing that had it.
-	listing int
-	// inFlight is set from its delivery until it is settled.
-	inFlight bool
-	// suspect is set for a claimed file that has changed: it must be quiet again.
-	suspect bool
-	// until is when a pause ends, and failures how often in a row the file has failed. reported is the reason that was logged last.
-	until    time.Time
-	failures int
-	reported string
-	// finished is set if its messages are done, but it could not be deleted or archived.
-	finished *Finished
-	// keptAs is the id under which it is remembered, if that does not follow from listed. It was confirmed at checked.
-	keptAs  string
-	checked time.Time
+// source is the folder of an open consumer.
+type source struct {
+	*site
+	storage Storage
+	folder  Folder
+	config  *ConsumerConfig
+	host    component.Host
+	files   *candidates
+	// memory is nil unless files are kept, read as records or polled on a schedule.
+	memory    *Memory
+	downloads *downloads
+	// claims is set if files are renamed before they are read. local is set if listings have only names, and Stat is cheap.
+	claims, local bool
 }
 
-func newInbox(at *site, config *ConsumerConfig, host component.Host) *inbox {
-	storage := at.at.Storage
-	return &inbox{
-		site: at, storage: storage, config: config, host: host, markers: Markers{storage, config.Marker},
-		claims:    storage.Features().Rename && !config.Keep,
-		rescanned: make(chan struct{}), wake: make(chan struct{}, 1), files: map[string]*candidate{}, claimed: map[string]int{},
-	}
+func (s *source) path(name string) string { return join(s.at.Directory, name) }
+
+// wants reports whether a listed file is for this consumer.
+func (s *source) wants(name string) bool {
+	original, claimed := s.folder.Original(name)
+	return original != "" && (s.claims || !claimed) && s.config.Filter.Matches(original)
 }
 
-func (in *inbox) path(name string) string { return join(in.at.Directory, name) }
-
-// idOf returns the id of a file. Several workflows may read the same file in place, so that id has the consumer in it.
-func (in *inbox) idOf(name string, file Entry) string {
-	owner := in.config.Path
-	if _, claimed := originalName(name); claimed {
-		owner = ""
-	}
-	return digest(owner, name, strconv.FormatInt(file.Size, 10), strconv.FormatInt(file.ModTime.UnixNano(), 10), file.Version)
+// begun reports whether an earlier master has the message of a file in flight.
+func (s *source) begun(name string, file Entry) bool {
+	return s.host.InFlight(s.config.MessageID(s.folder.ID(name, file), file.Size))
 }
 
 // next waits for a file that can be delivered.
 func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
 	for {
 		for len(in.queue) > 0 {
+			// This process may have been frozen since the engine checked the gate.
 			if err := errors.Join(ctx.Err(), component.HostFrom(ctx).Leads()); err != nil {
 				return nil, err
 			}
-			delivery := in.take(ctx, in.queue[0])
+			c := in.queue[0]
+			delivery, err := in.offer(ctx, c)
 			if delivery == nil && ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			if in.queue = in.queue[1:]; delivery != nil {
-				in.worked = true
+			if in.queue = in.queue[1:]; err != nil {
+				in.postpone(ctx, c, err)
+			}
+			if in.local {
+				in.noteRescan()
+			}
+			if delivery != nil {
+				in.again = in.again || !in.config.Keep
 				return delivery, nil
 			}
 		}
-		if in.unbroken && !in.isRescanned && !in.awaitsStream() {
-			in.isRescanned = true
-			close(in.rescanned)
-		}
-		if !in.worked || in.config.Keep {
+		if in.noteRescan(); !in.again {
 			if err := in.wait(ctx); err != nil {
 				return nil, err
 			}
 		}
-		in.worked = false
-		if err := in.list(ctx); ctx.Err() != nil {
+		if _ = in.refresh(ctx); ctx.Err() != nil { // the error is logged, and the listing repeated
 			return nil, ctx.Err()
-		} else if before := in.report(err); err == nil && before != nil {
-			in.config.Logger.Info("folder can be listed again", "path", in.at.address(in.at.Directory))
-		} else if err != nil && (before == nil || before.Error() != err.Error()) {
-			in.config.Logger.Error("folder cannot be listed, and is tried again", "path", in.at.address(in.at.Directory), "error", err)
 		}
 	}
 }
 
-// awaitsStream reports whether a file of the first listing is still in its quiet time, and is to be streamed. An earlier master may have
-// begun it, and the mirror cannot replace it.
-func (in *inbox) awaitsStream() bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	for _, c := range in.files {
-		if in.config.streams(c.listed.Size) && c.failures == 0 && !c.until.IsZero() && c.since.Equal(in.firstListed) {
-			return true
-		}
+// noteRescan closes rescanned when the files that an earlier master may have begun have been offered. That includes a file that is still in
+// its quiet time, and is to be streamed in place: the mirror cannot replace it.
+func (in *inbox) noteRescan() {
+	if in.isRescanned || in.listings == 0 || in.down || len(in.queue) > 0 && IsClaimed(in.queue[0].name) {
+		return
 	}
-	return false
+	if in.claims || !in.files.some(func(c *candidate) bool { return c.inherited && !c.recheck.IsZero() && in.config.streams(c.seen.Size) }) {
+		in.isRescanned = true
+		close(in.rescanned)
+	}
 }
 
-// wait returns when the next listing is due, or the pause of a file has ended.
+// wait returns when the next listing is due, or a file has to be checked again.
 func (in *inbox) wait(ctx context.Context) error {
+	changes := in.folder.Changes()
+	if in.rounds != nil && in.listings > 0 && !in.down && !in.files.some(func(c *candidate) bool { return !c.recheck.IsZero() }) {
+		in.due, changes = in.rounds.end(), nil
+	}
 	for {
 		until := in.due
-		if in.Unconnected() == nil {
-			in.mu.Lock()
-			for _, c := range in.files {
-				if !c.inFlight && !c.until.IsZero() && c.until.Before(until) {
-					until = c.until
-				}
-			}
-			in.mu.Unlock()
+		if !in.down {
+			until = in.files.due(until)
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(max(time.Until(until), time.Until(in.rested))):
+		case <-time.After(max(time.Until(until), time.Until(in.earliest))):
 			return nil
-		case <-in.wake:
+		case <-changes:
+			return nil
+		case <-in.files.paused:
 		}
 	}
 }
 
-// walk calls visit with each file below dir that is not hidden, under its path below the consumer's folder. A subfolder that cannot be
-// listed does not keep the others from being visited; its error is partial.
-func (in *inbox) walk(ctx context.Context, visit func(Entry)) (partial, err error) {
-	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
-		dir := dirs[0]
-		err := in.storage.List(ctx, in.path(dir), func(entry Entry) error {
-			if entry.Name == "" || entry.Dir && hidden(entry.Name) || in.config.Filter.Hides(entry.Name) || strings.Contains(entry.Name, "/") {
-				return nil
-			}
-			if entry.Name = path.Join(dir, entry.Name); !entry.Dir {
-				visit(entry)
-			} else if in.config.Recursive {
-				dirs = append(dirs, entry.Name)
-			}
-			return nil
-		})
-		switch {
-		case err == nil:
-		case dir == "." || ctx.Err() != nil:
-			return nil, err
-		case !errors.Is(err, fs.ErrNotExist):
-			partial = fmt.Errorf("subfolder %s: %w", dir, err)
-		}
-	}
-	return partial, nil
-}
-
-func isClaimed(name string) bool {
-	_, claimed := originalName(name)
-	return claimed
-}
-
-// wants reports whether a listed file is for this consumer.
-func (in *inbox) wants(name string) bool {
-	original, claimed := originalName(name)
-	return !strings.HasSuffix(original, ClaimSuffix) && (in.claims || !claimed) && in.config.Filter.Matches(original)
-}
-
-// list fills the queue with the files that are ready.
-func (in *inbox) list(ctx context.Context) error {
+// refresh lists the folder, and reports the result.
+func (in *inbox) refresh(ctx context.Context) error {
 	began := time.Now()
-	defer func() {
-		now := time.Now()
-		in.due, in.rested = now.Add(in.config.Poll), now.Add(4*min(now.Sub(began), 5*time.Second))
-	}()
-	if in.listings == 0 || in.Unconnected() != nil {
+	in.again = false
+	in.rounds.begin()
+	partial, err := in.list(ctx, began)
+	if err != nil && ctx.Err() != nil {
+		in.again = true
+		return ctx.Err()
+	}
+	in.down, in.due = err != nil, time.Now().Add(in.config.Poll)
+	failure := cmp.Or(err, partial)
+	if in.local { // a subfolder such as lost+found is no outage
+		in.report(err)
+	} else {
+		in.report(failure)
+		in.earliest = time.Now().Add(4 * min(time.Since(began), 5*time.Second))
+	}
+	switch where := in.at.address(in.at.Directory); {
+	case failure == nil && in.logged != "":
+		in.logged = ""
+		in.config.Logger.Info("folder can be listed again", "path", where)
+	case failure != nil && in.logged != failure.Error():
+		in.logged = failure.Error()
+		in.config.Logger.Error("folder cannot be listed, and is tried again", "path", where, "error", failure)
+	}
+	return err
+}
+
+// list fills the queue.
+func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error) {
+	if !in.local && (in.listings == 0 || in.down) {
 		if err := in.ensure(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	var found []Entry
-	markers, names := map[string]Entry{}, map[uint64]uint64{}
-	partial, err := in.walk(ctx, func(entry Entry) {
-		if name, is := strings.CutSuffix(strings.TrimSuffix(entry.Name, ClaimSuffix), in.config.Marker); is && in.config.Marker != "" {
-			if other, twice := markers[name]; !twice || other.ModTime.Before(entry.ModTime) {
-				markers[name] = entry
+	in.files.update(func() { clear(in.files.justDone) })
+	rescued := in.downloads.rescued()
+	found, names, room := slices.Collect(maps.Values(rescued)), map[uint64]uint64{}, ChunkSize
+	in.markers = map[string]Entry{}
+	partial, err = in.folder.List(ctx, func(entry Entry) {
+		if name, is := strings.CutSuffix(strings.TrimSuffix(entry.Name, ClaimSuffix), in.config.Marker); is && in.config.Marker != "" && !in.local {
+			if other, twice := in.markers[name]; !twice || other.ModTime.Before(entry.ModTime) {
+				in.markers[name] = entry
 			}
 		}
 		if in.config.Keep {
-			if id := in.idOf(entry.Name, entry); in.memory.isKept(id) {
+			if id := in.folder.ID(entry.Name, entry); in.memory.isKept(id) {
 				names[hash64(entry.Name)] = hash64(id)
 				return
 			}
 			names[hash64(entry.Name)] = 0
 		}
-		if in.wants(entry.Name) {
+		if _, later := rescued[entry.Name]; later || !in.wants(entry.Name) {
+			return
+		}
+		isNew := false
+		if in.local && !IsClaimed(entry.Name) {
+			in.files.update(func() { isNew = in.files.byName[entry.Name] == nil })
+		}
+		if isNew {
+			room--
+		}
+		if !isNew || room >= 0 {
 			found = append(found, entry)
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("list folder: %w", err)
+		return nil, fmt.Errorf("list folder: %w", err)
 	}
-	if in.sort(found); in.listings == 0 {
-		found = in.begunFirst(ctx, found)
+	in.listings, in.again = in.listings+1, room < 0
+	in.enqueue(in.inOrder(ctx, found), names, began)
+	if unread := in.forgetUnlisted(); len(unread) > 0 && partial == nil {
+		in.config.Logger.Warn("files were removed or renamed by another program before they were delivered", "files", len(unread), "path", in.path(slices.Min(unread)))
 	}
-	in.enqueue(found, markers, names, began)
 	if in.config.Keep && partial == nil {
 		in.memory.prune(names)
 	}
-	return partial
+	return partial, nil
 }
 
-// sort puts claimed files first, and the others in their order.
-func (in *inbox) sort(entries []Entry) {
-	slices.SortFunc(entries, func(a, b Entry) int {
-		if first, second := strings.HasSuffix(a.Name, ClaimSuffix), strings.HasSuffix(b.Name, ClaimSuffix); first != second {
-			if first {
-				return -1
+// inOrder sorts files: first those whose messages an earlier master has begun, then the claimed ones, then the others.
+func (in *inbox) inOrder(ctx context.Context, entries []Entry) []Entry {
+	var begun, claimed, others []Entry
+	for _, entry := range entries {
+		file, first := entry, in.listings == 1 && in.claims == IsClaimed(entry.Name)
+		// An id has the exact time, which a listing may lack.
+		if first && in.claims || in.local && (in.config.Order == OrderTime || in.config.Order == OrderSize) {
+			if file, _ = in.taker.stat(ctx, entry.Name); in.local { // offer reports a failure
+				entry.Size, entry.ModTime = file.Size, file.ModTime
 			}
-			return 1
 		}
-		order := 0
-		switch in.config.Order {
-		case OrderTime:
-			order = a.ModTime.Compare(b.ModTime)
-		case OrderSize:
-			order = cmp.Compare(a.Size, b.Size)
-		case OrderName:
+		switch {
+		case first && in.begun(entry.Name, file):
+			begun = append(begun, entry)
+		case IsClaimed(entry.Name):
+			claimed = append(claimed, entry)
+		default:
+			others = append(others, entry)
 		}
-		if order = cmp.Or(order, cmp.Compare(a.Name, b.Name)); in.config.Descending {
-			return -order
-		}
-		return order
-	})
+	}
+	for _, group := range [][]Entry{begun, claimed, others} {
+		slices.SortFunc(group, in.config.compare)
+	}
+	return slices.Concat(begun, claimed, others)
 }
 
 // coarsestTime is the resolution of the times in the coarsest listing, with a margin.
 const coarsestTime = 2 * time.Minute
 
 // enqueue records a listing that began at a time. names is for Memory.prune.
-func (in *inbox) enqueue(found []Entry, markers map[string]Entry, names map[uint64]uint64, began time.Time) {
-	recovered := in.Unconnected() != nil
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	in.listings, in.unbroken = in.listings+1, true
+func (in *inbox) enqueue(found []Entry, names map[uint64]uint64, began time.Time) {
+	in.files.mu.Lock()
+	defer in.files.mu.Unlock()
 	now := time.Now()
-	if in.listings == 1 {
-		in.firstListed = now
-	}
 	for _, entry := range found {
-		c := in.files[entry.Name]
-		if c == nil {
-			c = &candidate{name: entry.Name, listed: entry, since: now}
-			in.addLocked(c)
-		}
-		if c.listing = in.listings; c.inFlight {
+		c := in.files.byName[entry.Name]
+		if in.files.justDone[entry.Name] {
 			continue
 		}
-		if !sameVersion(c.listed, entry) {
-			c.listed, c.since, c.until, c.keptAs, c.reported = entry, now, time.Time{}, "", ""
+		if c == nil {
+			c = &candidate{name: entry.Name, found: now, inherited: in.listings == 1}
+			c.original, _ = in.folder.Original(c.name)
+			in.files.addLocked(c)
 		}
-		if c.keptAs != "" {
+		twice := c.listing == in.listings
+		if c.listing = in.listings; c.inFlight || twice {
+			continue
+		}
+		if !in.local && c.observe(entry, began) {
+			c.until, c.keptAs, c.inherited = time.Time{}, "", in.listings == 1
+		}
+		if c.keptAs != "" { // it is checked once more, because the listing does not show a change within the same minute
 			if names[hash64(c.name)] = hash64(c.keptAs); c.checked.Sub(c.since) > coarsestTime || now.Sub(c.since) <= coarsestTime {
 				continue
 			}
 		}
-		if c.failures > 0 && now.Before(c.until) && !recovered { // after an outage the files keep their order
-			continue
-		}
-		quiet, ready := in.quietFor(c, markers)
-		switch c.until = (time.Time{}); {
-		case !ready:
-		case in.config.TooYoung(c.listed.ModTime) && !isClaimed(c.name):
-		case quiet > 0 && began.Sub(c.since) < quiet:
-			c.until = c.since.Add(quiet)
-		default:
+		if in.down || !now.Before(c.until) { // after an outage the files keep their order
+			c.until, c.recheck = time.Time{}, time.Time{}
 			in.queue = append(in.queue, c)
 		}
 	}
-	for _, c := range in.files {
-		if !c.inFlight && c.listing != in.listings {
-			in.forgetLocked(c)
-		}
-	}
 }
 
-// quietFor returns how long a file must have been unchanged. ready is false if it lacks its marker.
-func (in *inbox) quietFor(c *candidate, markers map[string]Entry) (quiet time.Duration, ready bool) {
-	if _, claimed := originalName(c.name); claimed && !c.suspect {
-		return 0, true
-	} else if quiet = in.config.Quiet; in.config.Marker != "" && !claimed {
-		marker, found := markers[c.name]
-		if !found {
-			return 0, false
+// forgetUnlisted forgets the files that have left the folder, and returns those that should have been delivered. Local files are
+// left out, because senders rename them and consumers compete for them.
+func (in *inbox) forgetUnlisted() (unread []string) {
+	in.files.mu.Lock()
+	defer in.files.mu.Unlock()
+	for _, c := range in.files.byName {
+		if c.inFlight || c.listing == in.listings {
+			continue
 		}
-		if !marker.ModTime.Before(c.listed.ModTime) { // an older one may be that of the previous file
-			quiet = 0
+		in.files.forgetLocked(c)
+		if !in.local && c.finished == nil && c.keptAs == "" && !c.refused && len(in.files.claims[c.original]) == 0 {
+			unread = append(unread, c.original)
 		}
 	}
-	if in.claims {
-		return quiet, true
-	}
-	if id := in.idOf(c.name, c.listed); in.host.InFlight(in.config.MessageID(id, c.listed.Size)) {
-		return 0, true
-	}
-	// Within this time the file could be written again, also after it has been deleted, and get the same id.
-	return max(quiet, in.storage.Features().TimeStep), true
+	return unread
 }
 
-func (in *inbox) addLocked(c *candidate) {
-	in.files[c.name] = c
-	if original, claimed := originalName(c.name); claimed {
-		in.claimed[original]++
+// offer returns a file as a delivery, or nil if it is not its turn.
+func (in *inbox) offer(ctx context.Context, c *candidate) (*component.Delivery, error) {
+	if waits, reason := in.files.behind(c); waits {
+		if reason != "" && c.reported != reason {
+			c.reported = reason
+			in.config.Logger.Warn("file waits", "path", in.path(c.name), "reason", reason)
+		}
+		return nil, nil
 	}
+	if in.local {
+		file, err := in.storage.Stat(ctx, in.path(c.name))
+		if errors.Is(err, fs.ErrNotExist) && IsClaimed(c.name) && (c.owned || c.inherited) {
+			in.files.rename(c, in.folder.Returned(c.name)) // the next listing may be far away, and this message was in flight
+			file, err = in.storage.Stat(ctx, in.path(c.name))
+		}
+		if err != nil {
+			return nil, err
+		}
+		c.observe(file, time.Now())
+	}
+	if IsClaimed(c.name) && !in.adopt(c) || c.refused {
+		return nil, nil
+	}
+	if c.finished != nil {
+		return nil, in.taker.finish(ctx, c, *c.finished)
+	}
+	if c.suspect {
+		in.taker.unclaim(c) // an operator may be correcting the file, and gets the same time as any other writer
+	}
+	if ready, err := in.ready(ctx, c); !ready {
+		return nil, err
+	}
+	return in.taker.take(ctx, c)
 }
 
-func (in *inbox) forgetLocked(c *candidate) {
-	if in.files[c.name] != c {
+// adopt reports whether a claimed file is this consumer's.
+func (in *inbox) adopt(c *candidate) bool {
+	owned := in.folder.Adopt(c.name, c.owned || c.inherited, c.unchanged())
+	if owned && !c.owned && c.inherited {
+		in.config.Logger.Info("recovering a file that was claimed but not finished", "path", in.path(c.name))
+	}
+	in.files.update(func() { c.owned, c.inherited = owned, false })
+	return owned
+}
+
+// ready reports whether a file is complete and due. If it has only to stay unchanged, that sets its recheck.
+func (in *inbox) ready(ctx context.Context, c *candidate) (bool, error) {
+	claimed := IsClaimed(c.name)
+	if claimed && !c.suspect || in.downloads.has(c.name) || !in.claims && in.begun(c.name, c.seen) {
+		return true, nil
+	}
+	if !claimed && (in.config.tooYoung(c.seen, c.unchanged()) || c.failures == 0 && !in.rounds.isOpen()) {
+		return false, nil
+	}
+	marked := false
+	if in.config.Marker != "" && !claimed {
+		marker := in.markers[c.name]
+		var err error
+		if in.local {
+			marker, err = in.taker.markers.Find(ctx, in.path(c.name))
+		}
+		if marker.Name == "" {
+			return false, err
+		}
+		marked = !marker.ModTime.Before(c.seen.ModTime) // an older one may be that of the previous file
+	}
+	var wait time.Duration
+	if !marked && !c.seen.Irregular {
+		wait = in.folder.Incomplete(c.name, c.seen, c.unchanged(), time.Since(c.found))
+	}
+	if !in.claims { // within this time the file could be written again, also after it has been deleted, and get the same id
+		wait = max(wait, in.storage.Features().TimeStep-c.unchanged())
+	}
+	if wait > 0 {
+		c.recheck = c.since.Add(c.unchanged() + wait)
+	}
+	return wait == 0, nil
+}
+
+// postpone has a file tried again later, and logs each new reason.
+func (in *inbox) postpone(ctx context.Context, c *candidate, reason error) {
+	_, refused := errors.AsType[Refusal](reason)
+	switch missing := errors.Is(reason, fs.ErrNotExist); {
+	case errors.Is(reason, component.ErrNotLeading):
 		return
-	}
-	delete(in.files, c.name)
-	if original, claimed := originalName(c.name); claimed {
-		if in.claimed[original]--; in.claimed[original] == 0 {
-			delete(in.claimed, original)
-		}
-	}
-}
-
-// waiting lists the files that wait, for the Gauge.
-func (in *inbox) waiting(ctx context.Context, visit func(string, func() time.Time)) error {
-	_, err := in.walk(ctx, func(entry Entry) {
-		if !in.wants(entry.Name) || in.config.Keep && in.memory.isKept(in.idOf(entry.Name, entry)) {
+	case refused:
+		c.refused = true
+		in.config.Logger.Error("file cannot be consumed, and is skipped until it changes", "path", in.path(c.name), "reason", reason)
+		return
+	case missing && in.local: // another consumer was faster
+		in.files.forget(c)
+		return
+	case missing || isGone(reason) || errors.Is(reason, ErrChanged):
+		if in.taker.changed(c); c.failures < 3 {
 			return
 		}
-		in.mu.Lock()
-		c := in.files[entry.Name]
-		taken := c != nil && (c.inFlight || c.keptAs != "")
-		in.mu.Unlock()
-		if !taken {
-			visit(entry.Name, func() time.Time { return entry.ModTime })
+		reason = fmt.Errorf("it is listed, but is missing or different whenever it is read: %w", reason)
+	case probe(ctx, in.storage, in.at.Directory) != nil:
+		// The rest of the listing must not fail file by file, nor overtake this file when the server is back.
+		in.queue, in.again, in.down = nil, true, true
+		return
+	default:
+		in.files.pause(c)
+	}
+	if c.reported != reason.Error() {
+		c.reported = reason.Error()
+		in.config.Logger.Warn("file waits, and is tried again", "path", in.path(c.name), "reason", reason)
+	}
+}
+
+// waiting lists the files that wait, for the gauge.
+func (s *source) waiting(ctx context.Context, visit func(string, func() time.Time)) error {
+	_, err := Walk(ctx, s.at, s.config, nil, func(entry Entry) bool {
+		waits := s.wants(entry.Name) && (!s.config.Keep || !s.memory.isKept(s.folder.ID(entry.Name, entry)))
+		s.files.update(func() {
+			c := s.files.byName[entry.Name]
+			waits = waits && (c == nil || !c.inFlight && c.keptAs == "") && (!IsClaimed(entry.Name) || c != nil && (c.owned || !s.local))
+		})
+		if original, _ := s.folder.Original(entry.Name); waits {
+			visit(original, func() time.Time {
+				if s.local {
+					entry, _ = s.storage.Stat(ctx, s.path(entry.Name)) // without a time it counts as new
+				}
+				return entry.ModTime
+			})
 		}
+		return true
 	})
 	return err
 }

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -48,6 +49,7 @@ type Memory struct {
 	mu       sync.Mutex
 	progress map[string]progress // guarded by mu; by the id of the file
 	kept     map[uint64]keptFile // guarded by mu; by the hash of the id
+	round    time.Time           // guarded by mu; see rounds
 	dirty    bool                // guarded by mu
 }
 
@@ -56,6 +58,8 @@ type keptFile struct {
 	// name is the hash of its name. missing is the day since which it has not been listed, or 0.
 	name    uint64
 	missing uint16
+	// sum is a hash of its content, or 0.
+	sum uint64
 }
 
 // savedMemory is the stored form.
@@ -63,6 +67,9 @@ type savedMemory struct {
 	Progress map[string]progress `json:"progress,omitempty"`
 	// Kept has keptSize bytes for each file.
 	Kept []byte `json:"kept,omitempty"`
+	// Sums is empty, or has 8 bytes for each file in Kept.
+	Sums  []byte    `json:"sums,omitempty"`
+	Round time.Time `json:"round,omitzero"`
 }
 
 const keptSize = 8 + 8 + 2
@@ -96,7 +103,7 @@ func OpenMemory(ctx context.Context, stateDir, consumer string, log *slog.Logger
 	if err != nil {
 		return nil, fmt.Errorf("the mirror's record of finished files cannot be read: %w", err)
 	}
-	if len(m.progress)+len(m.kept) > 0 {
+	if len(m.progress)+len(m.kept) > 0 || !m.round.IsZero() {
 		m.changedLocked() // one of the two places may lack something
 	}
 	ctx, m.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -118,7 +125,14 @@ func (m *Memory) merge(text []byte) error {
 		}
 	}
 	for entry := range slices.Chunk(saved.Kept, keptSize) {
-		m.kept[binary.BigEndian.Uint64(entry)] = keptFile{name: binary.BigEndian.Uint64(entry[8:]), missing: binary.BigEndian.Uint16(entry[16:])}
+		file := keptFile{name: binary.BigEndian.Uint64(entry[8:]), missing: binary.BigEndian.Uint16(entry[16:])}
+		if len(saved.Sums) >= 8 {
+			file.sum, saved.Sums = binary.BigEndian.Uint64(saved.Sums), saved.Sums[8:]
+		}
+		m.kept[binary.BigEndian.Uint64(entry)] = file
+	}
+	if saved.Round.After(m.round) {
+		m.round = saved.Round
 	}
 	return nil
 }
@@ -156,9 +170,13 @@ func (m *Memory) save(ctx context.Context) (int, error) {
 		m.mu.Unlock()
 		return 0, nil
 	}
-	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize)}
+	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round}
 	for id, file := range m.kept {
 		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)
+		saved.Sums = binary.BigEndian.AppendUint64(saved.Sums, file.sum)
+	}
+	if len(bytes.Trim(saved.Sums, "\x00")) == 0 {
+		saved.Sums = nil
 	}
 	m.dirty = false
 	m.mu.Unlock()
@@ -224,10 +242,10 @@ func (m *Memory) dropProgress(id string) {
 }
 
 // keep records that a version of a file is done.
-func (m *Memory) keep(id, name string) {
+func (m *Memory) keep(id, name string, sum uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.kept[hash64(id)] = keptFile{name: hash64(name)}
+	m.kept[hash64(id)] = keptFile{name: hash64(name), sum: sum}
 	m.changedLocked()
 }
 
@@ -237,6 +255,31 @@ func (m *Memory) isKept(id string) bool {
 	defer m.mu.Unlock()
 	_, found := m.kept[key]
 	return found
+}
+
+// isSame reports whether a file has the content of the kept version with an id. If a hash is missing, that is assumed only for a file that
+// is too old to have been written again, in any time zone.
+func (m *Memory) isSame(id string, sum uint64, modified time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	file, found := m.kept[hash64(id)]
+	if file.sum == 0 || sum == 0 {
+		return found && time.Since(modified) > 2*maxBehindUTC
+	}
+	return file.sum == sum
+}
+
+func (m *Memory) lastRound() time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.round
+}
+
+func (m *Memory) setLastRound(at time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.round = at
+	m.changedLocked()
 }
 
 // prune forgets the versions that a newer one has replaced, and those of files that have long been missing. listed has the hash of each
@@ -250,9 +293,9 @@ func (m *Memory) prune(listed map[uint64]uint64) {
 		case found && current != 0 && current != id, !found && file.missing != 0 && int(day)-int(file.missing) > forgetAfter:
 			delete(m.kept, id)
 		case found && file.missing != 0:
-			m.kept[id] = keptFile{name: file.name}
+			m.kept[id] = keptFile{name: file.name, sum: file.sum}
 		case !found && file.missing == 0:
-			m.kept[id] = keptFile{name: file.name, missing: day}
+			m.kept[id] = keptFile{name: file.name, missing: day, sum: file.sum}
 		default:
 			continue
 		}

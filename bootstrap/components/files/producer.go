@@ -105,9 +105,9 @@ func (p *Producer) observe(ctx context.Context, err error) error {
 	_, inParts := errors.AsType[*component.PartErrors](err)
 	switch {
 	case err == nil, errors.Is(err, errOccupied), inParts, component.ClassOf(err) != component.ClassTemporary:
-		_ = p.report(nil)
+		p.report(nil)
 	case ctx.Err() == nil && !inSource:
-		_ = p.report(err)
+		p.report(err)
 	}
 	return err
 }
@@ -288,7 +288,7 @@ func (p *Producer) Close(context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.output = nil
-	_ = p.report(nil)
+	p.report(nil)
 	return p.at.Storage.Close()
 }
 

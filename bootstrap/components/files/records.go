@@ -196,10 +196,11 @@ func (r *Records) read(ctx context.Context) *recordMessage {
 
 func (r *Records) delivery(m *recordMessage) *component.Delivery {
 	var once sync.Once
-	return &component.Delivery{ID: m.id(), Parts: m.parts(), Fault: component.Content(m.fault), Settle: func(ctx context.Context, failure error) (err error) {
+	settle := func(ctx context.Context, failure error) (err error) {
 		once.Do(func() { err = r.settle(ctx, m, failure) })
 		return err
-	}}
+	}
+	return &component.Delivery{ID: m.id(), Parts: m.parts(), Fault: component.Content(m.fault), Redelivered: m.file.source.Redelivered, Settle: settle}
 }
 
 func (r *Records) settle(ctx context.Context, m *recordMessage, failure error) error {

@@ -1,12 +1,24 @@
-// Package files is the consumer and the producer of files on any [Storage], and the parts that the local fs components share with them.
+// Package files is the consumer and the producer of files on any [Storage].
 //
 // A back end implements [Storage] and describes itself as a [Backend], which yields the definitions of its components.
 package files
 
 import (
 	"context"
+	"errors"
 	"io"
+	"io/fs"
 	"time"
+)
+
+// Errors of a Storage.
+var (
+	// ErrChanged is the error for a file that is no longer the version that was asked for.
+	ErrChanged = errors.New("the file has changed")
+	// ErrTruncated is returned by List after it has visited the part of a folder that the server has sent.
+	ErrTruncated = errors.New("the server has truncated the listing")
+	// ErrUnconfirmed is returned by Write if the connection failed after the whole file had been sent.
+	ErrUnconfirmed = errors.New("the server has not confirmed the upload")
 )
 
 // Storage is a tree of files on a server. It is safe for concurrent use, also while readers are open.
@@ -79,6 +91,25 @@ type Entry struct {
 	ModTime time.Time
 	// Version changes with the content and survives a rename, such as an ETag. It is "" if the server has nothing of the kind.
 	Version string
+	// LocalTime is set if ModTime may be in the server's time zone, which is unknown.
+	LocalTime bool
+	// Mode, Inode and Born, the time of creation in Unix nanoseconds, are set only for the local files that a consumer claims.
+	Mode  fs.FileMode
+	Inode uint64
+	Born  int64
+}
+
+// beforeClockChange returns how the server may have described the same file before summer time began or ended.
+func (e Entry) beforeClockChange() (before []Entry) {
+	if !e.LocalTime {
+		return nil
+	}
+	for _, shift := range []time.Duration{-time.Hour, time.Hour, -30 * time.Minute, 30 * time.Minute} {
+		shifted := e
+		shifted.ModTime = e.ModTime.Add(shift)
+		before = append(before, shifted)
+	}
+	return before
 }
 
 // Syncer is a Storage in which a new name is durable only after SyncFolder of its folder.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -36,16 +37,16 @@ func contentOf(part *component.Message) *component.Stream {
 }
 
 func streamOfFile(storage Storage, file Entry) *component.Stream {
-	return NewStream(file.Name, file.Size,
+	return newStream(file.Name, file.Size,
 		func(ctx context.Context, offset int64) (io.ReadCloser, error) { return storage.Open(ctx, file, offset) },
 		func(ctx context.Context) error { return verify(ctx, storage, file) })
 }
 
-// NewStream returns the content of a file by reference. verify returns [ErrChanged] if the file is not as it was when it had this size.
+// newStream returns the content of a file by reference. verify returns [ErrChanged] if the file is not as it was when it had this size.
 //
 // A reader continues once after each broken connection. It withholds the last bytes until verify has passed, so that the recipient of a
 // changed file never gets as many bytes as it expects.
-func NewStream(name string, size int64, open func(context.Context, int64) (io.ReadCloser, error), verify func(context.Context) error) *component.Stream {
+func newStream(name string, size int64, open func(context.Context, int64) (io.ReadCloser, error), verify func(context.Context) error) *component.Stream {
 	return &component.Stream{Size: size, Open: func(ctx context.Context, offset int64) (io.ReadCloser, error) {
 		r := &fileReader{ctx: ctx, name: name, size: size, open: open, verify: verify, offset: offset}
 		if offset >= size { // nobody will read
@@ -126,8 +127,7 @@ func (r *fileReader) Read(p []byte) (int, error) {
 	r.offset += int64(n)
 	switch {
 	case r.offset == r.size:
-		_ = r.Close()
-		if err := r.verify(r.ctx); err != nil {
+		if err := r.end(); err != nil {
 			return 0, r.failure(err)
 		}
 	case err != nil:
@@ -143,6 +143,15 @@ func (r *fileReader) Read(p []byte) (int, error) {
 		}
 	}
 	return n, nil
+}
+
+// end checks a file that has been read to its size. One that was removed after a complete download passes.
+func (r *fileReader) end() error {
+	more, _ := r.source.Read(make([]byte, 1))
+	if _ = r.Close(); more > 0 {
+		return ErrChanged
+	}
+	return unless(r.verify(r.ctx), fs.ErrNotExist)
 }
 
 func (r *fileReader) Close() error {
@@ -163,4 +172,16 @@ func readAll(ctx context.Context, stream *component.Stream) ([]byte, error) {
 	content := make([]byte, stream.Size)
 	_, err = io.ReadFull(source, content)
 	return content, err
+}
+
+// OpenAt opens a local file at an offset.
+func OpenAt(path string, offset int64) (io.ReadCloser, error) {
+	file, err := osfile.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := file.Seek(offset, io.SeekStart); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }

@@ -5,230 +5,236 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// This file has what the inbox does with one file.
-
-// take returns a file as a delivery, or nil if it cannot be delivered now.
-func (in *inbox) take(ctx context.Context, c *candidate) *component.Delivery {
-	in.mu.Lock()
-	known, overtakes := *c, in.claimed[c.name] > 0
-	in.mu.Unlock()
-	switch {
-	case overtakes: // an earlier file of this name is not done, and the receiver may keep only the last
-		return nil
-	case known.finished != nil:
-		if err := in.finish(ctx, c, *known.finished); err != nil {
-			in.postpone(ctx, c, err)
-		}
-		return nil
-	case known.listed.Irregular:
-		in.refuse(c, "is not a regular file")
-		return nil
-	case known.listed.Size > in.config.MaxSize && !in.config.ByReference(known.listed.Size):
-		in.refuse(c, fmt.Sprintf("has %d bytes, max-size is %d: move it away, raise max-size, or set records or stream", known.listed.Size, in.config.MaxSize))
-		return nil
-	case in.config.AwaitsUpgrade(known.listed.Size, in.host):
-		in.postpone(ctx, c, ErrMixedCluster)
-		return nil
-	}
-	delivery, err := in.fetch(ctx, c, known.listed)
-	if err != nil {
-		in.postpone(ctx, c, err)
-	}
-	return delivery
+// taker claims, reads and settles the files that the inbox has chosen.
+type taker struct {
+	*source
+	markers  Markers
+	disposal *Disposal
 }
 
-// fetch claims and reads a file. It returns nil and no error if the file is done already.
-func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (delivery *component.Delivery, err error) {
-	var memory component.Reservation
-	byReference := in.config.ByReference(listed.Size)
-	if !byReference {
-		if memory, err = component.HostFrom(ctx).Reserve(ctx, listed.Size); err != nil {
-			return nil, err
-		}
-		defer func() {
-			if delivery == nil {
-				memory.Release()
-			}
-		}()
+// stat describes a file, also one that only this node still has.
+func (t taker) stat(ctx context.Context, name string) (Entry, error) {
+	if d := t.downloads.get(name); d != nil {
+		return d.file, nil
 	}
-	file, err := in.storage.Stat(ctx, in.path(c.name))
+	return t.storage.Stat(ctx, t.path(name))
+}
+
+// take returns a complete file as a delivery, or nil if there is nothing to deliver.
+func (t taker) take(ctx context.Context, c *candidate) (*component.Delivery, error) {
+	if c.seen.Irregular {
+		return nil, Refusal("is not a regular file")
+	}
+	file, err := t.confirm(ctx, c)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.config.Keep && t.memory.isKept(t.folder.ID(c.name, file)):
+		t.kept(c, t.folder.ID(c.name, file))
+		return nil, nil
+	case t.config.awaitsUpgrade(file.Size, t.host):
+		return nil, errMixedCluster
+	case t.config.byReference(file.Size):
+		return t.deliver(ctx, c, file)
+	case file.Size > t.config.MaxSize:
+		return nil, t.tooLarge(ctx, c, file.Size)
+	}
+	host, began := component.HostFrom(ctx), time.Now()
+	memory, err := host.Reserve(ctx, file.Size)
 	if err != nil {
 		return nil, err
 	}
-	coarse := listed.ModTime.Equal(listed.ModTime.Truncate(time.Minute))
-	if file.Size != listed.Size || file.Version != listed.Version || !coarse && !file.ModTime.Equal(listed.ModTime) {
-		return nil, ErrChanged
+	if time.Since(began) > time.Millisecond && !t.downloads.has(c.name) { // what was checked before the wait may have changed
+		err = errors.Join(host.Leads(), verify(ctx, t.storage, file))
 	}
-	original, claimed := originalName(c.name)
-	if in.claims && !claimed {
-		// Some servers give a renamed file a new time, and so a new id. A stream would notice that only after its records are delivered.
-		if file.Name, err = in.claim(ctx, c); err == nil && byReference {
-			err = verify(ctx, in.storage, file)
-		}
-		if err != nil {
+	var delivery *component.Delivery
+	if err == nil {
+		delivery, err = t.deliver(ctx, c, file)
+	}
+	if delivery == nil {
+		memory.Release()
+		return nil, err
+	}
+	delivery.Reservation = memory
+	return delivery, nil
+}
+
+// confirm returns the exact description of a listed file, or ErrChanged. Some servers always list another size or time than Stat returns.
+// There, two results of Stat have to agree, with the quiet time between them.
+func (t taker) confirm(ctx context.Context, c *candidate) (Entry, error) {
+	if t.local {
+		return c.seen, nil
+	}
+	file, err := t.stat(ctx, c.name)
+	if err != nil {
+		return file, err
+	}
+	listed := c.seen
+	if listed.ModTime.Equal(listed.ModTime.Truncate(time.Minute)) {
+		listed.ModTime = file.ModTime
+	}
+	if sameVersion(file, listed) || c.stated != nil && sameVersion(file, *c.stated) || c.owned && !c.suspect || t.downloads.has(c.name) || t.begun(c.name, file) {
+		return file, nil
+	}
+	c.stated = &file
+	return file, ErrChanged
+}
+
+func (t taker) tooLarge(ctx context.Context, c *candidate, size int64) error {
+	if err := t.folder.TooLarge(c.name, size); err != nil {
+		return err
+	}
+	if t.markers.Claim(ctx, t.path(c.original)) == nil {
+		_ = t.markers.Release(ctx, t.path(c.original)) // if it stays, it is older than the next file of this name
+	}
+	t.files.forget(c)
+	return nil
+}
+
+// claim renames a file, and describes it again, because a claim can change its time.
+func (t taker) claim(ctx context.Context, c *candidate, file Entry) (Entry, error) {
+	if err := t.markers.Claim(ctx, t.path(c.name)); err != nil {
+		return file, err
+	}
+	name, err := t.folder.Claim(ctx, c.name, file)
+	if err != nil {
+		return file, fmt.Errorf("claim: %w", err)
+	}
+	t.files.rename(c, name)
+	claimed, err := t.storage.Stat(ctx, t.path(name))
+	if err == nil && claimed.Size != file.Size {
+		err = ErrChanged
+	}
+	if err == nil && t.local {
+		c.seen = claimed
+	}
+	return claimed, err
+}
+
+func (t taker) unclaim(c *candidate) {
+	if IsClaimed(c.name) && t.folder.Unclaim(c.name) {
+		t.files.rename(c, c.original)
+	}
+}
+
+// changed has a file wait until it is complete again.
+func (t taker) changed(c *candidate) {
+	c.suspect, c.since, c.finished = true, time.Now(), nil
+	t.unclaim(c)
+	t.files.pause(c)
+}
+
+// deliver claims and reads a file.
+func (t taker) deliver(ctx context.Context, c *candidate, file Entry) (_ *component.Delivery, err error) {
+	if t.claims && !IsClaimed(c.name) && !t.downloads.has(c.name) {
+		if file, err = t.claim(ctx, c, file); err != nil {
 			return nil, err
 		}
 	}
-	taken := Finished{Entry: file, Original: in.path(original), Relative: original, ID: in.idOf(c.name, file)}
-	if in.config.Keep && in.memory.isKept(taken.ID) {
-		in.update(func() { c.keptAs, c.checked = taken.ID, time.Now() })
-		return nil, nil
+	content, err := t.downloads.fetch(ctx, c.name, file)
+	if err != nil {
+		return nil, err
 	}
-	part := &component.Message{
-		Stream: streamOfFile(in.storage, file), Metadata: Metadata(taken.Original, parent(taken.Original), original, file.Size, file.ModTime),
-	}
-	if !byReference {
-		if part.Content, err = readAll(ctx, part.Stream); err != nil {
-			return nil, err
+	taken := Finished{Entry: file, Original: t.path(c.original), Relative: c.original, ID: t.folder.ID(c.name, file)}
+	for _, before := range file.beforeClockChange() {
+		switch id := t.folder.ID(c.name, before); {
+		case t.claims && t.begun(c.name, before):
+			taken.ID = id
+		case t.config.Keep && t.memory.isSame(id, content.sum, file.ModTime):
+			t.config.Logger.Info("file is not delivered again: only the server's clock has changed", "path", taken.Original)
+			return nil, t.settle(ctx, c, taken, content.sum, nil)
 		}
-		part.Stream = nil
-		Decode(part, in.config.Charset, in.config.Logger)
 	}
-	in.update(func() { c.inFlight, c.reported = true, "" })
+	part := &component.Message{Content: content.bytes, Stream: content.stream, Metadata: t.folder.Metadata(c.original, file)}
+	if part.Stream == nil {
+		decode(part, t.config.Charset, t.config.Logger)
+	}
+	t.files.update(func() { c.inFlight, c.suspect, c.reported = true, false, "" })
 	var once sync.Once
+	sum := content.sum
 	return &component.Delivery{
-		ID: in.config.MessageID(taken.ID, file.Size), Parts: []*component.Message{part}, Reservation: memory,
+		ID: t.config.MessageID(taken.ID, file.Size), Parts: []*component.Message{part}, Redelivered: content.recovered,
 		Settle: func(ctx context.Context, failure error) (err error) {
-			once.Do(func() { err = in.settle(ctx, c, taken, failure) })
+			once.Do(func() { err = t.settle(ctx, c, taken, sum, failure) })
 			return err
 		},
 	}, nil
 }
 
-// claim renames a file, and returns its new name. If the reply is lost, the next listing finds the claimed file.
-func (in *inbox) claim(ctx context.Context, c *candidate) (string, error) {
-	if err := component.HostFrom(ctx).Leads(); err != nil {
-		return "", err
-	}
-	if err := in.markers.Claim(ctx, in.path(c.name)); err != nil {
-		return "", err
-	}
-	claim := c.name + "." + RandomName() + ClaimSuffix
-	if err := in.storage.Rename(ctx, in.path(c.name), in.path(claim), false); err != nil {
-		if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission) {
-			err = fmt.Errorf("%w; for a read-only folder set after: keep", err)
-		}
-		return "", fmt.Errorf("claim: %w", err)
-	}
-	in.update(func() {
-		in.forgetLocked(c)
-		c.name = claim
-		in.addLocked(c)
-	})
-	return in.path(claim), nil
-}
-
-func (in *inbox) settle(ctx context.Context, c *candidate, file Finished, failure error) error {
+// settle disposes of a file whose messages are done. After a failure the file stays, with its claim.
+func (t taker) settle(ctx context.Context, c *candidate, file Finished, sum uint64, failure error) error {
 	if file.Unreadable = errors.Is(failure, ErrUnreadable); failure != nil && !file.Unreadable {
-		in.update(func() {
-			c.inFlight, c.suspect = false, c.suspect || isGone(failure)
-			in.pauseLocked(c)
-		})
+		c.suspect = isGone(failure)
+		t.downloads.release(c.name)
+		t.folder.Offer(c.name)
+		t.files.pause(c)
 		return nil
 	}
-	if in.config.Keep {
-		in.memory.keep(file.ID, file.Relative)
-		in.update(func() { c.inFlight, c.failures, c.keptAs, c.checked = false, 0, file.ID, time.Now() })
+	if file.Unreadable {
+		t.downloads.setAside(c.name)
+	}
+	if t.config.Keep {
+		t.memory.keep(file.ID, file.Relative, sum)
+		t.kept(c, file.ID)
 		return nil
 	}
-	err := in.finish(ctx, c, file)
-	if err != nil {
-		in.update(func() {
-			c.inFlight, c.finished = false, &file
-			in.pauseLocked(c)
-		})
+	t.downloads.discard(c.name)
+	if err := t.finish(ctx, c, file); err != nil {
+		c.finished = &file
+		t.files.pause(c)
 		return fmt.Errorf("acknowledge %s: %w", file.Original, err)
 	}
 	return nil
 }
 
+func (t taker) kept(c *candidate, id string) {
+	t.downloads.discard(c.name)
+	t.files.update(func() { c.inFlight, c.failures, c.keptAs, c.checked = false, 0, id, time.Now() })
+}
+
 // finish deletes or archives a file, unless it has changed since it was read.
-func (in *inbox) finish(ctx context.Context, c *candidate, file Finished) error {
-	err := verify(ctx, in.storage, file.Entry)
-	if err == nil && in.claims {
-		err = in.markers.Release(ctx, file.Original)
-	}
-	if err == nil {
-		err = in.disposal.Finish(ctx, file)
-	}
-	switch {
+func (t taker) finish(ctx context.Context, c *candidate, file Finished) error {
+	switch err := t.dispose(ctx, file); {
 	case errors.Is(err, ErrChanged):
-		in.config.Logger.Warn("file was changed after it was read, and will be delivered again as a new message", "path", file.Original)
-		in.update(func() { c.inFlight, c.finished, c.failures, c.suspect, c.since = false, nil, 0, true, time.Now() })
+		t.config.Logger.Warn("file was changed after it was read, and will be delivered again as a new message", "path", file.Original)
+		t.changed(c)
 		return nil
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist) && t.local: // see Folder.Returned
+		if file.Name = strings.TrimSuffix(file.Name, ClaimSuffix); t.dispose(ctx, file) != nil {
+			t.config.Logger.Warn("file was gone before it was acknowledged", "path", file.Original)
+		}
+	case unless(err, fs.ErrNotExist) != nil:
 		return err
-	case !in.claims:
-		in.markers.removeStale(ctx, file.Original)
+	case !t.claims:
+		t.markers.removeStale(ctx, file.Original)
+	case err != nil && t.host.Leads() == nil:
+		_ = t.markers.Release(ctx, file.Original) // if it stays, it is older than the next file of this name
 	}
-	in.update(func() { in.forgetLocked(c) })
+	t.files.done(c)
 	return nil
 }
 
-func (in *inbox) update(change func()) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	change()
-}
-
-func (in *inbox) pauseLocked(c *candidate) {
-	c.failures++
-	c.until = time.Now().Add(Pause(c.failures))
-	signal(in.wake)
-}
-
-// postpone has a file tried again later, and logs each new reason.
-func (in *inbox) postpone(ctx context.Context, c *candidate, reason error) {
-	if ctx.Err() != nil {
-		return
+func (t taker) dispose(ctx context.Context, file Finished) error {
+	now, err := t.storage.Stat(ctx, file.Name)
+	if err != nil {
+		return err
 	}
-	gone := isGone(reason) || errors.Is(reason, ErrChanged) || errors.Is(reason, fs.ErrNotExist)
-	// If the server is down, the rest of the listing must not fail file by file, nor overtake this one when the server is back.
-	if !gone {
-		if err := probe(ctx, in.storage, in.at.Directory); err != nil {
-			in.queue, in.worked, in.unbroken = in.queue[:1], true, false
-			return
+	same := func(other Entry) bool { return sameVersion(file.Entry, other) }
+	if !same(now) && (!t.claims || !slices.ContainsFunc(now.beforeClockChange(), same)) {
+		return ErrChanged
+	}
+	if file.Entry = now; t.claims {
+		if err := t.markers.Release(ctx, file.Original); err != nil {
+			return err
 		}
 	}
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.pauseLocked(c); gone {
-		c.suspect, c.since = true, time.Now()
-	} else if c.reported != reason.Error() {
-		c.reported = reason.Error()
-		in.config.Logger.Warn("file waits, and is tried again", "path", in.path(c.name), "reason", reason)
-	}
-}
-
-// refuse logs a file that cannot be consumed, once for each version.
-func (in *inbox) refuse(c *candidate, reason string) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if c.reported != reason {
-		c.reported = reason
-		in.config.Logger.Error("file cannot be consumed, and is skipped until it changes", "path", in.path(c.name), "reason", reason)
-	}
-}
-
-// begunFirst moves the files to the front whose messages an earlier master has begun, so that no later file overtakes them.
-func (in *inbox) begunFirst(ctx context.Context, entries []Entry) []Entry {
-	var begun, others []Entry
-	for _, entry := range entries {
-		file := entry
-		if _, claimed := originalName(entry.Name); claimed { // the id has the exact time, which a listing may lack
-			file, _ = in.storage.Stat(ctx, in.path(entry.Name)) // take reports a failure
-		}
-		if in.host.InFlight(in.config.MessageID(in.idOf(entry.Name, file), file.Size)) {
-			begun = append(begun, entry)
-		} else {
-			others = append(others, entry)
-		}
-	}
-	return append(begun, others...)
+	return t.disposal.Finish(ctx, file)
 }

@@ -1,11 +1,18 @@
 package fs
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -16,9 +23,6 @@ const claimSuffix = files.ClaimSuffix
 const markSize = len("_wip") + 12
 
 var mark = regexp.MustCompile(`_wip[0-9a-f]{12}`)
-
-// isClaimed reports whether a path below the folder is that of a claimed file.
-func isClaimed(entry string) bool { return strings.HasSuffix(entry, claimSuffix) }
 
 // originalName is the name under which the file of an entry was put into the folder.
 func originalName(entry string) string {
@@ -58,18 +62,94 @@ func claimedName(name, number string, filter *files.Filter, forms component.Form
 	return places[0] + claimSuffix
 }
 
-// begunFirst orders the claims of an earlier master. It may have claimed a file ahead, which must not overtake the messages in flight.
-func (s *scan) begunFirst(claims []string) []string {
-	s.inOrder(claims)
-	var begun, others []string
-	for _, claim := range claims {
-		path := s.path(claim)
-		found, err := look(path)
-		if err == nil && s.host.InFlight(s.config.MessageID(found.messageID(strings.TrimSuffix(path, claimSuffix)), found.size)) {
-			begun = append(begun, claim)
-		} else {
-			others = append(others, claim)
+func (f *folder) Original(name string) (original string, claimed bool) {
+	if original = originalName(name); strings.HasSuffix(original, "/") {
+		return "", false
+	}
+	return original, files.IsClaimed(name)
+}
+
+func (f *folder) ID(name string, file files.Entry) string {
+	return identity{file.Inode, file.Size, file.ModTime.UnixNano(), file.Born}.messageID(f.path(strings.TrimSuffix(name, claimSuffix)))
+}
+
+func (f *folder) Claim(ctx context.Context, name string, file files.Entry) (string, error) {
+	keepsID, err := f.keepsID(ctx, name, file)
+	if err != nil {
+		return "", err
+	}
+	opened, err := osfile.Open(f.path(name)) // a file that cannot be read keeps its name
+	if err != nil {
+		return "", err
+	}
+	_ = opened.Close()
+	claim, marked := name+claimSuffix, claimedName(originalName(name), files.RandomName()[:12], &f.config.Filter, f.host.Format())
+	if err := renameNew(f.path(name), f.path(claim)); err != nil {
+		return "", err
+	}
+	if err := component.HostFrom(ctx).Leads(); err != nil {
+		return "", err // The next master may work on the file by now. With another time or name it would be a second message.
+	}
+	if marked != claim && !keepsID && !distinguish(f.path(claim), file.ModTime) {
+		if err := osfile.Rename(f.path(claim), f.path(marked)); err != nil { // no other file has that name
+			return "", err
+		}
+		claim = marked
+	}
+	if f.config.Sync {
+		if err := durable.SyncFolder(filepath.Dir(f.path(claim))); err != nil {
+			f.config.Logger.Warn("a power cut may undo the claim of a file", "path", f.path(claim), "error", err)
 		}
 	}
-	return append(begun, others...)
+	delete(f.returned, name)
+	f.config.Claims.take(f.path(claim), f, true)
+	return claim, nil
 }
+
+// keepsID reports whether an earlier master has begun or finished the message of an unclaimed file under its current id.
+//
+// A master of version 0.1.0 gives its claimed files their names back when it loses its role, while the next master is at work already. The
+// mirror is asked only about files that may have been returned: a later file is a new message, even if it looks like one that is done.
+func (f *folder) keepsID(ctx context.Context, name string, file files.Entry) (bool, error) {
+	id := f.config.MessageID(f.ID(name, file), file.Size)
+	if begun := f.host.InFlight(id); begun || !f.returned[name] {
+		return begun, nil
+	}
+	finished, err := f.host.Finished(ctx, id)
+	if err != nil {
+		return false, fmt.Errorf("ask the mirror whether the previous master has finished it: %w", err)
+	}
+	return finished, nil
+}
+
+func (f *folder) Returned(claim string) string {
+	name := strings.TrimSuffix(claim, claimSuffix)
+	if f.returnable > 0 {
+		f.returned[name] = true
+	}
+	return name
+}
+
+func (f *folder) Unclaim(claim string) bool {
+	err := renameNew(f.path(claim), f.path(originalName(claim)))
+	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
+		f.config.Logger.Warn("file cannot be given its name back", "path", f.path(claim), "error", err)
+	}
+	return err == nil
+}
+
+// Adopt also recovers a claim that has long been unchanged: an old master may claim a file just after the next master's first listing.
+func (f *folder) Adopt(claim string, entitled bool, unchanged time.Duration) bool {
+	path, after := f.path(claim), f.config.OrphanAfter
+	if f.config.Claims.take(path, f, entitled) {
+		return true
+	}
+	if after <= 0 || unchanged < after || !f.config.Claims.take(path, f, true) {
+		return false
+	}
+	f.config.Logger.Warn("file is recovered: its claim has been abandoned for too long", "path", path, "orphan-after", after)
+	return true
+}
+
+func (f *folder) Offer(claim string)  { f.config.Claims.offer(f.path(claim), f) }
+func (f *folder) Forget(claim string) { f.config.Claims.forget(f.path(claim), f) }

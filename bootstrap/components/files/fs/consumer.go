@@ -1,10 +1,13 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -12,68 +15,29 @@ import (
 
 // Consumer takes files from a folder. How it claims them is described at the top of the package.
 type Consumer struct {
+	*files.Consumer
 	config ConsumerConfig
-
-	mu   sync.Mutex
-	open *opened // guarded by mu; nil when not open
-	// rescanned is the channel of the last scan, or one that is never closed.
-	rescanned <-chan struct{} // guarded by mu
 }
-
-// opened is a consumer between Open and Close.
-type opened struct {
-	scan  *scan
-	gauge *files.Gauge
-	// memory and records are nil if a file is one message.
-	memory  *files.Memory
-	records *files.Records
-}
-
-var (
-	_ component.Consumer         = (*Consumer)(nil)
-	_ component.Rescanner        = (*Consumer)(nil)
-	_ component.Connector        = (*Consumer)(nil)
-	_ component.ConnectionTester = (*Consumer)(nil)
-	_ component.Backlogger       = (*Consumer)(nil)
-)
 
 // NewConsumer touches nothing yet.
 func NewConsumer(config ConsumerConfig) *Consumer {
-	config.Logger = config.Logger.With("component", config.Path)
-	return &Consumer{config: config, rescanned: make(chan struct{})}
+	c := &Consumer{config: config}
+	c.config.Logger, c.config.Claims = config.Logger.With("component", config.Path), cmp.Or(config.Claims, NewClaims())
+	c.Consumer = files.NewLocalConsumer(config.location(), config.ConsumerConfig, func(host component.Host) files.Folder { return openFolder(&c.config, host) })
+	return c
+}
+
+func (c *ConsumerConfig) location() files.Location {
+	return files.Location{Storage: inboxStorage{&storage{root: filepath.FromSlash(c.Archive.Directory), sync: true}}, Directory: filepath.ToSlash(c.Directory)}
 }
 
 // Open lists the folder for the first time.
-func (c *Consumer) Open(ctx context.Context) (err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	config := &c.config
-	if c.open != nil {
-		return wrap(config.Path, errors.New("already open"))
+func (c *Consumer) Open(ctx context.Context) error {
+	err := c.config.ensureFolders()
+	if err == nil {
+		err = c.Consumer.Open(ctx)
 	}
-	if err := config.ensureFolders(); err != nil {
-		return wrap(config.Path, err)
-	}
-	scan := newScan(c.config)
-	scan.host, scan.afterReleased = component.HostFrom(ctx), followsReleased(ctx)
-	if config.Watch {
-		scan.watch = newWatch(config.Watcher, config.Logger)
-	}
-	config.Claims.open(scan)
-	open := &opened{scan: scan, gauge: files.NewGauge(ctx, config.Poll, scan.listWaiting)}
-	scan.disposal = files.StartDisposal(ctx, scan.markers.Storage, config.Archive, config.Path, config.Logger)
-	if err = scan.begin(); err == nil && config.Records != nil {
-		open.memory, err = files.OpenMemory(ctx, config.StateDir, config.Path, config.Logger)
-	}
-	if err != nil {
-		return wrap(config.Path, errors.Join(err, open.close(ctx)))
-	}
-	c.open, c.rescanned = open, scan.rescanned
-	if config.Records != nil {
-		open.records = files.StartRecords(ctx, &config.Handling, open.memory, config.Logger, scan.next, scan.rescanned)
-		c.rescanned = open.records.Rescanned()
-	}
-	return nil
+	return wrap(c.config.Path, err)
 }
 
 func (c *ConsumerConfig) ensureFolders() error {
@@ -93,72 +57,9 @@ func (c *ConsumerConfig) ensureFolders() error {
 	return nil
 }
 
-func (c *Consumer) opened() *opened {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.open
-}
-
-// Receive waits for the next file, or its next records, and reads that.
-func (c *Consumer) Receive(ctx context.Context) (delivery *component.Delivery, err error) {
-	switch open := c.opened(); {
-	case open == nil:
-		err = files.ErrNotOpen
-	case open.records != nil:
-		delivery, err = open.records.Receive(ctx)
-	default:
-		delivery, err = open.scan.next(ctx)
-	}
-	return delivery, wrap(c.config.Path, err)
-}
-
-// Close leaves files that are not settled claimed, for the next consumer of the folder.
-func (c *Consumer) Close(ctx context.Context) error {
-	c.mu.Lock()
-	open := c.open
-	c.open = nil
-	c.mu.Unlock()
-	if open == nil {
-		return nil
-	}
-	return wrap(c.config.Path, open.close(ctx))
-}
-
-func (o *opened) close(ctx context.Context) error {
-	scan := o.scan
-	o.records.Close(ctx)
-	o.memory.Close(ctx)
-	o.gauge.Close()
-	scan.disposal.Close()
-	scan.config.Claims.close(scan)
-	scan.listing.Lock()
-	scan.walk.close()
-	scan.listing.Unlock()
-	return scan.watch.close()
-}
-
-// Unconnected returns why the folder cannot be listed, nil if it can: its network share may be unreachable.
-func (c *Consumer) Unconnected() error {
-	open := c.opened()
-	if open == nil {
-		return nil
-	}
-	open.scan.mu.Lock()
-	defer open.scan.mu.Unlock()
-	return open.scan.trouble
-}
-
 // TestConnection implements component.ConnectionTester.
 func (c *Consumer) TestConnection(context.Context) error {
 	return Usable(c.config.Directory, c.config.Create)
-}
-
-// Backlog implements component.Backlogger. It counts files, not records.
-func (c *Consumer) Backlog() (component.Backlog, bool) {
-	if open := c.opened(); open != nil {
-		return open.gauge.Backlog()
-	}
-	return component.Backlog{}, false
 }
 
 // Restrict implements component.Restricter. Only in a folder that all nodes share does the next master find the files, under the same ids.
@@ -167,9 +68,67 @@ func (c *Consumer) Restrict(declared component.Capabilities) component.Capabilit
 	return declared
 }
 
-// Rescanned is closed when every claimed file that was there at Open was delivered, or reported as undeliverable.
-func (c *Consumer) Rescanned() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.rescanned
+// Reads implements component.Source.
+func (c *Consumer) Reads(dir, name string) bool { return c.Consumer.Reads(filepath.ToSlash(dir), name) }
+
+// takes reports whether a path is that of a file which this consumer takes.
+func (c *ConsumerConfig) takes(path string) bool {
+	name, err := filepath.Rel(c.Directory, path)
+	return err == nil && filepath.IsLocal(name) && (c.Recursive || name == filepath.Base(name)) && !c.Filter.Hides(name) && c.Filter.Matches(name)
 }
+
+// keeper is the consumer with after: keep. It claims nothing, so it works like the consumer of any other storage.
+type keeper struct {
+	*files.Consumer
+	config ConsumerConfig
+}
+
+func newKeeper(config ConsumerConfig) *keeper {
+	return &keeper{files.NewConsumer((&storage{root: config.Directory}).at(), config.ConsumerConfig), config}
+}
+
+// Open checks the folder.
+func (k *keeper) Open(ctx context.Context) error {
+	if k.config.Create {
+		if err := os.MkdirAll(k.config.Directory, 0o777); err != nil {
+			return fmt.Errorf("create folder: %w", err)
+		}
+	}
+	if err := k.TestConnection(ctx); err != nil {
+		return err
+	}
+	return k.Consumer.Open(ctx)
+}
+
+// TestConnection checks that the folder can be read. It need not be writable.
+func (k *keeper) TestConnection(context.Context) error {
+	folder, err := os.Open(k.config.Directory)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s must be able to read the folder: %w", thisUser(), err)
+	}
+	if err == nil {
+		defer folder.Close()
+		if info, err := folder.Stat(); err != nil || info.IsDir() {
+			return err
+		}
+	}
+	return Usable(k.config.Directory, k.config.Create)
+}
+
+// Survey reports a folder that cannot be read now, and a filter that is probably a mistake.
+func (k *keeper) Survey() []component.Finding {
+	found := k.Consumer.Survey()
+	if err := k.TestConnection(context.Background()); err != nil {
+		found = append(found, component.Finding{Option: "directory", Message: err.Error()})
+	}
+	return found
+}
+
+// Restrict implements component.Restricter, like that of Consumer.
+func (k *keeper) Restrict(declared component.Capabilities) component.Capabilities {
+	declared.Redelivers = k.config.Shared
+	return declared
+}
+
+// Reads implements component.Source.
+func (k *keeper) Reads(dir, name string) bool { return k.Consumer.Reads(filepath.ToSlash(dir), name) }

@@ -1,105 +1,205 @@
-// Package fs consumes files from folders and produces files into folders: the consumer and the producer
-// "fs" of an adapter file. Both are made for several nodes that share the folders, of which one works.
-//
-// # How a file becomes a message
-//
-// A file that is put into the folder is a new message, whatever it looks like: the same price list may come each day with the same
-// time, as a copy or as a hard link. The consumer claims a file by renaming it, which only one node can do:
-//
-//	orders.csv  ->  orders.csv.wip
-//
-// The message id follows from the claimed name and from inode, size and times of the file, so every node that finds the claimed file knows
-// the id without any other record; builds since 0.1.0 compute the same. To be a message of its own, each file gets a time of its own
-// within its second when it is claimed, see distinguish. Where the node may not set the time of a file, the name gets a number that is
-// drawn for each claim:
-//
-//	orders.csv  ->  orders_wip5f0c9a7d21be.csv.wip
-//
-// A build of 0.1.0 compares the name without .wip with its filter. That is why the number stands inside of the name, see claimedName: such
-// a build recovers the file under the same id. If the mirror does not have the message yet, its fs_name has the number in it. Where the
-// filter has room for no number, there is none as long as such a build is in the cluster.
-//
-// A file stays claimed until its message is done or stored, also when it fails, and over a stop. The next consumer of the folder recovers
-// the claimed files first. Older builds claim orders.csv as orders.csv.wip, and give it its name back when they stop. So an unclaimed file is
-// claimed in that form if the mirror knows the id that it had then, see scan.keepsID.
-//
-// # What is deleted
-//
-// A claimed file is read through one open file, and deleted when its message is done, if it still looks as it did when it was read. If it
-// does not, it gets its name back and is a new message. Before the claim a file has to be whole: see scan.whole.
 package fs
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// ensure checks that dir is a folder that can be worked in; create makes it first.
-func ensure(dir string, create bool) error {
-	if create {
-		if err := os.MkdirAll(dir, 0o777); err != nil {
-			return fmt.Errorf("create folder: %w", err)
+// inboxStorage is the storage of a consumer that claims files. It lists only names, which is several times faster, and Stat returns what
+// ids are made of.
+type inboxStorage struct{ *storage }
+
+func (inboxStorage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
+	return list(ctx, dir, (*os.File).ReadDir, func(entry fs.DirEntry) error { return visit(files.Entry{Name: entry.Name(), Dir: entry.IsDir()}) })
+}
+
+func (inboxStorage) Stat(_ context.Context, name string) (files.Entry, error) {
+	found, err := look(filepath.FromSlash(name))
+	if err != nil {
+		return files.Entry{}, err
+	}
+	return files.Entry{
+		Name: name, Irregular: !found.mode.IsRegular(), Size: found.size, ModTime: time.Unix(0, found.modified),
+		Inode: found.inode, Born: found.born, Mode: found.mode.Perm(),
+	}, nil
+}
+
+// folder implements files.Folder for a consumer between Open and Close. The methods for claims are in claim.go.
+type folder struct {
+	config *ConsumerConfig
+	host   component.Host
+	// watch is nil if there are no file system notifications.
+	watch     *watch
+	leftovers leftovers
+	// returnable counts down the listings that may find a file which a master of version 0.1.0 has returned, and returned has those
+	// files until they are claimed; see keepsID.
+	returnable int
+	returned   map[string]bool
+}
+
+func openFolder(config *ConsumerConfig, host component.Host) *folder {
+	f := &folder{config: config, host: host, returned: map[string]bool{}}
+	if host.Format() == component.FormatInitial {
+		f.returnable = 3 // two listings, because the first can miss a file that is being renamed
+	}
+	if config.Watch {
+		f.watch = newWatch(config.Watcher, config.Logger)
+	}
+	config.Claims.open(f)
+	return f
+}
+
+func (f *folder) Close() error {
+	f.config.Claims.close(f)
+	return f.watch.close()
+}
+
+func (f *folder) path(name string) string { return filepath.Join(f.config.Directory, name) }
+
+func (f *folder) Changes() <-chan struct{} { return f.watch.changes() }
+
+func (f *folder) List(ctx context.Context, visit func(files.Entry)) (partial, err error) {
+	f.returnable = max(0, f.returnable-1)
+	visited := map[string]bool{}
+	partial, err = files.Walk(ctx, f.config.location(), &f.config.ConsumerConfig, func(dir string) {
+		visited[f.path(dir)] = true
+		f.watch.add(f.path(dir)) // before it is read, so that no file is missed
+	}, func(entry files.Entry) bool {
+		if !f.config.Filter.Matches(originalName(entry.Name)) {
+			f.leftovers.note(f, entry.Name)
+			return true
 		}
+		if f.returnable > 0 && !files.IsClaimed(entry.Name) {
+			f.returned[entry.Name] = true
+		}
+		visit(entry)
+		return true
+	})
+	if f.leftovers.report(f); err == nil && f.config.Recursive {
+		f.watch.forget(func(dir string) bool { return visited[dir] })
 	}
-	return Usable(dir, false)
+	return partial, err
 }
 
-// Usable returns the reason why a folder cannot be used, or nil, and changes nothing. With create, a missing folder is fine if it can be
-// created.
-func Usable(dir string, create bool) error {
-	info, err := os.Stat(dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && create && filepath.Dir(dir) != dir:
-		return Usable(filepath.Dir(dir), true)
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("folder %s does not exist: create it, or set create: true", dir)
-	case err != nil:
-		return fmt.Errorf("folder: %w", err)
-	case !info.IsDir():
-		return fmt.Errorf("%s is not a folder", dir)
-	}
-	if err := writable(dir); err != nil {
-		return fmt.Errorf("folder %s: %s must be able to read, write and enter it: %w", dir, thisUser(), err)
-	}
-	return nil
+func (f *folder) Metadata(original string, file files.Entry) map[string]any {
+	path := f.path(original)
+	metadata := files.Metadata(path, filepath.Dir(path), original, file.Size, file.ModTime)
+	metadata["fs_mode"] = fmt.Sprintf("%04o", file.Mode)
+	return metadata
 }
 
-// thisUser names the user of this process: a folder often belongs to another user.
-func thisUser() string {
-	if u, err := user.Current(); err == nil {
-		return "user " + u.Username
+// writer says whether a process has a file open for writing.
+type writer uint8
+
+const (
+	writerUnknown writer = iota
+	writerGone
+	writerThere
+)
+
+const (
+	// A file that is being written is checked again after as long as it has been there, within these bounds.
+	firstCheck, lastCheck = 5 * time.Millisecond, 200 * time.Millisecond
+	// quietOfEmpty is how long an empty file without a writer must be unchanged. It may just have been created, and be opened next.
+	quietOfEmpty = 200 * time.Millisecond
+)
+
+// Incomplete waits until the writer has closed a file or, where the system cannot report that, for the quiet time.
+func (f *folder) Incomplete(name string, file files.Entry, unchanged, age time.Duration) time.Duration {
+	quiet := f.config.Quiet
+	if quiet == 0 || !f.config.Closed {
+		return max(0, quiet-unchanged)
 	}
-	return "uid " + strconv.Itoa(os.Getuid())
+	soon := min(max(age, firstCheck), lastCheck)
+	switch who := findWriter(f.path(name)); {
+	case who == writerThere:
+		return soon
+	case who == writerGone && file.Size > 0:
+		return 0
+	case who == writerGone:
+		quiet = min(quiet, quietOfEmpty)
+	}
+	return min(soon, max(0, quiet-unchanged))
 }
 
-// absolute gives the path of an option relative to base; "" is the working directory.
-func absolute(base, path string) (string, error) {
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(base, path)
+// TooLarge moves a file to the folder too-large, under an unused name, or names the remedies that would work.
+func (f *folder) TooLarge(name string, size int64) error {
+	problem := fmt.Sprintf("has %d bytes, max-size is %d", size, f.config.MaxSize)
+	switch limit := f.config.MaxMirrored; {
+	case f.config.TooLarge != "":
+	case limit > 0 && size > limit:
+		return files.Refusal(fmt.Sprintf("%s, and the mirror takes at most %d: split it, or move it away, or set too-large", problem, limit))
+	default:
+		return files.Refusal(problem + ": move it away, or raise max-size, or set too-large")
 	}
-	return filepath.Abs(path)
-}
-
-// renameLinking implements renameNew without a system call for it, by a hard link, which fails if the new name exists. Without hard links
-// it checks and then renames, so another process can interfere.
-func renameLinking(from, to string) error {
-	err := os.Link(from, to)
+	path, target := f.path(name), filepath.Join(f.config.TooLarge, filepath.Base(originalName(name)))
+	err := renameNew(path, target)
+	if errors.Is(err, fs.ErrExist) {
+		target += "-" + files.RandomName()
+		err = renameNew(path, target)
+	}
 	if err == nil {
-		return os.Remove(from)
+		f.config.Logger.Warn("file was moved away, as it is too large", "path", path, "to", target, "bytes", size, "max-size", f.config.MaxSize)
+		return nil
 	}
-	if errors.Is(err, fs.ErrExist) || errors.Is(err, fs.ErrNotExist) {
-		return err
+	if _, missing := look(path); missing != nil {
+		return missing
 	}
-	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-		if err == nil {
-			err = &fs.PathError{Op: "rename", Path: to, Err: fs.ErrExist}
-		}
-		return err
+	if errors.Is(err, errCrossDevice) {
+		err = fmt.Errorf("too-large has to be on the same file system as directory: %w", err)
 	}
-	return os.Rename(from, to)
+	return fmt.Errorf("%s, and cannot be moved away: %w", problem, withoutNotExist(err))
+}
+
+// leftovers counts the files that stay in the folder because no filter takes them, and has them reported: a filter that was mistyped takes
+// nothing, and the cause would otherwise be invisible.
+type leftovers struct {
+	count   int
+	example string
+	since   time.Time
+	// loggedCount is the count that was reported last.
+	loggedCount int
+}
+
+// leftoverAfter lets all consumers of the adapter open first.
+const leftoverAfter = time.Second
+
+// note counts a file that the filter does not take, unless it is excluded, or for another consumer.
+func (l *leftovers) note(f *folder, entry string) {
+	if files.IsClaimed(entry) || f.config.Filter.Excludes(entry) || f.config.Claims.wanted(f.path(entry), f) {
+		return
+	}
+	if l.count++; l.example == "" {
+		l.example = entry
+	}
+}
+
+// report logs the files that no filter selects, at the end of a listing: once, and again when there are ten times as many.
+func (l *leftovers) report(f *folder) {
+	count, example := l.count, l.example
+	l.count, l.example = 0, ""
+	if count == 0 {
+		l.since = time.Time{}
+		return
+	}
+	if l.since.IsZero() {
+		l.since = time.Now()
+	}
+	if time.Since(l.since) < leftoverAfter || count < 10*l.loggedCount {
+		return
+	}
+	l.loggedCount = count
+	advice := "correct the filter, or exclude them"
+	if f.config.Filter.MatchesFolded(example) {
+		advice = "upper and lower case differ: add a pattern with the other, or exclude them"
+	}
+	f.config.Logger.Warn("files stay in the folder, as no filter takes them", "files", count, "example", f.path(example), "remedy", advice)
 }

@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"io/fs"
+	"math/rand/v2"
+	"os"
+	"time"
 )
 
 // identity is used to detect whether a file is still the one that was examined, and has not changed. It is the same after a rename.
@@ -32,4 +35,20 @@ func (i identity) messageID(path string) string {
 	}
 	hash.Write(tail[:])
 	return hex.EncodeToString(hash.Sum(nil)[:16])
+}
+
+// distinguish gives a claimed file a unique modification time within the same second, and reports whether it succeeded. The message id is
+// derived from that time, so the name needs no tag. Only the file's owner and root may set the time. It is not done for a file with other
+// hard links, which share the time and may be in flight.
+func distinguish(path string, modified time.Time) (distinct bool) {
+	stat, err := os.Lstat(path)
+	if err != nil || links(stat) != 1 {
+		return false
+	}
+	second := modified.Truncate(time.Second)
+	if err := os.Chtimes(path, time.Time{}, second.Add(time.Duration(rand.Int64N(int64(time.Second))))); err != nil {
+		return false
+	}
+	after, err := look(path) // A file system may keep whole seconds only.
+	return err == nil && after.modified != modified.UnixNano() && after.modified%int64(time.Millisecond) != 0
 }

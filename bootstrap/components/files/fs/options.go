@@ -1,7 +1,11 @@
 package fs
 
 import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -54,4 +58,127 @@ var producerSpec = component.Spec{
 			"`create` does not create its folder."},
 		{Name: "fsync", Type: component.TypeBool, Default: "true", Doc: "Make the file durable before the message counts as produced."},
 	}),
+}
+
+// ConsumerConfig is what an fs consumer is made from.
+type ConsumerConfig struct {
+	files.ConsumerConfig
+	// MaxMirrored is the size of the largest file that the mirror takes; 0 without a mirror.
+	MaxMirrored int64
+	// Directory is absolute.
+	Directory string
+	// Closed replaces Quiet where the system can report open files: a file is claimed when its writer has closed it.
+	Closed bool
+	// TooLarge is where larger files are moved, an absolute path on the same file system; "" leaves them.
+	TooLarge string
+	// Watch: the system reports new files, so that they need not wait for the next poll.
+	Watch bool
+	// OrphanAfter is how long a claimed file that this process does not own may stay unchanged before it counts as abandoned by a dead
+	// process; 0 means never.
+	OrphanAfter time.Duration
+	// Claims are shared by all consumers of the process; nil for a consumer that shares its folder with none.
+	Claims *Claims
+	// Watcher is shared by all consumers of the process; nil for one of the consumer's own.
+	Watcher *Watcher
+	// Shared: the other nodes see the same folder.
+	Shared bool
+	// Sync makes each claim durable, so that a power cut does not undo it.
+	Sync bool
+}
+
+// ReadConsumerConfig converts the options, and reports their errors to them.
+func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
+	dir := env.Dir
+	config := ConsumerConfig{
+		ConsumerConfig: files.ReadConsumerConfig(options, env), MaxMirrored: env.MaxContent,
+		Claims: component.Shared(env.Process, NewClaims), Watcher: component.Shared(env.Process, func() *Watcher { return &Watcher{} }),
+		Directory:   readDirectory(options, dir, "directory", options.String("directory")),
+		Closed:      !options.Has("quiet"),
+		Watch:       options.Bool("watch"),
+		OrphanAfter: options.Duration("orphan-after"),
+		Shared:      options.Bool("shared"),
+		Sync:        options.Bool("fsync"),
+	}
+	if path := options.String("too-large"); path != "" {
+		config.TooLarge = readDirectory(options, dir, "too-large", path)
+		if within(config.Directory, config.TooLarge) && (config.Recursive || config.TooLarge == config.Directory) {
+			options.Errorf("too-large", "%s is a part of what is consumed; want a folder elsewhere", config.TooLarge)
+		} else if config.Stream || config.Records != nil {
+			options.Errorf("too-large", "no file is too large for records or stream; remove it")
+		}
+	}
+	if path := config.Archive.Directory; path != "" {
+		config.Archive.Directory = filepath.ToSlash(readDirectory(options, dir, "archive", path))
+		config.CheckArchive(options, config.Directory)
+	}
+	config.StreamLarger = config.StreamLarger && config.Shared && config.TooLarge == ""
+	if config.Stream && !config.Shared {
+		options.Errorf("stream", "needs a folder that all nodes share, because the mirror does not get the content")
+	}
+	for _, name := range []string{"too-large", "watch", "orphan-after", "fsync"} {
+		if config.Keep && options.Has(name) {
+			options.Errorf(name, "has no effect with after: keep; remove it")
+		}
+	}
+	return config
+}
+
+// within reports whether path is dir or below it.
+func within(dir, path string) bool {
+	relative, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(relative)
+}
+
+// ProducerConfig is what an fs producer is made from.
+type ProducerConfig struct {
+	files.ProducerConfig
+	// Directory is absolute.
+	Directory string
+	// StateDir is a folder that the node creates for itself.
+	StateDir string
+	// Journal is an absolute path, or "".
+	Journal string
+	// Sync makes each file durable before the produce is over.
+	Sync bool
+	// Separator is written after each message that is appended.
+	Separator string
+	// Permissions and FolderPermissions are the modes of new files and folders; 0 leaves them to the umask.
+	Permissions, FolderPermissions fs.FileMode
+}
+
+// ReadProducerConfig converts the options, and reports their errors to them.
+func ReadProducerConfig(options *component.Config, env component.Env) ProducerConfig {
+	config := ProducerConfig{
+		ProducerConfig: files.ReadProducerConfig(options, env), StateDir: env.StateDir,
+		Permissions: options.Permissions("permissions"), FolderPermissions: options.Permissions("folder-permissions"),
+		Directory: readDirectory(options, env.Dir, "directory", options.String("directory")),
+		Sync:      options.Bool("fsync"),
+		Separator: options.String("separator"),
+	}
+	if journal := options.String("journal"); journal != "" {
+		config.Journal = readDirectory(options, env.Dir, "journal", journal)
+	}
+	if config.Collect != nil && options.Has("separator") {
+		options.Errorf("separator", "is for if-exists: append; collect has a separator of its own")
+	}
+	return config
+}
+
+func readDirectory(options *component.Config, base, key, path string) string {
+	result, err := absolute(base, path)
+	if err == nil {
+		err = misread(path, result)
+	}
+	if err != nil {
+		options.Errorf(key, "%v", err)
+	}
+	return result
+}
+
+// wrap adds the component's place to an error.
+func wrap(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", path, err)
 }

@@ -49,15 +49,19 @@ func entryOf(name string, info fs.FileInfo) files.Entry {
 }
 
 func (*storage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
+	return list(ctx, dir, (*os.File).Readdir, func(info fs.FileInfo) error { return visit(entryOf(info.Name(), info)) })
+}
+
+func list[E any](ctx context.Context, dir string, read func(*os.File, int) ([]E, error), visit func(E) error) error {
 	folder, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer folder.Close()
 	for count := 1; ctx.Err() == nil; count = 1024 { // the caller may want to know only whether it can list
-		infos, err := folder.Readdir(count)
-		for _, info := range infos {
-			if err := visit(entryOf(info.Name(), info)); err != nil {
+		entries, err := read(folder, count)
+		for _, entry := range entries {
+			if err := visit(entry); err != nil {
 				return err
 			}
 		}
@@ -80,18 +84,7 @@ func (*storage) Stat(_ context.Context, name string) (files.Entry, error) {
 }
 
 func (*storage) Open(_ context.Context, file files.Entry, offset int64) (io.ReadCloser, error) {
-	return openAt(file.Name, offset)
-}
-
-func openAt(path string, offset int64) (io.ReadCloser, error) {
-	file, err := osfile.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := file.Seek(offset, io.SeekStart); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return file, nil
+	return files.OpenAt(file.Name, offset)
 }
 
 // creationMode keeps a file that is to be secret from being readable for a moment. The owner writes to it, whatever comes later.
@@ -192,3 +185,46 @@ func (s *storage) SyncFolder(dir string) error {
 }
 
 func (*storage) Close() error { return nil }
+
+// copyPiece is how much is copied between two checks of the context.
+const copyPiece = 16 << 20
+
+// Copy implements files.Copier, for a move to another file system. The copy keeps the permissions, the time and the owner, as far as that
+// file system and this user allow.
+func (s *storage) Copy(ctx context.Context, from files.Entry, to string) error {
+	source, err := osfile.Open(from.Name)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	original, err := source.Stat()
+	if err != nil {
+		return err
+	}
+	target, err := os.CreateTemp(filepath.Dir(to), ".*.part") // only this user can read it
+	if err != nil {
+		return err
+	}
+	for left := from.Size; left > 0 && err == nil; left -= copyPiece {
+		if _, err = io.CopyN(target, source, min(left, copyPiece)); errors.Is(err, io.EOF) {
+			err = files.ErrChanged
+		}
+		err = errors.Join(err, ctx.Err())
+	}
+	if err == nil {
+		err = files.Recheck(from, func() (files.Entry, error) { return s.Stat(ctx, from.Name) })
+	}
+	if err == nil {
+		copyOwner(target, original)
+		_ = target.Chmod(original.Mode().Perm())
+		err = target.Sync()
+	}
+	if err = errors.Join(err, target.Close()); err == nil {
+		_ = os.Chtimes(target.Name(), time.Time{}, original.ModTime()) // after the close, which sets the time on a share
+		err = renameNew(target.Name(), to)
+	}
+	if err != nil {
+		_ = os.Remove(target.Name()) // it is hidden
+	}
+	return err
+}

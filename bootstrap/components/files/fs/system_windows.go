@@ -3,6 +3,7 @@ package fs
 import (
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/windows"
 
@@ -45,3 +46,30 @@ func look(path string) (info, error) {
 
 // renameNew renames a file, and fails with fs.ErrExist if the new name is taken.
 func renameNew(from, to string) error { return osfile.RenameNew(from, to) }
+
+// links is the number of names that a file has; here it is not known.
+func links(fs.FileInfo) uint64 { return 0 }
+
+// errCrossDevice is the failure of a rename to another volume.
+const errCrossDevice = windows.ERROR_NOT_SAME_DEVICE
+
+// copyOwner does nothing: a new file inherits the access rights of its folder.
+func copyOwner(*os.File, fs.FileInfo) {}
+
+// findWriter opens a file in a sharing mode that excludes writers. On a share the absence of a writer proves nothing, because the server may
+// not apply sharing modes to its own processes.
+func findWriter(path string) writer {
+	switch writing, err := osfile.HasWriter(path); {
+	case writing:
+		return writerThere
+	case err != nil || !local(path):
+		return writerUnknown
+	}
+	return writerGone
+}
+
+// local reports whether an absolute path is on a disk of this machine.
+func local(path string) bool {
+	root, err := windows.UTF16PtrFromString(filepath.VolumeName(path) + `\`)
+	return err == nil && windows.GetDriveType(root) == windows.DRIVE_FIXED
+}

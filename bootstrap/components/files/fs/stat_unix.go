@@ -17,3 +17,8 @@ func copyOwner(to *os.File, from fs.FileInfo) {
 		_ = to.Chown(-1, int(stat.Gid))
 	}
 }
+
+// links is the number of names that a file has.
+func links(file fs.FileInfo) uint64 {
+	return uint64(file.Sys().(*syscall.Stat_t).Nlink) //nolint:unconvert // other systems have smaller numbers
+}
