@@ -96,6 +96,13 @@ type ConnectionTester interface {
 	TestConnection(ctx context.Context) error
 }
 
+// WriteTester is a compiled-in producer that can rehearse a write. It is called only when an operator asks for that.
+type WriteTester interface {
+	// TestWrite writes test data, which the receiver may see, and removes it. It is called on an instance that is never opened, and must
+	// not disturb a running master. The error names the options that the server needs. notes report data that could not be removed.
+	TestWrite(ctx context.Context) (notes []string, err error)
+}
+
 // TestConnection tests the connection of an instance that is not open. It returns [ErrNoConnectionTest] if that is no [ConnectionTester].
 func TestConnection(ctx context.Context, instance Component) error {
 	if tester, is := instance.(ConnectionTester); is {

@@ -399,6 +399,7 @@ var importRules = []importRule{
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
 			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
 			"github.com/pkg/sftp", "golang.org/x/crypto/ssh/...", "github.com/jlaffaye/ftp", "github.com/minio/minio-go/v7/...",
+			"golang.org/x/net/proxy", "github.com/ProtonMail/go-crypto/...",
 			"github.com/Azure/go-amqp", "github.com/dop251/goja/...",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},

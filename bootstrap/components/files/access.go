@@ -31,6 +31,19 @@ func (l lock) acquire(ctx context.Context) error {
 
 func (l lock) release() { <-l }
 
+// nameLocks has a lock for each name. Some names share one.
+type nameLocks [64]lock
+
+func newNameLocks() *nameLocks {
+	var locks nameLocks
+	for i := range locks {
+		locks[i] = newLock()
+	}
+	return &locks
+}
+
+func (l *nameLocks) lockOf(name string) lock { return l[hash64(name)%uint64(len(l))] }
+
 // signal wakes the goroutine that waits for a channel with room for one element.
 func signal(wake chan<- struct{}) {
 	select {
@@ -63,6 +76,17 @@ func exists(ctx context.Context, storage Storage, name string) (bool, error) {
 // remove deletes a file if it exists.
 func remove(ctx context.Context, storage Storage, name string) error {
 	return unless(storage.Remove(ctx, Entry{Name: name}), fs.ErrNotExist)
+}
+
+// removeAll deletes a file, or one of this package's own folders with its content.
+func removeAll(ctx context.Context, storage Storage, entry Entry) error {
+	if entry.Dir {
+		entries, _ := list(ctx, storage, entry.Name)
+		for _, below := range entries {
+			_ = removeAll(ctx, storage, Entry{Name: join(entry.Name, below.Name), Dir: below.Dir}) // the removal of the folder reports it
+		}
+	}
+	return storage.Remove(ctx, entry)
 }
 
 // removeOlder deletes the old files in one of this package's own folders. What it cannot delete stays for the next call.

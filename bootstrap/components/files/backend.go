@@ -21,7 +21,10 @@ type Backend struct {
 	Noun string
 	// Options are the connection options, including the one that names the folder. The shared options are added to them.
 	Options []component.Option
-	// Unfenced is set if no server of this kind has Features.Fence.
+	// ProducerOptions are further options of the producer. ForProducer, if not nil, applies them to a storage that New has made.
+	ProducerOptions []component.Option
+	ForProducer     func(*component.Config, Storage)
+	// Unfenced is set if no server of this kind has Features.Rename and Features.Fence.
 	Unfenced bool
 	// New reads the connection options. The rules of [component.Definition.New] apply: it does not connect.
 	New func(options *component.Config, env component.Env) (Location, error)
@@ -56,10 +59,13 @@ func (b Backend) Components() []component.Definition {
 		Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
 		Options:      slices.Concat(b.Options, ConsumerOptions("5s")),
 	}, b.newConsumer)
+	if !b.Unfenced {
+		b.ProducerOptions = append(slices.Clip(b.ProducerOptions), temporaryNameOption)
+	}
 	producer := component.DefineProducer(component.Spec{
 		Name: b.Name, Summary: "Writes messages as files to " + b.Noun + ".",
 		Capabilities: component.Capabilities{RemovesDuplicates: true, Fences: !b.Unfenced},
-		Options:      slices.Concat(b.Options, ProducerOptions(false)),
+		Options:      slices.Concat(b.Options, b.ProducerOptions, ProducerOptions(false)),
 	}, b.newProducer)
 	consumer.Traits, producer.Traits = ConsumerTraits, ProducerTraits
 	return []component.Definition{consumer, producer}
@@ -87,10 +93,18 @@ func (b Backend) newConsumer(options *component.Config, env component.Env) (*Con
 func (b Backend) newProducer(options *component.Config, env component.Env) (*Producer, error) {
 	at, err := b.locate(options, env)
 	config := ReadProducerConfig(options, env)
-	if at.Storage != nil && config.Collect != nil {
-		if features := at.Storage.Features(); !features.Rename && !features.AtomicWrite {
-			options.Errorf("collect", "needs a server that can rename files, or a file could not appear complete")
-		}
+	if at.Storage == nil {
+		return nil, err
+	}
+	features := at.Storage.Features()
+	if config.Collect != nil && !features.Rename && !features.AtomicWrite {
+		options.Errorf("collect", "needs a server that can rename files, or a file could not appear complete")
+	}
+	if !b.Unfenced {
+		config.Temporary = readTemporaryName(options, env, features)
+	}
+	if b.ForProducer != nil {
+		b.ForProducer(options, at.Storage)
 	}
 	return NewProducer(at, config), err
 }

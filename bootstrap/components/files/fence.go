@@ -47,10 +47,6 @@ type fence struct {
 	staging string         // guarded by lock: the folder of current, or ""
 }
 
-func newFence(storage Storage, folder string) *fence {
-	return &fence{storage: storage, folder: folder, root: join(folder, StagingRoot), lock: newLock()}
-}
-
 // newFolderName is a name that every file system takes, and that has never been used.
 func newFolderName(t component.Term) string {
 	return strconv.FormatUint(t.Number, 10) + "=" + url.QueryEscape(t.Node) + "=" + RandomName()
@@ -89,7 +85,8 @@ func (f *fence) enter(ctx context.Context, term component.Term) (string, error) 
 	}
 	if term.IsZero() {
 		removeOlder(ctx, f.storage, staging, abandonedAfter)
-	} else if err := f.raise(ctx, term, staging); err != nil {
+	} else if err := f.raise(ctx, term); err != nil {
+		_ = f.storage.Remove(ctx, Entry{Name: staging, Dir: true}) // if it stays, the next term removes it
 		return "", err
 	}
 	f.current, f.staging = term, staging
@@ -107,24 +104,32 @@ func (f *fence) leave(ctx context.Context, staging string) {
 	}
 }
 
-// raise takes away the staging folders of lower terms, if no higher one has been there.
-func (f *fence) raise(ctx context.Context, mine component.Term, staging string) error {
+// check returns the staging folders, or a fenced failure if one is of a higher term.
+func (f *fence) check(ctx context.Context, mine component.Term) ([]Entry, error) {
 	entries, err := list(ctx, f.storage, f.root)
 	if err != nil {
-		return fmt.Errorf("list staging folders: %w", err)
+		return nil, fmt.Errorf("list staging folders: %w", err)
 	}
 	for _, entry := range entries {
 		if other, ok := parseFolderName(entry.Name); ok && mine.Less(other) {
-			_ = f.storage.Remove(ctx, Entry{Name: staging, Dir: true}) // if it stays, the next term removes it
-			return &component.FencedError{
+			return nil, &component.FencedError{
 				By:  other,
 				Err: fmt.Errorf("%w: its term is %s, that of this produce %s; %s", ErrFenced, other, mine, f.folder),
 			}
 		}
 	}
+	return entries, nil
+}
+
+// raise takes away the staging folders of lower terms, if no higher one has been there.
+func (f *fence) raise(ctx context.Context, mine component.Term) error {
+	entries, err := f.check(ctx, mine)
+	if err != nil {
+		return err
+	}
 	for _, entry := range entries {
 		if err := f.takeAway(ctx, entry.Name, mine); err != nil {
-			return fmt.Errorf("take away the staging folder of an older term: %w", err)
+			return fmt.Errorf("take away the staging folder of an older term: %w; if a server never allows that, set fence: false", err)
 		}
 	}
 	if err := errors.Join(syncFolder(f.storage, f.root), syncFolder(f.storage, f.folder)); err != nil {
@@ -142,17 +147,14 @@ func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) 
 		}
 		fenced := join(f.root, fencedPrefix+RandomName())
 		if err := f.storage.Rename(ctx, path, fenced, false); err != nil {
-			return unless(err, fs.ErrNotExist)
+			// Some servers cannot rename folders. A removal has the same effect, but fails while the old master adds files.
+			return unless(removeAll(ctx, f.storage, Entry{Name: path, Dir: true}), fs.ErrNotExist)
 		}
 		path = fenced
 	} else if !strings.HasPrefix(name, fencedPrefix) {
 		return nil
 	}
 	// The next term removes what remains, such as a file that the old master still has open.
-	entries, _ := list(ctx, f.storage, path)
-	for _, entry := range entries {
-		_ = f.storage.Remove(ctx, Entry{Name: join(path, entry.Name), Dir: entry.Dir})
-	}
-	_ = f.storage.Remove(ctx, Entry{Name: path, Dir: true})
+	_ = removeAll(ctx, f.storage, Entry{Name: path, Dir: true})
 	return nil
 }

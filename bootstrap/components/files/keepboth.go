@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"io/fs"
 	"path"
 	"sync/atomic"
@@ -29,23 +28,14 @@ const (
 type owners struct {
 	storage Storage
 	dir     string
-	// locks let one part at a time decide about a name.
-	locks [64]lock
-	seed  maphash.Seed
+	// nameLocks let one part at a time decide about a name.
+	*nameLocks
 	// swept is when old notes were last removed, in Unix seconds.
 	swept atomic.Int64
 }
 
 func newOwners(storage Storage, dir string) *owners {
-	o := &owners{storage: storage, dir: join(dir, ownersFolder), seed: maphash.MakeSeed()}
-	for i := range o.locks {
-		o.locks[i] = newLock()
-	}
-	return o
-}
-
-func (o *owners) lockOf(name string) lock {
-	return o.locks[maphash.String(o.seed, name)%uint64(len(o.locks))]
+	return &owners{storage: storage, dir: join(dir, ownersFolder), nameLocks: newNameLocks()}
 }
 
 // note is named after the path below the output folder, which nodes may have mounted in different places.

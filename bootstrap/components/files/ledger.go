@@ -39,6 +39,8 @@ type ledger struct {
 	// current is set if entries are those on the storage, and all their files have their names.
 	current bool
 	entries []*ledgerEntry
+	// halted is why no further file may be written, or nil.
+	halted error
 	// keys has the number of the entry of each record.
 	keys map[recordKey]uint64
 }
@@ -93,8 +95,8 @@ func (l *ledger) entryName(number uint64) string {
 
 // update reads the entries that this process does not have, and completes the last one.
 func (l *ledger) update(ctx context.Context, term component.Term) error {
-	if l.current {
-		return nil
+	if l.current || l.halted != nil {
+		return l.halted
 	}
 	if l.out.fence != nil {
 		if _, err := l.out.fence.enter(ctx, term); err != nil {
@@ -189,7 +191,12 @@ func (l *ledger) commit(ctx context.Context, entry *ledgerEntry, first *componen
 		_ = remove(ctx, storage, staged+".data") // it would fill a full disk with each attempt
 		return err
 	}
-	switch err := l.out.put(ctx, first.Term, l.entryName(entry.number), streamOf(text), false); {
+	err = l.out.put(ctx, first.Term, l.entryName(entry.number), streamOf(text), false)
+	switch upload, is := errors.AsType[*uploadError](err); {
+	case is && upload.vanished:
+		l.halted = fmt.Errorf("collect: the server removes uploads at once, so the partner may have the records in %s.data. "+
+			"Nothing more is sent until the workflow is restarted; such a server needs rename: false, without collect", staged)
+		return l.halted
 	case errors.Is(err, fs.ErrExist):
 		return errOvertaken
 	case err != nil:

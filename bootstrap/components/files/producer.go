@@ -33,6 +33,8 @@ type output struct {
 	owners *owners
 	// waiting has the keys of the parts that have found another message's file under their name, and wait for it.
 	waiting sync.Map
+	// uploads has the *uploadError of each part whose last attempt has ended in one, by its key.
+	uploads sync.Map
 	// collector is nil if each part gets a file.
 	collector *collector
 	// ready is set when the folder is known to exist.
@@ -43,6 +45,7 @@ var (
 	_ component.Producer         = (*Producer)(nil)
 	_ component.Connector        = (*Producer)(nil)
 	_ component.ConnectionTester = (*Producer)(nil)
+	_ component.WriteTester      = (*Producer)(nil)
 	_ component.Restricter       = (*Producer)(nil)
 	_ component.Destination      = (*Producer)(nil)
 )
@@ -62,12 +65,10 @@ func (p *Producer) Open(context.Context) error {
 	}
 	storage := p.at.Storage
 	out := &output{
-		publisher: &publisher{storage: storage, features: storage.Features(), dir: p.at.Directory, subfolders: p.config.Subfolders},
+		publisher: newPublisher(p.at, storage.Features(), p.config.Temporary, join(p.at.Directory, StagingRoot)),
 		config:    &p.config, owners: newOwners(storage, p.at.Directory),
 	}
-	if fences(out.features) {
-		out.fence = newFence(storage, out.dir)
-	}
+	out.subfolders = p.config.Subfolders
 	if p.config.Collect != nil {
 		out.collector = newCollector(out)
 	}
@@ -96,7 +97,7 @@ func (p *Producer) Produce(ctx context.Context, parts []*component.Message) erro
 	if out.collector != nil {
 		return p.observe(ctx, out.collector.produce(ctx, parts))
 	}
-	return component.InTurn(parts, func(part *component.Message) error { return p.observe(ctx, out.produce(ctx, part)) })
+	return component.InTurn(parts, func(part *component.Message) error { return p.observe(ctx, out.produceOnce(ctx, part)) })
 }
 
 // observe records a failure for Unconnected, unless the server has answered.
@@ -155,7 +156,10 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 		return err
 	}
 	if err := unless(o.put(ctx, part.Term, name+o.config.Marker, streamOf(), false), fs.ErrExist); err != nil {
-		return fmt.Errorf("write the marker: %w", err)
+		if err = fmt.Errorf("write the marker: %w", err); o.remote && component.ClassOf(err) == component.ClassTemporary {
+			return &uploadError{name: name, err: err}
+		}
+		return err
 	}
 	return o.sync(name)
 }
@@ -296,7 +300,7 @@ func (p *Producer) Close(context.Context) error {
 func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
 	features := p.at.Storage.Features()
 	declared.RemovesDuplicates = p.config.Idempotent || p.config.Collect != nil || p.config.IfExists.notesOwners() && p.config.StableName
-	declared.Fences = fences(features) && p.config.IfExists != ExistsAppend
+	declared.Fences = fences(features) && p.config.Temporary == "" && p.config.IfExists != ExistsAppend
 	return declared
 }
 

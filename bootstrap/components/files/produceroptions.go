@@ -25,6 +25,8 @@ type ProducerConfig struct {
 	IfExists   IfExists
 	// Marker is the suffix of the empty file that follows each file, or "".
 	Marker string
+	// Temporary is "" unless the option temporary-name is set.
+	Temporary TemporaryName
 	// Collect is nil if each part gets a file.
 	Collect *CollectConfig
 	Logger  *slog.Logger
@@ -104,6 +106,7 @@ func ProducerTraits(options *component.Config) component.Traits {
 
 // ReadProducerConfig converts the options, and reports their errors to them.
 func ReadProducerConfig(options *component.Config, env component.Env) ProducerConfig {
+	refuseTemplates(options)
 	config := ProducerConfig{
 		Path: env.Path, Logger: env.Logger, StableName: true, Idempotent: true,
 		Create:     options.Bool("create"),

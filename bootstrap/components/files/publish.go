@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,20 @@ type publisher struct {
 	subfolders bool
 	// fence is nil if files are not staged in a folder of their term.
 	fence *fence
+	// temporary applies without a fence; "" is hiddenName. If it is not unique, names lets one file at a time have a temporary name.
+	temporary TemporaryName
+	names     *nameLocks
+	// remote is set if another party may collect any file; see uploadError.
+	remote bool
+}
+
+// newPublisher returns that of a producer. root is the folder for its staging folders.
+func newPublisher(at Location, features Features, temporary TemporaryName, root string) *publisher {
+	p := &publisher{storage: at.Storage, features: features, dir: at.Directory, temporary: temporary, names: newNameLocks(), remote: at.isRemote()}
+	if fences(features) && temporary == "" {
+		p.fence = &fence{storage: at.Storage, folder: at.Directory, root: root, lock: newLock()}
+	}
+	return p
 }
 
 // errUnstaged is the error for a staging folder that has gone.
@@ -36,15 +51,31 @@ func (p *publisher) put(ctx context.Context, term component.Term, name string, c
 		if err := component.HostFrom(ctx).Leads(); err != nil {
 			return err
 		}
-		return p.below(ctx, name, func() error { return write(ctx, p.storage, name, content, replace) })
+		err := p.below(ctx, name, func() error { return write(ctx, p.storage, name, content, replace) })
+		if errors.Is(err, ErrUnconfirmed) {
+			return &uploadError{name: name, err: err}
+		}
+		return err
 	}
-	if p.fence == nil {
-		temporary := join(parent(name), "."+RandomName()+".part")
-		return p.below(ctx, name, func() error { return p.stage(ctx, temporary, name, content, replace) })
+	if p.fence != nil {
+		return p.fenced(ctx, term, func(staging string) error {
+			return p.stage(ctx, term, join(staging, RandomName()+".tmp"), name, content, replace)
+		})
 	}
-	return p.fenced(ctx, term, func(staging string) error {
-		return p.stage(ctx, join(staging, RandomName()+".tmp"), name, content, replace)
-	})
+	pattern := cmp.Or(p.temporary, hiddenName)
+	temporary := pattern.of(p.dir, name)
+	if !pattern.isUnique() {
+		lock := p.names.lockOf(temporary)
+		if err := lock.acquire(ctx); err != nil {
+			return err
+		}
+		defer lock.release()
+		if err := component.HostFrom(ctx).Leads(); err != nil {
+			return err
+		}
+		_ = remove(ctx, p.storage, temporary) // a crash may have left it; if it stays, the write fails
+	}
+	return p.below(ctx, name, func() error { return p.stage(ctx, term, temporary, name, content, replace) })
 }
 
 // fenced calls use with the staging folder of a term. If the folder is missing, a second attempt either detects that a higher term has
@@ -68,23 +99,63 @@ func (p *publisher) fenced(ctx context.Context, term component.Term, use func(st
 }
 
 // stage writes a temporary file, and renames it.
-func (p *publisher) stage(ctx context.Context, temporary, name string, content *component.Stream, replace bool) error {
+func (p *publisher) stage(ctx context.Context, term component.Term, temporary, name string, content *component.Stream, replace bool) error {
 	err := write(ctx, p.storage, temporary, content, false)
-	if err == nil {
+	switch {
+	case errors.Is(err, ErrUnconfirmed):
+		return &uploadError{temporary: temporary, name: name, err: err}
+	case errors.Is(err, fs.ErrExist): // callers would take it for the file under its name
+		return fmt.Errorf("the temporary name %s is taken; remove that file", temporary)
+	case err == nil:
 		err = ctx.Err() // the last look at the gate: what is not named by now is not named any more
 	}
-	if err == nil && p.fence == nil {
+	if err == nil && (p.fence == nil || p.remote) { // a gateway may recreate a staging folder that has been taken away
 		err = component.HostFrom(ctx).Leads()
 	}
 	if err == nil {
 		err = p.below(ctx, name, func() error { return rename(ctx, p.storage, temporary, name, replace) })
+		if err != nil && p.remote && !errors.Is(err, fs.ErrExist) && !component.IsContent(err) {
+			return p.renameFailed(ctx, term, &uploadError{temporary: temporary, name: name, err: err})
+		}
 	}
 	if err != nil {
-		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
-		defer cancel()
-		_ = remove(cleanup, p.storage, temporary) // it is hidden
+		p.discard(ctx, temporary)
 	}
 	return err
+}
+
+// renameFailed returns the plain failure if the temporary file is still there, and otherwise upload.
+func (p *publisher) renameFailed(ctx context.Context, term component.Term, upload *uploadError) error {
+	switch found, err := exists(ctx, p.storage, upload.temporary); {
+	case found:
+		p.discard(ctx, upload.temporary)
+		return upload.err
+	case err == nil && errors.Is(upload.err, fs.ErrNotExist):
+		if err := p.checkTerm(ctx, term); errors.Is(err, component.ErrFenced) || errors.Is(err, component.ErrNotLeading) {
+			return err
+		}
+		upload.vanished = true
+	}
+	return upload
+}
+
+// checkTerm returns an error if a newer master may have removed this one's temporary files.
+func (p *publisher) checkTerm(ctx context.Context, term component.Term) error {
+	if p.fence != nil && !term.IsZero() {
+		if _, err := p.fence.check(ctx, term); unless(err, fs.ErrNotExist) != nil {
+			return err
+		}
+	}
+	return component.HostFrom(ctx).Leads()
+}
+
+// discard removes a temporary file, unless the next master may be using its name. One that stays does no harm.
+func (p *publisher) discard(ctx context.Context, temporary string) {
+	if cmp.Or(p.temporary, hiddenName).isUnique() || component.HostFrom(ctx).Leads() == nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
+		defer cancel()
+		_ = remove(ctx, p.storage, temporary)
+	}
 }
 
 // below calls create, and creates the subfolder of a name if that is missing and allowed.

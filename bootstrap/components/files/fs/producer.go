@@ -108,6 +108,14 @@ func (p *Producer) TestConnection(context.Context) error {
 	return Usable(p.config.Directory, p.config.Create)
 }
 
+// TestWrite implements component.WriteTester.
+func (p *Producer) TestWrite(ctx context.Context) ([]string, error) {
+	if err := ensure(p.config.Directory, p.config.Create); err != nil {
+		return nil, err
+	}
+	return p.shared.TestWrite(ctx)
+}
+
 // Target returns the folder, and the name that a part gets there.
 func (p *Producer) Target(part *component.Message) (place, name string) {
 	_, name = p.shared.Target(part)

@@ -2,6 +2,7 @@
 package ftp
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
@@ -27,13 +28,17 @@ func backend() files.Backend {
 func newLocation(options *component.Config, env component.Env) (files.Location, error) {
 	d := &dialer{
 		endpoint: remote.ParseURL(options, map[string]string{"ftp": "21", "ftps": "990"}, exampleURL, "directory"),
-		tls:      remote.ReadTLS(options, options.Bool("tls")),
 		logins:   component.Shared(env.Process, func() *remote.Logins { return &remote.Logins{} }),
 	}
+	d.tls = remote.ReadTLS(options, d.endpoint.Host, options.Bool("tls"))
 	d.endpoint.ReadLogin(options)
 	if d.implicit() && d.tls == nil {
 		options.Errorf("tls", "ftps:// always uses TLS; write ftp:// for an unencrypted connection")
 	}
-	s := &storage{pool: remote.NewPool(remote.ReadLimits(options), d.login), features: remote.FolderFeatures(options), log: env.Logger.With("server", d.endpoint.String())}
+	pool := remote.NewPool(env.Process, remote.ReadLimits(options), remote.Login[*session]{
+		Account: d.endpoint.String(), Open: d.login,
+		Settings: fmt.Sprintf("%q %t %q %q %q", d.endpoint.Password, d.tls != nil, options.Path("ca-file"), options.Path("cert-file"), options.Strings("fingerprint")),
+	})
+	s := &storage{pool: pool, features: remote.FolderFeatures(options), log: env.Logger.With("server", d.endpoint.String())}
 	return files.Location{Storage: s, Server: d.endpoint.String(), Directory: remote.Directory(options)}, nil
 }

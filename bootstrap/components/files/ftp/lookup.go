@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/jlaffaye/ftp"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 )
 
 // FTP has one reply, 550, for a missing file, a missing permission and most other failures. The methods in this file find out which it
@@ -19,6 +21,17 @@ const listTotal = "total "
 
 // forbidden matches the text of a reply that is not about a missing file.
 var forbidden = regexp.MustCompile(`(?i)^[^/]*(denied|not allowed|not permitted|forbidden)|(denied|not allowed|not permitted|forbidden)\W*$`)
+
+// These match the text of a positive reply to a listing that is not complete: Pure-FTPd's and vsftpd's.
+var (
+	truncated  = regexp.MustCompile(`(?i)truncated`)
+	unreadable = regexp.MustCompile(`(?i)failed to open|permission denied|couldn't (open|read)`)
+)
+
+// deniedError is a reply that matches fs.ErrPermission.
+type deniedError struct{ error }
+
+func (e deniedError) Unwrap() []error { return []error{e.error, fs.ErrPermission} }
 
 // mayBeMissing reports whether a failure can mean that there is no such file or folder.
 func mayBeMissing(err error) bool {
@@ -34,6 +47,9 @@ func (c *session) size(name string) (size int64, found bool, err error) {
 	}
 	if mayBeMissing(c.check(err)) {
 		return 0, false, nil
+	}
+	if codeOf(err) == ftp.StatusFileUnavailable {
+		err = deniedError{err}
 	}
 	return size, err == nil, err
 }
@@ -63,7 +79,7 @@ func (c *session) mustEnter(dir string) error {
 	}
 	if dir != "/" {
 		siblings, _, err := c.list(path.Dir(dir))
-		if err != nil {
+		if err != nil && !errors.Is(err, files.ErrTruncated) && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 		if !slices.ContainsFunc(siblings, func(e *ftp.Entry) bool { return e.Name == path.Base(dir) }) {
@@ -101,12 +117,21 @@ func (c *session) list(dir string) (entries []*ftp.Entry, unparsed int, err erro
 	}
 	if err != nil || len(entries) == 0 { // the server may have taken -a for a name
 		if entries, err = c.List(""); c.check(err) != nil {
+			if codeOf(err) >= ftp.StatusFileActionIgnored && forbidden.MatchString(err.Error()) {
+				err = deniedError{err}
+			}
 			return nil, 0, err
 		}
+	}
+	switch text := c.reply.text; {
+	case truncated.MatchString(text):
+		err = fmt.Errorf("%w (%q), so some files cannot be found; move old files away, or have the limit raised", files.ErrTruncated, text)
+	case unreadable.MatchString(text) && len(entries) == 0:
+		return nil, 0, deniedError{fmt.Errorf("the server cannot read the folder (%q); check its permissions", text)}
 	}
 	unparsed = c.data.lines - len(entries)
 	if string(c.data.head) == listTotal {
 		unparsed--
 	}
-	return entries, max(unparsed, 0), nil
+	return entries, max(unparsed, 0), err
 }

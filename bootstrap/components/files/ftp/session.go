@@ -1,6 +1,7 @@
 package ftp
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"net"
 	"net/textproto"
 	"path"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,7 +38,8 @@ type session struct {
 	tls     *tls.Config
 	control *remote.Conn
 	// data is the connection of the latest transfer.
-	data *dataConn
+	data  *dataConn
+	reply lastReply
 	// home is the login folder. All commands get absolute paths, so that the working folder does not matter, and no name is taken for
 	// an option.
 	home string
@@ -44,6 +48,7 @@ type session struct {
 func (d *dialer) login(ctx context.Context, wire *remote.Wire) (*session, error) {
 	s := &session{wire: wire}
 	options := []ftp.DialOption{ftp.DialWithDialFunc(func(_, address string) (net.Conn, error) { return s.dial(address, d.implicit()) })}
+	options = append(options, ftp.DialWithDebugOutput(&s.reply))
 	if d.tls != nil {
 		// Servers demand that a data connection resumes the TLS session of its control connection.
 		s.tls = d.tls.Clone()
@@ -56,14 +61,24 @@ func (d *dialer) login(ctx context.Context, wire *remote.Wire) (*session, error)
 	}
 	err := d.logins.Try(ctx, []string{d.endpoint.String(), d.endpoint.Password}, func() (err error) {
 		if s.ServerConn, err = ftp.Dial(d.endpoint.Address(), options...); err != nil {
-			if d.tls != nil && codeOf(err) >= 500 {
+			if isBusy(err) {
+				err = fmt.Errorf("%w (%w)", remote.ErrBusy, err)
+			} else if d.tls != nil && codeOf(err) >= 500 {
 				err = fmt.Errorf("the server does not offer TLS (%w); tls: false sends the password and the files unencrypted", err)
 			}
 			return s.failLogin(err)
 		}
 		err = s.Login(d.endpoint.User, d.endpoint.Password)
-		// The library reports a refusal of the user name without its code.
-		if codeOf(err) == ftp.StatusNotLoggedIn || err != nil && codeOf(err) == 0 && wire.Err() == nil && !isTLS(err) {
+		if err != nil && codeOf(err) == 0 && wire.Err() == nil && !isTLS(err) { // the library reports a refusal of the user name without its code
+			code := s.reply.code
+			if code/100 != 4 {
+				code = ftp.StatusNotLoggedIn
+			}
+			err = &textproto.Error{Code: code, Msg: err.Error()}
+		}
+		if isBusy(err) {
+			err = fmt.Errorf("%w (%w)", remote.ErrBusy, err)
+		} else if codeOf(err) == ftp.StatusNotLoggedIn {
 			err = fmt.Errorf("%w of %s (%w); check the user, the password and tls", remote.ErrLoginRefused, d.endpoint.User, err)
 		}
 		return s.failLogin(remote.ExplainTLS(err))
@@ -75,6 +90,39 @@ func (d *dialer) login(ctx context.Context, wire *remote.Wire) (*session, error)
 		err = fmt.Errorf("the login folder is %q, but only servers with paths in the style of Unix are supported", s.home)
 	}
 	return s, err
+}
+
+// isBusy reports whether a login has failed for a limit. ProFTPD reports that with the code for a wrong password.
+func isBusy(err error) bool {
+	return codeOf(err) == ftp.StatusNotAvailable || codeOf(err) != 0 && remote.NamesLimit(err)
+}
+
+// lastReply follows the conversation, because the library discards the text of a positive reply. It also gets the commands and the lines
+// of listings, which do not begin with a code.
+type lastReply struct {
+	code int
+	text string
+	// line is the beginning of the current line.
+	line []byte
+}
+
+var replyLine = regexp.MustCompile(`^\d{3}[ -]`)
+
+func (r *lastReply) Write(p []byte) (int, error) {
+	const most = 500
+	for piece := range bytes.Lines(p) {
+		if r.line = append(r.line, piece[:min(len(piece), most-len(r.line))]...); piece[len(piece)-1] != '\n' {
+			break
+		}
+		if replyLine.Match(r.line) {
+			if code, _ := strconv.Atoi(string(r.line[:3])); code != r.code || len(r.text) > most {
+				r.code, r.text = code, ""
+			}
+			r.text = strings.TrimSpace(r.text + " " + string(r.line[4:]))
+		}
+		r.line = r.line[:0]
+	}
+	return len(p), nil
 }
 
 // failLogin makes err the reason for the end of the session.

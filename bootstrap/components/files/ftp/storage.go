@@ -58,13 +58,15 @@ func (s *storage) Close() error {
 func (s *storage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
 	var entries []*ftp.Entry
 	var unparsed int
+	var localTime bool
 	err := s.do(ctx, "list", dir, func(c *session, dir string) (err error) {
+		localTime = c.hasLocalTime()
 		if entries, unparsed, err = c.list(dir); unparsed > 0 && len(entries) == 0 {
 			return errors.New("the server's listing has an unknown format; switch it to MLSD or to the style of Unix")
 		}
 		return err
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, files.ErrTruncated) {
 		return err
 	}
 	if unparsed > 0 {
@@ -79,13 +81,17 @@ func (s *storage) List(ctx context.Context, dir string, visit func(files.Entry) 
 		irregular := e.Type == ftp.EntryTypeLink || e.Size > math.MaxInt64 || strings.Contains(e.Name, "\r")
 		entry := files.Entry{
 			Name: e.Name, Dir: e.Type == ftp.EntryTypeFolder, Irregular: irregular, Size: int64(min(e.Size, math.MaxInt64)), ModTime: e.Time.Truncate(time.Second),
+			LocalTime: localTime,
 		}
 		if err := visit(entry); err != nil {
 			return err
 		}
 	}
-	return nil
+	return err
 }
+
+// hasLocalTime reports whether times may be in the server's zone. RFC 3659 prescribes UTC, and a server without its MLSD may not follow it.
+func (c *session) hasLocalTime() bool { return !c.IsTimePreciseInList() }
 
 // Stat implements files.Storage.
 func (s *storage) Stat(ctx context.Context, name string) (entry files.Entry, err error) {
@@ -107,6 +113,7 @@ func (c *session) stat(name string) (entry files.Entry, err error) {
 	case found:
 		modified, err := c.GetTime(name)
 		entry.Size, entry.ModTime = size, modified.Truncate(time.Second) // a listing may lack the fraction
+		entry.LocalTime = c.hasLocalTime()
 		return entry, c.explain(err, name)
 	}
 	if entry.Dir, err = c.enter(name); entry.Dir || err != nil {
@@ -126,10 +133,15 @@ func (s *storage) Open(ctx context.Context, file files.Entry, offset int64) (io.
 	return s.pool.Open(ctx, func(c *session) (io.ReadCloser, error) {
 		name := c.abs(file.Name)
 		response, err := c.RetrFrom(name, uint64(offset))
+		var skip int64
+		if offset > 0 && codeOf(err) >= ftp.StatusFileActionIgnored { // the server may lack REST
+			response, err = c.Retr(name)
+			skip = offset
+		}
 		if err != nil {
 			return nil, c.explain(err, name)
 		}
-		return &download{session: c, response: response, name: name, position: offset, size: file.Size}, nil
+		return &download{session: c, response: response, name: name, position: offset - skip, start: offset, size: file.Size}, nil
 	}, func(err error) error { return remote.Failed("read", file.Name, err) })
 }
 
@@ -140,9 +152,21 @@ type download struct {
 	name           string
 	position, size int64
 	finished       bool
+	// start is the position of the first byte that is wanted.
+	start int64
 }
 
 func (d *download) Read(p []byte) (int, error) {
+	for d.position < d.start && len(p) > 0 {
+		d.session.wire.Start() // each piece is a wait of its own
+		if _, err := d.read(p[:min(int64(len(p)), d.start-d.position)]); err != nil {
+			return 0, err
+		}
+	}
+	return d.read(p)
+}
+
+func (d *download) read(p []byte) (int, error) {
 	n, err := d.response.Read(p)
 	d.position += int64(n)
 	if err == nil {
@@ -159,7 +183,7 @@ func (d *download) Read(p []byte) (int, error) {
 		if err != nil {
 			return n, err
 		}
-		if !found || d.position != size {
+		if found && d.position != size || !found && d.position < d.size { // a mailbox may have removed it
 			return n, fmt.Errorf("the transfer has ended after %d of %d bytes", d.position, max(size, d.size))
 		}
 	}
@@ -183,7 +207,7 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 		if !replace {
 			if _, found, err := c.size(name); found {
 				return fs.ErrExist
-			} else if err != nil {
+			} else if err != nil && !errors.Is(err, fs.ErrPermission) { // the account may be allowed only to write
 				return err
 			}
 		}
@@ -195,10 +219,13 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 		if err == nil {
 			err = c.verify(name, size)
 		} else if codeOf(err) == 0 && source.Err() == nil {
-			return c.check(err)
+			_ = c.check(err)
 		}
-		if err == nil {
+		switch {
+		case err == nil:
 			return nil
+		case c.wire.Err() != nil && c.data.complete:
+			return fmt.Errorf("%w: %w", files.ErrUnconfirmed, err)
 		}
 		_ = c.check(c.Delete(name)) // it is incomplete
 		if source.Err() != nil {

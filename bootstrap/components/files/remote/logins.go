@@ -19,11 +19,11 @@ var loginPauses = [...]time.Duration{10 * time.Second, 2 * time.Minute, 10 * tim
 // Logins keeps the components of a process from repeating a login that has been refused. The zero value is ready for use.
 type Logins struct {
 	mu       sync.Mutex
-	accounts map[[sha256.Size]byte]*account
+	accounts map[[sha256.Size]byte]*attempts
 }
 
-// account is guarded by Logins.mu.
-type account struct {
+// attempts is guarded by Logins.mu.
+type attempts struct {
 	// accepted is set if the last attempt has succeeded. Until then, attempts are made one at a time, and trying is closed after each.
 	accepted bool
 	trying   chan struct{}
@@ -59,14 +59,14 @@ func (l *Logins) Try(ctx context.Context, credentials []string, login func() err
 }
 
 // await waits until an attempt may be made. done ends it.
-func (l *Logins) await(ctx context.Context, key [sha256.Size]byte) (a *account, done func(), err error) {
+func (l *Logins) await(ctx context.Context, key [sha256.Size]byte) (a *attempts, done func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.accounts == nil {
-		l.accounts = map[[sha256.Size]byte]*account{}
+		l.accounts = map[[sha256.Size]byte]*attempts{}
 	}
 	if a = l.accounts[key]; a == nil {
-		a = &account{}
+		a = &attempts{}
 		l.accounts[key] = a
 	}
 	for a.trying != nil && ctx.Err() == nil {

@@ -2,10 +2,6 @@ package remote
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"net"
 	"net/url"
 	"path"
@@ -14,7 +10,6 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
-	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -31,19 +26,23 @@ func FolderOptions() []component.Option {
 	return []component.Option{
 		{Name: "directory", Type: component.TypeString, Required: true, Example: "outbox", Doc: "The folder on the server. A relative path starts at the login folder."},
 		{Name: "rename", Type: component.TypeBool, Default: "true", Doc: "`false` for a server that forbids renaming. Files are then read and written in place."},
-		{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "The producer stages files in a hidden subfolder, which a new master renames to stop the old one. " +
+		{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "The producer stages files in a hidden subfolder, which a new master takes away to stop the old one. " +
 			"`false` for a server that forbids subfolders."},
-		{Name: "connections", Type: component.TypeInt, Default: "4", Min: "1", Max: "64", Doc: "How many calls run at a time, each on its own connection. " +
-			"A file that is being read takes one more."},
+		{Name: "connections", Type: component.TypeInt, Min: "1", Max: "64", Doc: "The most [connections of this account](partners.md#connections), for all workflows of a node together. " +
+			"By default each component makes four calls at a time, as far as the server allows."},
 		TimeoutOption(),
 	}
 }
 
 // Limits bound the use of a server.
 type Limits struct {
-	Timeout     time.Duration
+	Timeout time.Duration
+	// Connections is 0 if the option is not set.
 	Connections int
 }
+
+// defaultCalls is how many calls a component makes at a time without the option connections.
+const defaultCalls = 4
 
 // ReadLimits reads the options timeout and connections.
 func ReadLimits(options *component.Config) Limits {
@@ -117,52 +116,4 @@ func (e *Endpoint) ReadLogin(options *component.Config) {
 	if e.User == "" && e.Host != "" {
 		options.Errorf("user", "is missing; set it, or write it into url")
 	}
-}
-
-// TLSOptions are the options that [ReadTLS] reads.
-func TLSOptions() []component.Option {
-	return []component.Option{
-		{Name: "ca-file", Type: component.TypeFile, Doc: "Certificate authorities in place of the system's, or the server's self-signed certificate."},
-		{Name: "cert-file", Type: component.TypeFile, Doc: "The client certificate."},
-		{Name: "key-file", Type: component.TypeFile, Doc: "The key of the client certificate."},
-	}
-}
-
-// ReadTLS reads the files of [TLSOptions]. It returns nil if the connection is not encrypted.
-func ReadTLS(options *component.Config, encrypted bool) *tls.Config {
-	if !encrypted {
-		for _, option := range TLSOptions() {
-			if options.Has(option.Name) {
-				options.Errorf(option.Name, "has no effect without TLS")
-			}
-		}
-		return nil
-	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if file := options.Path("ca-file"); file != "" {
-		var err error
-		if config.RootCAs, err = certs.LoadPool(file); err != nil {
-			options.Errorf("ca-file", "%v", err)
-		}
-	}
-	switch cert, key := options.Path("cert-file"), options.Path("key-file"); {
-	case cert == "" && key == "":
-	case cert == "" || key == "":
-		options.Errorf("cert-file", "set both cert-file and key-file, or neither")
-	default:
-		pair, err := tls.LoadX509KeyPair(cert, key)
-		if err != nil {
-			options.Errorf("cert-file", "%v", err)
-		}
-		config.Certificates = []tls.Certificate{pair}
-	}
-	return config
-}
-
-// ExplainTLS adds advice to the error for a certificate that is not trusted.
-func ExplainTLS(err error) error {
-	if _, is := errors.AsType[x509.UnknownAuthorityError](err); is {
-		return fmt.Errorf("%w; set ca-file to the certificate of the server or of its authority", err)
-	}
-	return err
 }

@@ -1,12 +1,14 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net"
-	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const (
@@ -24,27 +26,30 @@ type Session interface {
 	Close()
 }
 
-// Pool lends sessions, and opens them as they are needed. It is safe for concurrent use.
+// Login says how a component opens a session.
+type Login[S Session] struct {
+	// Account identifies the server and the user.
+	Account string
+	// Settings has all else that a session depends on. Components with equal settings share their sessions.
+	Settings string
+	// Open dials on the wire, whose watchdog runs.
+	Open func(context.Context, *Wire) (S, error)
+}
+
+// Pool lends the sessions of an account to one component. It is safe for concurrent use.
 type Pool[S Session] struct {
-	limits Limits
-	login  func(context.Context, *Wire) (S, error)
+	limits  Limits
+	login   Login[S]
+	account *account[S]
 	// calls has an element for each call of Do in progress.
 	calls chan struct{}
-
-	mu   sync.Mutex
-	idle []*lease[S] // the most recently used is the last
-	lent map[*lease[S]]bool
 }
 
-type lease[S Session] struct {
-	session S
-	wire    *Wire
-	used    time.Time
-}
-
-// NewPool returns an empty pool. login dials on the wire, whose watchdog runs.
-func NewPool[S Session](limits Limits, login func(context.Context, *Wire) (S, error)) *Pool[S] {
-	return &Pool[S]{limits: limits, login: login, calls: make(chan struct{}, max(1, limits.Connections)), lent: map[*lease[S]]bool{}}
+// NewPool opens no session yet. The pools of a process share their accounts.
+func NewPool[S Session](process *component.Scope, limits Limits, login Login[S]) *Pool[S] {
+	login.Settings += limits.Timeout.String()
+	all := component.Shared(process, func() *accounts[S] { return &accounts[S]{byName: map[string]*account[S]{}} })
+	return &Pool[S]{limits: limits, login: login, account: all.get(login.Account), calls: make(chan struct{}, cmp.Or(limits.Connections, defaultCalls))}
 }
 
 // Do runs a call on a session. It never repeats the call.
@@ -59,95 +64,39 @@ func (p *Pool[S]) Do(ctx context.Context, call func(S) error) error {
 	if err != nil {
 		return err
 	}
-	defer p.put(l)
+	defer p.account.put(l)
 	return l.wire.run(ctx, func() error { return call(l.session) })
 }
 
-// Open returns a reader that keeps a session until it is closed. It does not count against Limits.Connections, because its owner
-// makes other calls while it is open. explain is applied to the errors of the reader.
+// Open returns a reader that keeps a session until it is closed. explain is applied to the errors of the reader.
 func (p *Pool[S]) Open(ctx context.Context, open func(S) (io.ReadCloser, error), explain func(error) error) (io.ReadCloser, error) {
 	l, err := p.take(ctx)
 	if err != nil {
 		return nil, explain(err)
 	}
-	r := &download{ctx: ctx, wire: l.wire, explain: explain, release: func() { p.put(l) }}
+	r := &download{ctx: ctx, wire: l.wire, explain: explain, release: func() { p.account.put(l) }}
 	if err := l.wire.run(ctx, func() (err error) { r.file, err = open(l.session); return err }); err != nil {
-		p.put(l)
+		p.account.put(l)
 		return nil, explain(err)
 	}
 	return r, nil
 }
 
-// Close ends all sessions, and interrupts their calls. The pool may be used again.
-func (p *Pool[S]) Close() {
-	p.mu.Lock()
-	for l := range p.lent {
-		l.wire.Cut(net.ErrClosed)
-	}
-	p.mu.Unlock()
-	p.closeIdle()
-}
+// Close interrupts the calls of this pool, and ends the sessions that no other pool can use. The pool may be used again.
+func (p *Pool[S]) Close() { p.account.leave(p) }
 
-func (p *Pool[S]) closeIdle() {
-	p.mu.Lock()
-	idle := p.idle
-	p.idle = nil
-	p.mu.Unlock()
-	for _, l := range idle {
-		l.close()
-	}
-}
-
-func (l *lease[S]) close() {
-	l.session.Close()
-	l.wire.Cut(net.ErrClosed)
-}
-
+// take returns a session that works.
 func (p *Pool[S]) take(ctx context.Context) (*lease[S], error) {
-	if l := p.takeIdle(); l != nil {
+	for {
+		l, err := p.account.take(ctx, p)
+		if err != nil || l.used.IsZero() {
+			return l, err
+		}
 		if l.wire.Err() == nil && (time.Since(l.used) < pingAfter || l.wire.run(ctx, l.session.Ping) == nil) {
 			return l, nil
 		}
 		l.wire.Cut(net.ErrClosed)
-		p.put(l)
-	}
-	l := &lease[S]{wire: newWire(p.limits.Timeout)}
-	if err := l.wire.run(ctx, func() (err error) { l.session, err = p.login(ctx, l.wire); return err }); err != nil {
-		l.wire.Cut(err)
-		return nil, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lent[l] = true
-	return l, nil
-}
-
-func (p *Pool[S]) takeIdle() *lease[S] {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.idle) == 0 {
-		return nil
-	}
-	l := p.idle[len(p.idle)-1]
-	p.idle, p.lent[l] = p.idle[:len(p.idle)-1], true
-	return l
-}
-
-func (p *Pool[S]) put(l *lease[S]) {
-	p.mu.Lock()
-	delete(p.lent, l)
-	broken := l.wire.Err()
-	keep := broken == nil && len(p.idle) <= p.limits.Connections // one more, for a reader
-	if keep {
-		l.used, p.idle = time.Now(), append(p.idle, l)
-	}
-	p.mu.Unlock()
-	if keep {
-		return
-	}
-	l.close()
-	if broken != nil && !errors.Is(broken, context.Canceled) && !errors.Is(broken, ErrAbandoned) {
-		p.closeIdle() // they have probably met the same fate, and each would fail one call
+		p.account.put(l)
 	}
 }
 

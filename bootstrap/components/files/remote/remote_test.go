@@ -67,12 +67,12 @@ func (s *fakeSession) Ping() error {
 
 func newFakePool(sessions *[]*fakeSession) *Pool[*fakeSession] {
 	var mu sync.Mutex
-	return NewPool(Limits{Timeout: time.Minute, Connections: 2}, func(_ context.Context, wire *Wire) (*fakeSession, error) {
+	return NewPool(nil, Limits{Timeout: time.Minute, Connections: 2}, Login[*fakeSession]{Open: func(_ context.Context, wire *Wire) (*fakeSession, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		*sessions = append(*sessions, &fakeSession{wire: wire})
 		return (*sessions)[len(*sessions)-1], nil
-	})
+	}})
 }
 
 func TestPoolReplacesDeadSessions(t *testing.T) {
@@ -87,7 +87,7 @@ func TestPoolReplacesDeadSessions(t *testing.T) {
 			t.Fatalf("10 calls have opened %d sessions, want 2", len(sessions))
 		}
 		sessions[0].dead, sessions[1].dead = true, true // a firewall has forgotten them
-		time.Sleep(time.Hour)
+		time.Sleep(2 * pingAfter)
 		begun := time.Now()
 		if err := pool.Do(t.Context(), (*fakeSession).Ping); err != nil || time.Since(begun) != time.Minute || !sessions[0].closed || !sessions[1].closed {
 			t.Errorf("want success after one timeout, with both dead sessions closed; got %v after %v", err, time.Since(begun))

@@ -24,6 +24,7 @@ type Watchdog struct {
 	timer    *time.Timer
 	waiting  bool
 	received int64
+	stopped  time.Time
 }
 
 // NewWatchdog returns a watchdog that is stopped. abort may be called more than once, from any goroutine.
@@ -49,9 +50,19 @@ func (w *Watchdog) Start() {
 func (w *Watchdog) Stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.waiting = false; w.timer != nil {
+	if w.waiting, w.stopped = false, time.Now(); w.timer != nil {
 		w.timer.Stop()
 	}
+}
+
+// stoppedFor returns the time since the last wait, or 0 during one.
+func (w *Watchdog) stoppedFor() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.waiting {
+		return 0
+	}
+	return time.Since(w.stopped)
 }
 
 // Progress restarts the timeout of the current wait. received is the number of bytes that have arrived, or 0 if some were sent.
@@ -105,6 +116,9 @@ func (u *Upload) Read(p []byte) (int, error) {
 	}
 	return n, u.err
 }
+
+// Ended reports whether the whole content has been read from the source.
+func (u *Upload) Ended() bool { return u.err == nil && u.missing == 0 }
 
 // Err returns the failure of the source, if there was one.
 func (u *Upload) Err() error { return u.err }

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 )
 
 // Wire has the TCP connections of one session. The client libraries take no context, so a call is interrupted by cutting them.
@@ -76,7 +78,9 @@ func (w *Wire) run(ctx context.Context, call func() error) (err error) {
 			err = fmt.Errorf("the server's reply is malformed: %v", panicked)
 			w.Cut(err)
 		}
-		if cause := w.Err(); err != nil && cause != nil && !errors.Is(err, cause) {
+		if cause := w.Err(); cause != nil && errors.Is(err, files.ErrUnconfirmed) {
+			err = fmt.Errorf("%w: %w", files.ErrUnconfirmed, cause)
+		} else if err != nil && cause != nil && !errors.Is(err, cause) {
 			err = cause
 		}
 	}()

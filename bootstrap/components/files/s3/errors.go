@@ -76,7 +76,7 @@ func (s *storage) classify(err error) error {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":
 		return fmt.Errorf("%w (%w); check the access key and its secret", remote.ErrLoginRefused, err)
 	case minio.AccessDenied:
-		return fmt.Errorf("%w; check the credentials and their permissions for the bucket %s", err, s.bucket)
+		return fmt.Errorf("%w (%w); check the credentials and their permissions for the bucket %s", fs.ErrPermission, err, s.bucket)
 	case "RequestTimeTooSkewed":
 		return fmt.Errorf("%w; correct the clock of this node", err)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion":
@@ -86,7 +86,7 @@ func (s *storage) classify(err error) error {
 	case "QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "XMinioStorageFull", "InsufficientCapacity":
 		return fmt.Errorf("the store or the bucket's quota is full: %w", err)
 	case "NotImplemented":
-		return fmt.Errorf("%w; if the store has no conditional requests, set conditional: false", err)
+		return fmt.Errorf("%w; if the store has no conditional requests, set conditional: false, and if it has no keys, remove encryption", err)
 	case "KeyTooLongError", "EntityTooLarge", "InvalidObjectName", "XMinioInvalidObjectName":
 		return component.Content(err)
 	}

@@ -3,6 +3,7 @@ package s3
 
 import (
 	"cmp"
+	"mime"
 	"net/url"
 	"path"
 	"slices"
@@ -37,8 +38,21 @@ func backend() files.Backend {
 			Doc: "Where a request names the bucket. `auto` is `host` for the large cloud providers, and otherwise `path`."},
 		{Name: "conditional", Type: component.TypeBool, Default: "true", Doc: "`false` for a store that rejects or ignores conditional writes and deletes."},
 		{Name: "part-size", Type: component.TypeSize, Default: "8MiB", Doc: "A larger object is uploaded in parts of this size, at least 5MiB. Each upload keeps one part in memory."},
+		{Name: "encryption", Type: component.TypeString, Choices: []string{"s3", "kms"},
+			Doc: "Have the store encrypt new and archived objects with its own key, or with one of KMS. By default an archived object is encrypted like its original."},
+		{Name: "kms-key", Type: component.TypeString, Doc: "The id or ARN of the key for `encryption: kms`; by default the store's."},
 		remote.TimeoutOption(),
-	}, remote.TLSOptions())}
+	}, remote.TLSOptions()), ForProducer: readContentType, ProducerOptions: []component.Option{
+		{Name: "content-type", Type: component.TypeString, Default: "application/octet-stream", Doc: "The content type of new objects."},
+	}}
+}
+
+func readContentType(options *component.Config, made files.Storage) {
+	text := options.String("content-type")
+	if kind, _, err := mime.ParseMediaType(text); err != nil || !strings.Contains(kind, "/") {
+		options.Errorf("content-type", "%q: want a type such as text/csv", text)
+	}
+	made.(*storage).contentType = text
 }
 
 func newLocation(options *component.Config, env component.Env) (files.Location, error) {
@@ -48,7 +62,8 @@ func newLocation(options *component.Config, env component.Env) (files.Location, 
 	}
 	s := &storage{
 		bucket: options.String("bucket"), conditional: options.Bool("conditional"), partSize: options.Size("part-size"), copySize: copyPartSize,
-		transport: newTransport(remote.ReadTLS(options, endpoint.Scheme != "http"), options.Duration("timeout")), log: env.Logger,
+		transport: newTransport(remote.ReadTLS(options, endpoint.Host, endpoint.Scheme != "http"), options.Duration("timeout")), log: env.Logger,
+		encryption: readEncryption(options),
 	}
 	if err := s3utils.CheckValidBucketName(s.bucket); err != nil && s.bucket != "" {
 		options.Errorf("bucket", "%v", err)

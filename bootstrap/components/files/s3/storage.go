@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/remote"
@@ -25,6 +26,9 @@ type storage struct {
 	// amazon is set for an endpoint of AWS, which is known to honour conditional writes.
 	amazon      bool
 	conditional bool
+	// encryption and contentType are those of new objects. Both may be zero.
+	encryption  encrypt.ServerSide
+	contentType string
 	// partSize and copySize are the most that one request uploads or copies.
 	partSize, copySize int64
 	log                *slog.Logger
@@ -161,8 +165,11 @@ func (s *storage) Remove(ctx context.Context, file files.Entry) error {
 	conditional := ctx
 	if file.Version != "" && s.conditional {
 		conditional = withIfMatch(ctx, file.Version)
-	} else if err := files.Recheck(file, func() (files.Entry, error) { return s.Stat(ctx, file.Name) }); err != nil {
-		return err
+	}
+	if conditional == ctx || !s.amazon { // MinIO ignores the condition
+		if err := files.Recheck(file, func() (files.Entry, error) { return s.Stat(ctx, file.Name) }); err != nil {
+			return err
+		}
 	}
 	err := s.client.RemoveObject(conditional, s.bucket, keyOf(file.Name), minio.RemoveObjectOptions{})
 	if isPreconditionFailed(err) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/remote"
@@ -51,15 +52,17 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	if err != nil {
 		return err
 	}
+	attributes := minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption}
 	source := &parts{upload: remote.NewUpload(content, size, nil), left: size, size: max(s.partSize, size/maxParts+1)}
 	if size <= source.size {
 		var whole part
 		if whole, err = source.next(); err == nil {
+			final.ContentType, final.ServerSideEncryption = s.contentType, s.encryption
 			final.DisableContentSha256 = true // it is given, so the body need not be sent in signed chunks
 			_, err = s.client.PutObject(ctx, s.bucket, key, bytes.NewReader(whole.data), size, whole.md5, whole.sha256, final)
 		}
 	} else {
-		err = s.multipart(ctx, key, final, int((size-1)/source.size+1), func(id string, number int) (string, error) {
+		err = s.multipart(ctx, key, attributes, final, int((size-1)/source.size+1), func(id string, number int) (string, error) {
 			next, err := source.next()
 			if err != nil {
 				return "", err
@@ -104,8 +107,8 @@ func (s *storage) prepare(ctx context.Context, name string, replace, trusted boo
 }
 
 // multipart creates an object from parts. store stores one and returns its ETag.
-func (s *storage) multipart(ctx context.Context, key string, final minio.PutObjectOptions, count int, store func(id string, number int) (string, error)) (err error) {
-	id, err := s.client.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
+func (s *storage) multipart(ctx context.Context, key string, first, final minio.PutObjectOptions, count int, store func(id string, number int) (string, error)) (err error) {
+	id, err := s.client.NewMultipartUpload(ctx, s.bucket, key, first)
 	if err != nil {
 		return err
 	}
@@ -167,12 +170,16 @@ func (s *storage) Copy(ctx context.Context, from files.Entry, to string) error {
 	if err != nil {
 		return err
 	}
+	attributes, err := s.attributesOf(ctx, from.Name)
+	if err != nil {
+		return err
+	}
 	headers := map[string]string{}
 	if from.Version != "" {
 		headers["x-amz-copy-source-if-match"] = quote(from.Version)
 	}
 	if size := max(s.copySize, from.Size/maxParts+1); from.Size > size {
-		err = s.multipart(ctx, key, final, int((from.Size-1)/size+1), func(id string, number int) (string, error) {
+		err = s.multipart(ctx, key, attributes, final, int((from.Size-1)/size+1), func(id string, number int) (string, error) {
 			start := int64(number-1) * size
 			copied, err := s.client.CopyObjectPart(ctx, s.bucket, source, s.bucket, key, id, number, start, min(size, from.Size-start), headers)
 			if err == nil && copied.ETag == "" {
@@ -183,6 +190,11 @@ func (s *storage) Copy(ctx context.Context, from files.Entry, to string) error {
 	} else {
 		if s.conditional {
 			headers["If-None-Match"] = "*"
+		}
+		for name, values := range attributes.Header() {
+			if strings.HasPrefix(name, encrypt.SseGenericHeader) {
+				headers[name] = values[0]
+			}
 		}
 		var copied minio.ObjectInfo
 		copied, err = s.client.CopyObject(ctx, s.bucket, source, s.bucket, key, headers, minio.CopySrcOptions{}, minio.PutObjectOptions{})

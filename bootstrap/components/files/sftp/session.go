@@ -25,6 +25,9 @@ type dialer struct {
 	knownHosts          string
 	legacy              bool
 	logins              *remote.Logins
+	// jump is nil without a jump host. proxy is zero without a proxy, and is used only for the first connection.
+	jump  *dialer
+	proxy remote.Endpoint
 }
 
 // session is an SSH connection with one SFTP channel.
@@ -44,7 +47,8 @@ func (c *session) Ping() error {
 
 // Close implements remote.Session.
 func (c *session) Close() {
-	_ = c.ssh.Close() // first, so that nothing below waits for the server
+	c.wire.Cut(net.ErrClosed) // first, so that nothing below waits for the server or a jump host
+	_ = c.ssh.Close()
 	_ = c.Client.Close()
 	_ = c.ssh.Wait()
 }
@@ -73,7 +77,8 @@ func (d *dialer) readKey() (ssh.Signer, error) {
 	return key, nil
 }
 
-func (d *dialer) login(ctx context.Context, wire *remote.Wire) (s *session, err error) {
+// authenticate opens an SSH connection.
+func (d *dialer) authenticate(ctx context.Context, wire *remote.Wire) (*ssh.Client, error) {
 	key, err := d.readKey()
 	if err != nil {
 		return nil, fmt.Errorf("key-file: %w", err)
@@ -88,22 +93,25 @@ func (d *dialer) login(ctx context.Context, wire *remote.Wire) (s *session, err 
 	}
 	var client *ssh.Client
 	err = d.logins.Try(ctx, []string{d.endpoint.String(), d.endpoint.Password, fingerprint}, func() (err error) {
-		client, err = d.connect(wire, hosts, key)
+		client, err = d.connect(ctx, wire, hosts, key)
 		return err
 	})
+	return client, err
+}
+
+func (d *dialer) login(ctx context.Context, wire *remote.Wire) (*session, error) {
+	client, err := d.authenticate(ctx, wire)
 	if err != nil {
 		return nil, err
 	}
-	s = &session{ssh: client, wire: wire, refusesExisting: bytes.Contains(client.ServerVersion(), []byte("-OpenSSH"))}
+	s := &session{ssh: client, wire: wire, refusesExisting: bytes.Contains(client.ServerVersion(), []byte("-OpenSSH"))}
 	if err := s.start(); err != nil {
-		_ = client.Close()
-		_ = client.Wait()
 		return nil, fmt.Errorf("the login has succeeded, but the server does not start SFTP: %w", err)
 	}
 	return s, nil
 }
 
-func (d *dialer) connect(wire *remote.Wire, hosts *knownHosts, key ssh.Signer) (*ssh.Client, error) {
+func (d *dialer) connect(ctx context.Context, wire *remote.Wire, hosts *knownHosts, key ssh.Signer) (*ssh.Client, error) {
 	offered := ssh.SupportedAlgorithms()
 	if d.legacy {
 		old := ssh.InsecureAlgorithms()
@@ -121,7 +129,7 @@ func (d *dialer) connect(wire *remote.Wire, hosts *knownHosts, key ssh.Signer) (
 			return nil
 		},
 	}
-	conn, err := wire.Dial(d.endpoint.Address())
+	conn, err := d.dial(ctx, wire)
 	if err != nil {
 		return nil, err
 	}
@@ -136,6 +144,8 @@ func (d *dialer) connect(wire *remote.Wire, hosts *knownHosts, key ssh.Signer) (
 	switch {
 	case noAlgorithm && !d.legacy:
 		return nil, fmt.Errorf("%w; for an old server set legacy-algorithms: true", err)
+	case remote.NamesLimit(err):
+		return nil, fmt.Errorf("%w (%s)", remote.ErrBusy, err.Error())
 	case isRefusal(err):
 		return nil, fmt.Errorf("%w of %s with %s; check the user and the credentials", remote.ErrLoginRefused, d.endpoint.User, auth)
 	}

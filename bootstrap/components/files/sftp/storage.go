@@ -157,6 +157,9 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 		} else if err = file.Close(); err != nil {
 			_ = c.Remove(name)
 		}
+		if err != nil && c.wire.Err() != nil && upload.Ended() {
+			return fmt.Errorf("%w: %w", files.ErrUnconfirmed, err)
+		}
 		return explainWrite(err)
 	})
 }
