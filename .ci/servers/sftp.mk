@@ -1,3 +1,3 @@
-# OpenSSH, from Debian.
-CONNECTOR_DEBS  += openssh-server openssh-sftp-server openssh-client
+# OpenSSH and GnuPG, from Debian.
+CONNECTOR_DEBS  += openssh-server openssh-sftp-server openssh-client gnupg
 CONNECTOR_TESTS += ./bootstrap/components/files/sftp ./test/e2e/connectors

@@ -1,6 +1,7 @@
 package testserver
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -27,6 +28,8 @@ type OpenSSHOptions struct {
 	Deny string
 	// FileLimit is about the largest file that can be written, or 0.
 	FileLimit int
+	// JumpTo is the address to which it forwards connections, or "".
+	JumpTo string
 }
 
 // StartOpenSSH starts sshd with host keys of the types ed25519 and ecdsa, and returns when it answers.
@@ -54,7 +57,9 @@ AllowUsers %s
 AuthenticationMethods publickey
 Subsystem sftp internal-sftp
 ForceCommand %s
-DisableForwarding yes
+AllowTcpForwarding local
+AllowStreamLocalForwarding no
+PermitOpen %s
 SetEnv HOME=%s
 PermitTTY no
 PermitUserRC no
@@ -63,7 +68,7 @@ StrictModes no
 UsePAM no
 MaxStartups 200
 LogLevel ERROR
-`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem), s.dir))
+`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem), cmp.Or(options.JumpTo, "none"), s.dir))
 	s.start(t, fmt.Sprintf("exec %s -D -e -f '%s'", sshd, config))
 	return s
 }

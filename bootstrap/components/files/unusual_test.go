@@ -11,36 +11,6 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// touching renames by a copy, as an SFTP gateway to an object store does, so the file gets a new time.
-type touching struct{ *client }
-
-func (c touching) Rename(ctx context.Context, from, to string, replace bool) error {
-	err := c.client.Rename(ctx, from, to, replace)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil {
-		c.store(to, c.files[to].content)
-	}
-	return err
-}
-
-func TestClaimChangesTheTime(t *testing.T) {
-	onEach(t, func(t *testing.T, s *server) {
-		lines := []string{strings.Repeat("a", 1<<20), strings.Repeat("b", 1<<20), "c"} // more than is read at once
-		s.put("in/a", strings.Join(lines, "\n"))
-		consumer := open[*files.Consumer](t.Context(), t, touching{&client{server: s}}, component.KindConsumer, "", "records: lines")
-		got := ""
-		for delivery := poll(t, consumer); delivery != nil; delivery = poll(t, consumer) {
-			got += string(delivery.Parts[0].Content[:1])
-			must(t, delivery.Settle(t.Context(), nil))
-		}
-		if got != "abc" {
-			t.Errorf("got the records %q", got)
-		}
-		expectFiles(t, s, "in", nil)
-	}, "sftp")
-}
-
 // busy reports a collected file as missing once, as FTP does for a file that a virus scanner has locked.
 type busy struct {
 	*client

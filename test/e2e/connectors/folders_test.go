@@ -69,7 +69,7 @@ type servedFolders struct {
 
 func newServedFolders(tb testing.TB) *servedFolders {
 	tb.Helper()
-	return &servedFolders{in: tb.TempDir(), out: tb.TempDir(), read: map[string]string{}}
+	return &servedFolders{in: testserver.PublicDir(tb), out: testserver.PublicDir(tb), read: map[string]string{}}
 }
 
 func (f *servedFolders) adapter(workflows int, component, connection string) cluster.Options {
@@ -79,7 +79,7 @@ func (f *servedFolders) adapter(workflows int, component, connection string) clu
 func (f *servedFolders) put(_ context.Context, contents []string) error {
 	hidden := filepath.Join(f.in, ".partial")
 	for _, content := range contents {
-		if err := errors.Join(os.WriteFile(hidden, []byte(content), 0o600), os.Rename(hidden, filepath.Join(f.in, nameFor(content)))); err != nil {
+		if err := errors.Join(os.WriteFile(hidden, []byte(content), 0o644), os.Rename(hidden, filepath.Join(f.in, nameFor(content)))); err != nil {
 			return err
 		}
 	}

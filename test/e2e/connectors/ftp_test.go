@@ -16,16 +16,21 @@ import (
 	"github.com/understudy-ha/understudy/internal/testserver"
 )
 
-func ftpConnection(server *testserver.Vsftpd, address string) string {
+func ftpConnection(server *testserver.FTPServer, address string) string {
 	return fmt.Sprintf("url: 'ftp://%s@%s', password: %s, ca-file: %s", server.User, address, server.Password, server.CAFile)
 }
 
 // The proxy disturbs the control connections. Data connections go to the server directly, and are cut by its restart.
 func TestFTPCount(t *testing.T) {
 	t.Parallel()
-	server := testserver.StartVsftpd(t, testserver.VsftpdOptions{})
-	proxy := testserver.NewProxy(t, server.Address)
-	newServedFolders(t).count(t, "ftp", ftpConnection(server, proxy.Address()), proxy, server.Restart)
+	for name, start := range testserver.FTPServers() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := start(t)
+			proxy := testserver.NewProxy(t, server.Address)
+			newServedFolders(t).count(t, "ftp", ftpConnection(server, proxy.Address()), proxy, server.Restart)
+		})
+	}
 }
 
 func BenchmarkFTP(b *testing.B) {

@@ -22,7 +22,7 @@ import (
 // s3Bucket is the test's own access to the server.
 type s3Bucket struct{ *minio.Client }
 
-func newS3Bucket(tb testing.TB, server *testserver.SeaweedFS) s3Bucket {
+func newS3Bucket(tb testing.TB, server *testserver.S3Server) s3Bucket {
 	tb.Helper()
 	client, err := minio.New(server.Address, &minio.Options{Creds: credentials.NewStaticV4(testserver.S3AccessKey, testserver.S3SecretKey, ""), Region: "us-east-1"})
 	must(tb, err)
@@ -76,7 +76,13 @@ func (b s3Bucket) drained(ctx context.Context) error {
 
 func TestS3Count(t *testing.T) {
 	t.Parallel()
-	server := testserver.StartSeaweedFS(t)
+	t.Run("SeaweedFS", func(t *testing.T) { countS3(t, testserver.StartSeaweedFS) })
+	t.Run("MinIO", func(t *testing.T) { countS3(t, testserver.StartMinIO) })
+}
+
+func countS3(t *testing.T, start func(testing.TB) *testserver.S3Server) {
+	t.Parallel()
+	server := start(t)
 	proxy, bucket, read := testserver.NewProxy(t, server.Address), newS3Bucket(t, server), map[string]string{}
 	listed := time.Now()
 	count{

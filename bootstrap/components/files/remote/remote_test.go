@@ -2,9 +2,14 @@ package remote
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -140,6 +145,77 @@ func TestBackslashesInNames(t *testing.T) {
 	} {
 		if err := CheckNewName(name); component.IsContent(err) != refused {
 			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+// Two components share an account whose server allows one login, whether or not the options say so.
+func TestAccountLimit(t *testing.T) {
+	for _, c := range []struct {
+		connections, refusals int
+		settings              string
+	}{{1, 0, ""}, {1, 0, "other"}, {0, 1, ""}, {0, 1, "other"}} {
+		synctest.Test(t, func(t *testing.T) {
+			var last *Wire
+			process, refusals := &component.Scope{}, 0
+			open := func(_ context.Context, wire *Wire) (*fakeSession, error) {
+				if last != nil && last.Err() == nil {
+					refusals++
+					return nil, ErrBusy
+				}
+				last = wire
+				return &fakeSession{wire: wire}, nil
+			}
+			var calls sync.WaitGroup
+			for _, settings := range []string{"", c.settings} {
+				pool := NewPool(process, Limits{time.Minute, c.connections}, Login[*fakeSession]{Settings: settings, Open: open})
+				for range 5 {
+					calls.Go(func() {
+						if err := pool.Do(t.Context(), func(*fakeSession) error { time.Sleep(5 * time.Second); return nil }); err != nil {
+							t.Errorf("%+v: %v", c, err)
+						}
+					})
+				}
+			}
+			calls.Wait()
+			if time.Sleep(2 * shortIdleTime); refusals != c.refusals || last.Err() == nil {
+				t.Errorf("%+v: %d refusals; the idle session has ended with %v", c, refusals, last.Err())
+			}
+		})
+	}
+}
+
+func TestOpenReadersCauseNoDeadlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := newFakePool(new([]*fakeSession))
+		for range 3 { // one more than the limit
+			if _, err := pool.Open(t.Context(), func(*fakeSession) (io.ReadCloser, error) { return http.NoBody, nil }, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
+func TestCertificateWithOnlyACommonName(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	for _, c := range []struct {
+		host          string
+		names         []string
+		trusted, want bool
+	}{{"bank", nil, true, true}, {"bank", nil, false, false}, {"other", nil, true, false}, {"bank", []string{"other"}, true, false}} {
+		template := &x509.Certificate{DNSNames: c.names, NotAfter: time.Now().Add(time.Hour)}
+		template.Subject.CommonName = "bank"
+		raw, _ := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+		leaf, err := x509.ParseCertificate(raw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		roots := x509.NewCertPool()
+		if c.trusted {
+			roots.AddCert(leaf)
+		}
+		if err := (trust{host: c.host, roots: roots}).verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}); (err == nil) != c.want {
+			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }

@@ -1,9 +1,14 @@
 package sftp
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -83,6 +88,62 @@ func TestForbiddenRequests(t *testing.T) {
 			remotetest.WantError(t, err, "set rename: false")
 		} else {
 			remotetest.Must(t, err)
+		}
+	}
+}
+
+// startProxy starts a proxy for one connection to target, which demands the login shop:secret.
+func startProxy(t *testing.T, scheme, target string) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	remotetest.Must(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	port := netip.MustParseAddrPort(target).Port()
+	dialogue := map[string][][2]string{
+		"http": {{"CONNECT " + target, ""}, {"Basic c2hvcDpzZWNyZXQ=\r\n\r\n", "HTTP/1.1 200 OK\r\n\r\n"}},
+		"socks5": {
+			{"\x05\x02\x00\x02", "\x05\x02"}, {"\x04shop\x06secret", "\x01\x00"},
+			{string(binary.BigEndian.AppendUint16([]byte{127, 0, 0, 1}, port)), "\x05\x00\x00\x01\x00\x00\x00\x00\x00\x00"},
+		},
+	}[scheme]
+	go func() {
+		client, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		defer client.Close()
+		for _, turn := range dialogue {
+			for got := new(bytes.Buffer); !strings.HasSuffix(got.String(), turn[0]); {
+				if _, err := io.CopyN(got, client, 1); err != nil {
+					return
+				}
+			}
+			fmt.Fprint(client, turn[1])
+		}
+		if server, err := net.Dial("tcp", target); err == nil {
+			defer server.Close()
+			go func() { _, _ = io.Copy(client, server) }()
+			_, _ = io.Copy(server, client)
+		}
+	}()
+	return fmt.Sprintf("proxy: {url: '%s://%s', user: shop, password: secret},", scheme, listener.Addr())
+}
+
+func TestJumpHostAndProxy(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartOpenSSH(t, testserver.OpenSSHOptions{})
+	host := testserver.StartOpenSSH(t, testserver.OpenSSHOptions{JumpTo: server.Address})
+	options, known := optionsFor(server, server.Address, t.TempDir()), server.KnownHosts(server.Address, "ed25519")
+	jump := fmt.Sprintf("jump: {url: 'ssh://%s@%s', key-file: %s},", host.User, host.Address, host.KeyFile)
+	remotetest.WantError(t, remotetest.Probe(t.Context(), remotetest.Locate(t, backend(), options+jump)), "jump host", "the host key is unknown")
+	first, err := os.ReadFile(known)
+	second, failed := os.ReadFile(host.KnownHosts(host.Address, "ed25519"))
+	remotetest.Must(t, errors.Join(err, failed, os.WriteFile(known, append(first, second...), 0o600)))
+	for i, route := range []string{jump, startProxy(t, "http", server.Address), startProxy(t, "socks5", server.Address), jump + startProxy(t, "http", host.Address)} {
+		at := remotetest.Locate(t, backend(), options+route)
+		remotetest.Must(t, remotetest.Write(t.Context(), at, fmt.Sprint(i), remotetest.Random(1<<20)))
+		if got, err := remotetest.Read(t.Context(), at, fmt.Sprint(i)); err != nil || !bytes.Equal(got, remotetest.Random(1<<20)) {
+			t.Errorf("%s read %d other bytes: %v", route, len(got), err)
 		}
 	}
 }

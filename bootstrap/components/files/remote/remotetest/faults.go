@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
+	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"path"
 	"slices"
@@ -37,6 +40,8 @@ const large = 24 << 20
 func Faults(t *testing.T, server Server) {
 	t.Helper()
 	t.Run("names and sizes", server.namesAndSizes)
+	t.Run("many files", server.manyFiles)
+	t.Run("rehearsal", server.rehearsal)
 	t.Run("failing source", server.failingSource)
 	t.Run("removal of a replaced file", server.replaced)
 	t.Run("frozen server", server.frozen)
@@ -66,6 +71,54 @@ func (s Server) namesAndSizes(t *testing.T) {
 			t.Errorf("want a content failure for the name %.20q, got %v", name, err)
 		}
 	}
+}
+
+var many = flag.Int("files.many", 30, "how many files are written to each server and consumed; Pure-FTPd lists at most 10,000")
+
+// manyFiles writes files concurrently, and has a consumer deliver each of them once.
+func (s Server) manyFiles(t *testing.T) {
+	at, failures := s.Locate(t, ""), make([]error, 8)
+	var writers sync.WaitGroup
+	for writer := range failures {
+		writers.Go(func() {
+			for i := writer; i < *many && failures[writer] == nil; i += len(failures) {
+				failures[writer] = Write(t.Context(), at, fmt.Sprint(i), fmt.Append(nil, i))
+			}
+		})
+	}
+	writers.Wait()
+	Must(t, errors.Join(failures...))
+	consumer := files.NewConsumer(at, files.ConsumerConfig{Poll: time.Second, MaxSize: 100, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	Must(t, consumer.Open(t.Context()))
+	defer func() { Must(t, consumer.Close(t.Context())) }()
+	for seen := map[string]bool{}; len(seen) < *many; {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		delivery, err := consumer.Receive(ctx)
+		cancel()
+		Must(t, err)
+		name := delivery.Parts[0].Meta(files.MetaName)
+		if content := string(delivery.Parts[0].Content); seen[name] || content != name {
+			t.Fatalf("%s has the content %q; repeated: %t", name, content, seen[name])
+		}
+		seen[name] = true
+		Must(t, delivery.Settle(t.Context(), nil))
+	}
+	wantEmpty(t, at)
+}
+
+func wantEmpty(t *testing.T, at files.Location) {
+	t.Helper()
+	if names, err := Names(t.Context(), at); err != nil || len(names) > 0 {
+		t.Errorf("the folder has %q: %v", names, err)
+	}
+}
+
+func (s Server) rehearsal(t *testing.T) {
+	at := s.Locate(t, "")
+	if notes, err := files.NewProducer(at, files.ProducerConfig{Logger: slog.New(slog.DiscardHandler)}).TestWrite(t.Context()); err != nil || notes != nil {
+		t.Errorf("got %q, %v", notes, err)
+	}
+	wantEmpty(t, at)
 }
 
 func (s Server) failingSource(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/testserver"
 )
 
-// store is the one server of this package's tests.
+// store is a server that several tests share.
 type store struct {
-	*testserver.SeaweedFS
+	*testserver.S3Server
 	prefixes atomic.Int32
 }
 
@@ -33,17 +33,45 @@ func (s *store) locate(t *testing.T, more string) files.Location {
 }
 
 func TestSeaweedFS(t *testing.T) {
-	s := &store{SeaweedFS: testserver.StartSeaweedFS(t)}
+	s := &store{S3Server: testserver.StartSeaweedFS(t)}
 	t.Run("conformance", s.testConformance)
 	t.Run("errors", s.testErrors)
 	t.Run("conditions", s.testConditions)
 	t.Run("pages", s.testPages)
-	t.Run("faults", func(t *testing.T) {
-		remotetest.Faults(t, remotetest.Server{Locate: s.locate, Restart: s.Restart, Unconditional: "conditional: false,", Freeze: func() func() {
-			s.Freeze()
-			return s.Thaw
-		}})
-	})
+	t.Run("faults", s.testFaults)
+}
+
+func TestMinIO(t *testing.T) {
+	s := &store{S3Server: testserver.StartMinIO(t)}
+	t.Run("encryption", s.testEncryption)
+	t.Run("faults", s.testFaults)
+}
+
+func (s *store) testFaults(t *testing.T) {
+	remotetest.Faults(t, remotetest.Server{Locate: s.locate, Restart: s.Restart, Freeze: func() func() {
+		s.Freeze()
+		return s.Thaw
+	}})
+}
+
+// testEncryption has a consumer without the option archive objects, in one request and in parts.
+func (s *store) testEncryption(t *testing.T) {
+	archiver := s.locate(t, "").Storage.(*storage)
+	archiver.copySize = minPartSize
+	for options, want := range map[string]encryption{
+		"encryption: s3,": {"AES256", ""}, "encryption: kms, kms-key: " + testserver.MinIOKey + ",": {"aws:kms", "arn:aws:kms:" + testserver.MinIOKey},
+	} {
+		for _, size := range []int{10, 9 << 20} {
+			at := s.locate(t, options)
+			at.Storage.(*storage).contentType = "text/csv"
+			remotetest.Must(t, remotetest.Write(t.Context(), at, "pay", remotetest.Random(size)))
+			object, err := archiver.Stat(t.Context(), at.Directory+"/pay")
+			remotetest.Must(t, errors.Join(err, archiver.Copy(t.Context(), object, object.Name+"-copy")))
+			if got, err := archiver.attributesOf(t.Context(), object.Name+"-copy"); err != nil || got.ServerSideEncryption != want || got.ContentType != "text/csv" {
+				t.Errorf("%s %d bytes: the copy has %v and %s: %v", options, size, got.ServerSideEncryption, got.ContentType, err)
+			}
+		}
+	}
 }
 
 func (s *store) testErrors(t *testing.T) {
