@@ -1,0 +1,108 @@
+package pgp
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
+	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const (
+	// metaSigner is the fingerprint of the key whose signature has been verified.
+	metaSigner = "pgp_signer"
+	// clockSkew is how far the clock of a sender may be ahead.
+	clockSkew = 5 * time.Minute
+)
+
+type decrypter struct {
+	service
+	// senders is nil if signatures are not checked.
+	own, senders openpgp.EntityList
+	maxSize      int64
+}
+
+func newDecrypter(options *component.Config, _ component.Env) (*decrypter, error) {
+	d := &decrypter{
+		service: service{config: readConfig(options)}, maxSize: options.Size("max-size"),
+		own: readKeys(options, "key-file", true), senders: readKeys(options, "verify-key-file", false),
+	}
+	d.config.Time = func() time.Time { return time.Now().Add(clockSkew) }
+	d.config.MaxDecompressedMessageSize = new(2*d.maxSize + 1<<20) // bounds the packets around the content too
+	return d, nil
+}
+
+// Process implements component.Service. A part that fails keeps its encrypted content.
+func (d *decrypter) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	for _, part := range parts {
+		content, signer, err := d.decrypt(part.Content)
+		if delete(part.Metadata, metaSigner); err != nil {
+			part.Err = component.Content(fmt.Errorf("the message is not accepted: %w", err))
+			continue
+		}
+		if growth := len(content) - len(part.Content); growth > 0 {
+			if _, err := component.HostFrom(ctx).Reserve(ctx, int64(growth)); err != nil {
+				return nil, err
+			}
+		}
+		if part.Content = content; signer != "" {
+			part.Metadata[metaSigner] = signer
+		}
+	}
+	return parts, nil
+}
+
+// decrypt reads the whole message, because its integrity and its signature are known only at its end.
+func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err error) {
+	packets, err := unarmor(data)
+	if err != nil {
+		return nil, "", err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	source := bytes.NewReader(packets)
+	message, err := openpgp.ReadMessage(source, slices.Concat(d.senders, d.own), nil, d.config)
+	if err == nil {
+		content, err = io.ReadAll(io.LimitReader(message.UnverifiedBody, d.maxSize+1))
+	}
+	switch {
+	case errors.Is(err, pgperrors.ErrKeyIncorrect):
+		err = errors.New("it is not encrypted for a key in key-file")
+	case err != nil:
+		err = fmt.Errorf("it is damaged, incomplete or of an unsupported kind: %s", err.Error())
+	case !message.IsEncrypted:
+		err = errors.New("it is not encrypted")
+	case int64(len(content)) > d.maxSize:
+		err = fmt.Errorf("its content has more than %d bytes, which is max-size", d.maxSize)
+	case source.Len() > 0:
+		err = errors.New("other data follows its end")
+	case d.senders != nil:
+		signer, err = d.signerOf(message)
+	}
+	return content, signer, err
+}
+
+// signerOf returns the sender who has signed a message. The library would also accept one of the service's own keys.
+func (d *decrypter) signerOf(message *openpgp.MessageDetails) (string, error) {
+	failure := errors.New("it is not signed")
+	for _, signature := range message.SignatureCandidates {
+		switch key := signature.SignedByEntity; {
+		case !slices.Contains(d.senders, key):
+			failure = fmt.Errorf("it is signed with the key %016X, which is not in verify-key-file", signature.IssuerKeyId)
+		case !message.IsVerified || signature.SignatureError != nil || signature.SignedBy == nil:
+			failure = fmt.Errorf("the signature of the key %s is not valid: %w", fingerprint(key), signature.SignatureError)
+		case key.Revoked(time.Now()):
+			failure = fmt.Errorf("it is signed with the key %s, which has been revoked", fingerprint(key))
+		default:
+			return fingerprint(key), nil
+		}
+	}
+	return "", failure
+}

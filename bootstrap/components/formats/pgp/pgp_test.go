@@ -1,0 +1,150 @@
+//go:build unix
+
+package pgp
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/plugins/component/componenttest"
+)
+
+func init() { componenttest.ServeIfPlugin(Components()...) }
+
+// gnupg is a home folder of GnuPG. It has each key as NAME.pub and NAME.key.
+type gnupg struct {
+	*testing.T
+	dir string
+}
+
+const passphrase = "open-sesame-7Qx"
+
+func newGnuPG(t *testing.T) gnupg {
+	t.Helper()
+	if _, err := exec.LookPath("gpg"); err != nil {
+		t.Skip("GnuPG is not installed")
+	}
+	g := gnupg{t, t.TempDir()}
+	t.Cleanup(func() { _ = exec.Command("gpgconf", "--homedir", g.dir, "--kill", "gpg-agent").Run() })
+	g.write("gpg-agent.conf", []byte("s2k-count 65536\n"))
+	return g
+}
+
+func (g gnupg) write(name string, content []byte) {
+	if err := os.WriteFile(filepath.Join(g.dir, name), content, 0o600); err != nil {
+		g.Fatal(err)
+	}
+}
+
+func (g gnupg) runWithStatus(input []byte, args string) (output []byte, status string) {
+	g.Helper()
+	command := exec.Command("gpg", strings.Fields("--homedir "+g.dir+" --batch --disable-dirmngr --status-fd 2 --trust-model always --pinentry-mode loopback --passphrase "+passphrase+" "+args)...)
+	var log strings.Builder
+	command.Stdin, command.Stderr = bytes.NewReader(input), &log
+	output, err := command.Output()
+	if err != nil {
+		g.Fatalf("gpg %s: %v\n%s", args, err, &log)
+	}
+	return output, log.String()
+}
+
+func (g gnupg) run(input []byte, args string) []byte {
+	g.Helper()
+	output, _ := g.runWithStatus(input, args)
+	return output
+}
+
+// Parameters of keys.
+const (
+	curve   = "Key-Type: eddsa\nKey-Curve: ed25519\nSubkey-Type: ecdh\nSubkey-Curve: cv25519\n"
+	rsa     = "Key-Type: rsa\nKey-Length: 2048\n"
+	elgamal = "Key-Type: dsa\nKey-Length: 1024\nSubkey-Type: 16\nSubkey-Length: 1024\n"
+)
+
+func (g gnupg) newKey(name, parameters string) {
+	g.run([]byte(parameters+"Name-Real: "+name+"\n"), "--gen-key")
+	g.write(name+".pub", g.run(nil, "--armor --export "+name))
+	g.write(name+".key", g.run(nil, "--export-secret-keys "+name))
+}
+
+const encrypt, decrypt = 0, 1
+
+// process returns the part after a service, and any error.
+func (g gnupg) process(which int, options string, content []byte) (*component.Message, error) {
+	part := component.NewMessage(content)
+	node, err := component.ParseYAML("{" + strings.ReplaceAll(options, ".key,", ".key, key-passphrase: "+passphrase+",") + "}")
+	if err != nil {
+		g.Fatal(err)
+	}
+	made, err := Components()[which].Build(node, component.Env{Dir: g.dir})
+	if err == nil {
+		_, err = made.(component.Service).Process(g.Context(), []*component.Message{part})
+	}
+	return part, cmp.Or(err, part.Err)
+}
+
+func TestWithGnuPG(t *testing.T) {
+	g := newGnuPG(t)
+	g.newKey("shop", curve)
+	for name, parameters := range map[string]string{"curve": curve, "rsa": rsa, "elgamal": elgamal} {
+		g.newKey(name, parameters)
+		for flags, content := range map[string][]byte{"": bytes.Repeat([]byte("\x00\xff\r\n\n"), 50_000), "--armor": {}, "--compress-algo bzip2": []byte("order")} {
+			legacy := fmt.Sprint("legacy-algorithms: ", name == "elgamal")
+			part, err := g.process(encrypt, fmt.Sprintf("key-file: %s.pub, sign-key-file: %[1]s.key, armor: %t, %s", name, flags == "--armor", legacy), content)
+			if err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			if got, status := g.runWithStatus(part.Content, "--decrypt"); !bytes.Equal(got, content) || !strings.Contains(status, "GOODSIG") || !strings.Contains(status, "GOODMDC") {
+				t.Errorf("%s %s: GnuPG reads %d bytes:\n%s", name, flags, len(got), status)
+			}
+			for _, to := range []string{"shop", name} {
+				sent, status := g.runWithStatus(content, flags+" -se -r "+to+" -u "+name)
+				part, err = g.process(decrypt, fmt.Sprintf("key-file: %s.key, verify-key-file: %s.pub, %s", to, name, legacy), sent)
+				if signer := part.Meta(metaSigner); err != nil || !bytes.Equal(part.Content, content) || signer == "" || !strings.Contains(status, signer) {
+					t.Errorf("%s to %s %s: got %d bytes from %q: %v", name, to, flags, len(part.Content), signer, err)
+				}
+			}
+		}
+	}
+}
+
+func TestRefused(t *testing.T) {
+	g, order := newGnuPG(t), []byte("pay 100")
+	g.newKey("shop", curve)
+	g.newKey("bank", curve)
+	g.newKey("expired", curve+"Creation-Date: 2020-01-01\nExpire-Date: 1y\n")
+	good, armored := g.run(order, "-z 0 -se -r shop -u bank"), g.run(order, "-sea -r shop -u bank")
+	changed := bytes.Clone(good)
+	changed[len(changed)-1]++
+	for i, c := range []struct {
+		sent []byte
+		want string
+	}{
+		{order, "not OpenPGP"}, {nil, "not OpenPGP"}, {changed, "damaged"}, {good[:len(good)-10], "incomplete"}, {armored[:len(armored)/2], "damaged"},
+		{slices.Concat(good, good), ""}, {slices.Concat(armored, armored), ""},
+		{g.run(order, "-e -r shop"), "not signed"}, {g.run(order, "-s -u bank"), "not encrypted"},
+		{g.run(order, "-se -r shop -u shop"), "not in verify-key-file"}, {g.run(order, "-se -r bank -u bank"), "for a key in key-file"},
+		{g.run(order, "--rfc2440 --cipher-algo 3des -se -r shop -u bank"), "integrity"}, {g.run(make([]byte, 1<<20), "-se -r shop -u bank"), "max-size"},
+	} {
+		part, err := g.process(decrypt, "key-file: shop.key, verify-key-file: bank.pub, max-size: 1KiB", c.sent)
+		if !component.IsContent(err) || !strings.Contains(err.Error(), c.want) || !bytes.Equal(part.Content, c.sent) {
+			t.Errorf("case %d: want unchanged content and a failure with %q, got %v", i, c.want, err)
+		}
+	}
+	for options, want := range map[string]string{
+		"key-file: expired.pub": "has expired", "key-file: gpg-agent.conf": "no usable OpenPGP key", "key-file: bank.pub, sign-key-file: ''": "is empty",
+		"key-file: bank.pub, sign-key-file: shop.pub": "only the public part", "key-file: bank.pub, sign-key-file: shop.key": "missing or wrong",
+	} {
+		if _, err := g.process(encrypt, options, order); component.IsContent(err) || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: want %q, got %v", options, want, err)
+		}
+	}
+}
