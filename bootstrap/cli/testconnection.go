@@ -16,6 +16,9 @@ import (
 const testConnectionHelp = `Tries every connection of the adapter file from this machine, or those of one workflow: it connects, logs in, and looks for the
 folder, bucket, topic or queue. It moves no message and writes nothing, and works whether or not a node is running.
 
+With --write, each producer of files also uploads test files, rehearses a takeover, and removes the files. The partner may see them. If the
+server needs other options, the error names them.
+
 Run it as the node's user and with the node's environment variables. The exit code is 1 if a test has failed.`
 
 // The results of a connection test.
@@ -36,17 +39,24 @@ type connectionJSON struct {
 	// Detail is the error, or why there is no test.
 	Detail    string `json:"detail"`
 	TookNanos int64  `json:"tookNanos,string"`
+	// Wrote and Notes are set only with --write.
+	Wrote bool     `json:"wrote,omitempty"`
+	Notes []string `json:"notes,omitempty"`
 }
 
 // newTestConnectionCommand tests connections; it asks no node.
 func newTestConnectionCommand(options node.Options) *cobra.Command {
 	var output outputFlag
 	var timeout timeoutFlag
+	var write bool
 	cmd := &cobra.Command{
 		Use: "test-connection [WORKFLOW]", Short: "try the connections of the workflows from this machine", Long: testConnectionHelp,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			connections, err := node.TestConnections(cmd.Context(), options, strings.Join(args, ""), cmp.Or(time.Duration(timeout), node.ConnectionTestTimeout))
+			if write {
+				fmt.Fprintln(cmd.ErrOrStderr(), "Uploading test files named understudy-test-*.txt. The partner may see or collect them before they are removed.")
+			}
+			connections, err := node.TestConnections(cmd.Context(), options, strings.Join(args, ""), write, cmp.Or(time.Duration(timeout), node.ConnectionTestTimeout))
 			if err != nil {
 				return err
 			}
@@ -70,12 +80,14 @@ func newTestConnectionCommand(options node.Options) *cobra.Command {
 		},
 	}
 	output.add(cmd)
+	cmd.Flags().BoolVar(&write, "write", false, "also rehearse an upload and a takeover; the partner may see a test file")
 	timeout.add(cmd, node.ConnectionTestTimeout, "how long each test may take")
 	return cmd
 }
 
 func connectionResult(c *node.Connection) connectionJSON {
 	result := connectionJSON{Workflow: c.Workflow, Step: c.Step, Path: c.Path, Kind: c.Kind, Type: c.Type, Result: connectionOK, TookNanos: int64(c.Took)}
+	result.Wrote, result.Notes = c.Wrote, c.Notes
 	if c.Err != nil {
 		result.Result, result.Detail = connectionUntested, c.Err.Error()
 	}
@@ -92,10 +104,17 @@ func printConnections(w io.Writer, results []connectionJSON) error {
 	for _, r := range results {
 		outcome, detail := r.Result, visible(r.Detail, "")
 		switch r.Result {
+		case connectionOK:
+			if r.Wrote {
+				outcome += ": uploads work with these options"
+			}
 		case connectionUntested:
 			outcome += ": " + detail
 		case connectionFailed:
 			fmt.Fprintf(&failures, "\n%s: %s\n", r.Path, detail)
+		}
+		for _, note := range r.Notes {
+			fmt.Fprintf(&failures, "\n%s: %s\n", r.Path, visible(note, ""))
 		}
 		t.add(cmp.Or(r.Workflow, "-"), r.Step, r.Type, outcome)
 	}

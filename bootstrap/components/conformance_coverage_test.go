@@ -32,6 +32,8 @@ var conformanceRuns = map[string]string{
 	"kafka producer":       "connectors/kafka/main_test.go TestBroker",
 	"memory_cache service": "steps/memorycache/memorycache_test.go TestConformance",
 	"message_id service":   "steps/messageid/conformance_test.go TestConformance",
+	"pgp_decrypt service":  "formats/pgp/pgp_test.go TestConformance",
+	"pgp_encrypt service":  "formats/pgp/pgp_test.go TestConformance",
 	"produce service":      "conformance_produce_test.go TestProduceConformance",
 	"reply producer":       "steps/reply/conformance_test.go TestConformance",
 	"reply service":        "steps/reply/conformance_test.go TestConformance",

@@ -18,6 +18,8 @@ type ConnectionTest struct {
 	Path, Type string
 	// Run builds an instance, which is never opened. The error matches component.ErrNoConnectionTest if the component has no test.
 	Run func(ctx context.Context) error
+	// Write is the same for a component.WriteTester.
+	Write func(ctx context.Context) (notes []string, err error)
 }
 
 // ConnectionTests returns the tests for a component that has passed Check: one for each branch, registered service and HTTP client inside
@@ -34,6 +36,12 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 				err = component.TestConnection(ctx, made.Component)
 			}
 			return a.secrets.Error(err)
+		}, Write: func(ctx context.Context) (notes []string, err error) {
+			made, err := instance()
+			if err == nil {
+				notes, err = component.TestWrite(ctx, made.Component)
+			}
+			return notes, a.secrets.Error(err)
 		}})
 	}
 	var inside []*steptree.Step

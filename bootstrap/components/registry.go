@@ -29,6 +29,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/jolt"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/pgp"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml"
 	"github.com/understudy-ha/understudy/bootstrap/components/steps/fanout"
 	"github.com/understudy-ha/understudy/bootstrap/components/steps/javascript"
@@ -50,7 +51,7 @@ func bridged() []component.Definition {
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
 		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
-	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), reply.Components())
+	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), pgp.Components(), reply.Components())
 	return append(slices.Concat(connectors, services), produce.Definition(connectors), fanout.Definition())
 }
 

@@ -31,9 +31,11 @@ var sampleFiles = map[string]string{
 
 // servicesWithoutSample has the reason for each service that TestServicesConcurrently leaves out.
 var servicesWithoutSample = map[string]string{
-	"crash":   "it ends the process",
-	"produce": "it writes to a receiver; its own tests cover it",
-	"sql":     "it needs a database server; package database tests it",
+	"crash":       "it ends the process",
+	"pgp_decrypt": "it needs keys; package pgp tests it",
+	"pgp_encrypt": "it needs keys; package pgp tests it",
+	"produce":     "it writes to a receiver; its own tests cover it",
+	"sql":         "it needs a database server; package database tests it",
 }
 
 func onJSON(options ...string) (samples []serviceSample) {

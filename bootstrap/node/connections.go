@@ -32,8 +32,12 @@ type Connection struct {
 	// Err is nil if the test has succeeded, and matches component.ErrNoConnectionTest if there is none.
 	Err  error
 	Took time.Duration
+	// Wrote is set if a write was rehearsed, and Notes report what that has left at the receiver.
+	Wrote bool
+	Notes []string
 
-	run func(context.Context) error
+	run   func(context.Context) error
+	write func(context.Context) ([]string, error)
 }
 
 // Failed reports whether the component has a test, and that has failed.
@@ -42,8 +46,8 @@ func (c *Connection) Failed() bool {
 }
 
 // TestConnections tests the components of the adapter file, or those that one workflow uses. It needs no running node, and works beside
-// one.
-func TestConnections(ctx context.Context, options Options, workflow string, timeout time.Duration) (results []Connection, err error) {
+// one. With write, the producers that have passed also rehearse a write.
+func TestConnections(ctx context.Context, options Options, workflow string, write bool, timeout time.Duration) (results []Connection, err error) {
 	loaded, err := load(options)
 	s := &assembly{setup: loaded}
 	if err == nil && s.cfg.AdapterFile == "" {
@@ -61,6 +65,11 @@ func TestConnections(ctx context.Context, options Options, workflow string, time
 			if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
 				results = connectionsOf(s.ownPart(s.adapter), factory, workflow)
 				s.testAll(ctx, results, timeout)
+				for i := range results {
+					if write && results[i].Err == nil {
+						s.rehearseWrite(ctx, &results[i], timeout)
+					}
+				}
 			}
 			return errors.Join(err, factory.Close(ctx))
 		})
@@ -88,7 +97,7 @@ func checkWorkflowID(cfg *spec.Config, workflow string) error {
 func connectionsOf(cfg *spec.Config, factory *components.Factory, only string) (all []Connection) {
 	add := func(workflow string, step ports.Spec) {
 		for _, test := range factory.ConnectionTests(step) {
-			all = append(all, Connection{Workflow: workflow, Step: path.Base(test.Path), Path: test.Path, Kind: test.Kind.String(), Type: test.Type, run: test.Run})
+			all = append(all, Connection{Workflow: workflow, Step: path.Base(test.Path), Path: test.Path, Kind: test.Kind.String(), Type: test.Type, run: test.Run, write: test.Write})
 		}
 	}
 	addHandler := func(workflow string, handler *spec.ErrorHandler) {
@@ -151,4 +160,22 @@ func (s *setup) test(ctx context.Context, c *Connection, timeout time.Duration) 
 		c.Err = fmt.Errorf("the server has not answered within %s", timeout)
 	}
 	c.Err, c.Took = s.secrets.Error(c.Err), time.Since(begun)
+}
+
+// rehearseWrite waits for the rehearsal even after its timeout, so that it can clean up.
+func (s *setup) rehearseWrite(ctx context.Context, c *Connection, timeout time.Duration) {
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	notes, err := c.write(ctx)
+	if errors.Is(err, component.ErrNoConnectionTest) {
+		return
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("the rehearsal has not finished within %s; raise --timeout (%w)", timeout, err)
+	}
+	c.Wrote, c.Err, c.Took = true, s.secrets.Error(err), c.Took+time.Since(begun)
+	for _, note := range notes {
+		c.Notes = append(c.Notes, s.secrets.Error(errors.New(note)).Error())
+	}
 }

@@ -41,15 +41,14 @@ type VsftpdOptions struct {
 // StartVsftpd starts vsftpd. Its only account is the anonymous one, with a password, because that needs no user on the machine.
 func StartVsftpd(t testing.TB, options VsftpdOptions) *FTPServer {
 	t.Helper()
-	program, dir, port := systemProgram(t, "vsftpd", "vsftpd"), t.TempDir(), freeport.For(t)
-	s := &FTPServer{FileServer: FileServer{Address: fmt.Sprintf("127.0.0.1:%d", port), User: "anonymous", greets: !options.Implicit}, Password: rand.Text(), Home: t.TempDir()}
-	var key string
-	s.CAFile, key = loopbackCertificate(t, dir)
+	s, port, key, root := unpacked(t, "vsftpd")
+	s.User, s.greets = "anonymous", !options.Implicit
+	dir := t.TempDir()
 	settings := []string{
 		"listen_address=127.0.0.1", fmt.Sprint("listen_port=", port), "anon_root=" + s.Home, "anon_umask=077",
 		"email_password_file=" + writeServerFile(t, dir, "passwords", s.Password+"\n"), "rsa_cert_file=" + s.CAFile, "rsa_private_key_file=" + key,
 		"ssl_ciphers=HIGH", "delay_failed_login=0", "max_per_ip=0", "seccomp_sandbox=NO", "isolate=NO", "isolate_network=NO", "port_enable=NO",
-		"anon_world_readable_only=NO",
+		"anon_world_readable_only=NO", "ftp_username=nobody",
 	}
 	enabled := "listen run_as_launching_user anonymous_enable secure_email_list_enable write_enable anon_upload_enable anon_mkdir_write_enable " +
 		"anon_other_write_enable"
@@ -66,11 +65,11 @@ func StartVsftpd(t testing.TB, options VsftpdOptions) *FTPServer {
 		settings = append(settings, "cmds_denied="+options.Deny)
 	}
 	config := writeServerFile(t, dir, "vsftpd.conf", strings.Join(settings, "\n")+"\n")
-	s.start(t, withFileLimit(options.FileLimit, fmt.Sprintf("%s '%s' 0>&1", program, config))) // it reports errors to descriptor 0
+	s.start(t, withFileLimit(options.FileLimit, fmt.Sprintf("env LD_LIBRARY_PATH='%[1]s/lib' '%[1]s/bin/vsftpd' '%[2]s' 0>&1", root, config))) // it reports errors to descriptor 0
 	return s
 }
 
-// The account of Pure-FTPd and ProFTPD, and its password as crypt(3) stores it.
+// The account of the servers, and its password as crypt(3) stores it.
 const (
 	ftpUser, ftpPassword = "shop", "right-password-4Zq8"
 	ftpPasswordHash      = "$6$understudy$AEsoqWMh2iDwznFkVOUUZ6zKqgRop1veTMAdkPe1PEyspFoBuThyn2us4loNvbciri0.zdX0BYqbfP/bPFZ/N/"

@@ -103,6 +103,14 @@ type WriteTester interface {
 	TestWrite(ctx context.Context) (notes []string, err error)
 }
 
+// TestWrite rehearses a write of an instance that is not open. It returns [ErrNoConnectionTest] if that is no [WriteTester].
+func TestWrite(ctx context.Context, instance Component) (notes []string, err error) {
+	if tester, is := instance.(WriteTester); is {
+		return tester.TestWrite(ctx)
+	}
+	return nil, ErrNoConnectionTest
+}
+
 // TestConnection tests the connection of an instance that is not open. It returns [ErrNoConnectionTest] if that is no [ConnectionTester].
 func TestConnection(ctx context.Context, instance Component) error {
 	if tester, is := instance.(ConnectionTester); is {

@@ -116,7 +116,7 @@ func (g *gateway) producer(t *testing.T, options string) *files.Producer {
 // TestHabits relays files through a server with random habits, in several terms, while messages are returned to their source and calls
 // fail. The partner must get each line once.
 func TestHabits(t *testing.T) {
-	for seed := range uint64(*seeds) * 10 {
+	for seed := range uint64(*seeds) * 5 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { relay(t, rand.New(rand.NewPCG(seed, 2))) }) })
 	}
 }

@@ -149,10 +149,15 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 	default:
 		err = o.create(ctx, part, name)
 	}
-	if err == nil {
-		err = o.sync(name)
+	if err != nil {
+		return err
 	}
-	if err != nil || o.config.Marker == "" {
+	return o.complete(ctx, part, name)
+}
+
+// complete makes the name of a file durable, and writes its marker.
+func (o *output) complete(ctx context.Context, part *component.Message, name string) error {
+	if err := o.sync(name); err != nil || o.config.Marker == "" {
 		return err
 	}
 	if err := unless(o.put(ctx, part.Term, name+o.config.Marker, streamOf(), false), fs.ErrExist); err != nil {

@@ -43,13 +43,7 @@ func notRepeated(err error) error {
 
 // produceOnce is produce, unless an earlier attempt of this producer may have delivered the part.
 func (o *output) produceOnce(ctx context.Context, part *component.Message) error {
-	noted, _ := o.uploads.Load(part.Key)
-	if earlier, is := noted.(*uploadError); is {
-		if err := o.findUpload(ctx, part, earlier); err != nil {
-			return err
-		}
-	}
-	err := o.produce(ctx, part)
+	err := o.resume(ctx, part)
 	if upload, is := errors.AsType[*uploadError](err); is && part.Key != "" {
 		if o.uploads.Store(part.Key, upload); upload.vanished {
 			return component.Content(notRepeated(upload))
@@ -60,23 +54,36 @@ func (o *output) produceOnce(ctx context.Context, part *component.Message) error
 	return err
 }
 
-// findUpload returns nil if the file of an earlier attempt is still on the server.
-func (o *output) findUpload(ctx context.Context, part *component.Message, earlier *uploadError) error {
-	if earlier.vanished {
-		return component.Content(notRepeated(earlier))
-	}
-	if earlier.temporary != "" {
-		switch found, err := exists(ctx, o.storage, earlier.temporary); {
-		case unless(err, fs.ErrPermission) != nil:
-			return err
-		case found:
+// resume sends a part again only if the file of its earlier attempt is still on the server, and is not complete under its name.
+func (o *output) resume(ctx context.Context, part *component.Message) error {
+	noted, _ := o.uploads.Load(part.Key)
+	earlier, is := noted.(*uploadError)
+	switch {
+	case !is:
+		return o.produce(ctx, part)
+	case earlier.vanished:
+		return earlier
+	case earlier.temporary != "":
+		if found, err := exists(ctx, o.storage, earlier.temporary); found {
 			o.uploads.Delete(part.Key)
 			o.discard(ctx, earlier.temporary)
-			return nil
+			return o.produce(ctx, part)
+		} else if unless(err, fs.ErrPermission) != nil {
+			return err
 		}
 	}
-	if found, err := exists(ctx, o.storage, earlier.name); found || unless(err, fs.ErrPermission) != nil {
+	switch found, err := exists(ctx, o.storage, earlier.name); {
+	case unless(err, fs.ErrPermission) != nil:
 		return err
+	case found:
+		same, err := holds(ctx, o.storage, earlier.name, contentOf(part), false)
+		if same {
+			part.Answer = "file " + earlier.name
+			return o.complete(ctx, part, earlier.name)
+		}
+		if !isGone(err) && !errors.Is(err, fs.ErrNotExist) { // the partner may forbid downloads
+			return o.produce(ctx, part)
+		}
 	}
 	if err := o.checkTerm(ctx, part.Term); err != nil {
 		return err

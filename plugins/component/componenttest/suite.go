@@ -62,6 +62,8 @@ type Fixture struct {
 	Lags bool
 	// Result returns the contents that a service must make of one part. It is required for a service.
 	Result func(content []byte) [][]byte
+	// Decode is applied to each content that a service has made before it is compared, if that differs each time. Optional.
+	Decode func(made []byte) []byte
 	// Merged replaces Result for a service that combines the parts of one call.
 	Merged func(contents [][]byte) [][]byte
 	// Response returns the response to a message whose first part has this content. It is required with Spec.Responds, and replaces

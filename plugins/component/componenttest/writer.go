@@ -186,6 +186,13 @@ func (b *bench) expectResults(got, inputs [][]byte) {
 	if b.definition.Spec.Kind != component.KindService {
 		return
 	}
+	if b.Decode != nil {
+		decoded := make([][]byte, len(got))
+		for i, content := range got {
+			decoded[i] = b.Decode(content)
+		}
+		got = decoded
+	}
 	if b.Merged != nil {
 		b.compare("the result", got, b.Merged(inputs), false)
 		return

@@ -16,6 +16,7 @@ import (
 //
 //	<!-- generated: options sql common -->      the options that all kinds of sql have alike
 //	<!-- generated: options sql producer -->    the other options of the producer
+//	<!-- generated: options fs producer with s3 -->    those of them that s3 has too; "without s3" is the rest
 //	<!-- generated: guarantees -->              what a takeover and an old master can cause, from the declarations
 var generated = regexp.MustCompile(`(?m)^<!-- generated: ([\w -]+) -->\n\n?(?:\|.*\n)*`)
 
@@ -29,6 +30,11 @@ func Refresh(page string, entries []Entry) (string, error) {
 			table = guaranteeTable(entries)
 		} else if len(words) == 3 && words[0] == "options" {
 			table = optionTable(optionsOf(entries, words[1], words[2]))
+		} else if len(words) == 5 && words[0] == "options" {
+			others := optionsOf(entries, words[4], words[2])
+			table = optionTable(slices.DeleteFunc(optionsOf(entries, words[1], words[2]), func(option component.Option) bool {
+				return hasOption(others, option) != (words[3] == "with")
+			}))
 		}
 		if table == "" {
 			errs = append(errs, fmt.Errorf("cannot generate %q", what))
@@ -42,9 +48,7 @@ func Refresh(page string, entries []Entry) (string, error) {
 func optionsOf(entries []Entry, name, kind string) (options []component.Option) {
 	kinds := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Name != name || e.Benthos && string(e.Kind) != kind })
 	isCommon := func(option component.Option) bool {
-		return len(kinds) > 1 && !slices.ContainsFunc(kinds, func(e Entry) bool {
-			return !slices.ContainsFunc(e.Options, func(other component.Option) bool { return reflect.DeepEqual(option, other) })
-		})
+		return len(kinds) > 1 && !slices.ContainsFunc(kinds, func(e Entry) bool { return !hasOption(e.Options, option) })
 	}
 	for i, entry := range kinds {
 		for _, option := range entry.Options {
@@ -54,6 +58,10 @@ func optionsOf(entries []Entry, name, kind string) (options []component.Option) 
 		}
 	}
 	return options
+}
+
+func hasOption(options []component.Option, option component.Option) bool {
+	return slices.ContainsFunc(options, func(other component.Option) bool { return reflect.DeepEqual(option, other) })
 }
 
 func optionTable(options []component.Option) string {

@@ -22,8 +22,9 @@ const listTotal = "total "
 // forbidden matches the text of a reply that is not about a missing file.
 var forbidden = regexp.MustCompile(`(?i)^[^/]*(denied|not allowed|not permitted|forbidden)|(denied|not allowed|not permitted|forbidden)\W*$`)
 
-// These match the text of a positive reply to a listing that is not complete: Pure-FTPd's and vsftpd's.
+// These match the text of the reply to a listing. Pure-FTPd and vsftpd confirm one that is not complete, and some servers refuse an empty one.
 var (
+	empty      = regexp.MustCompile(`(?i)no files found`)
 	truncated  = regexp.MustCompile(`(?i)truncated`)
 	unreadable = regexp.MustCompile(`(?i)failed to open|permission denied|couldn't (open|read)`)
 )
@@ -117,8 +118,11 @@ func (c *session) list(dir string) (entries []*ftp.Entry, unparsed int, err erro
 	}
 	if err != nil || len(entries) == 0 { // the server may have taken -a for a name
 		if entries, err = c.List(""); c.check(err) != nil {
-			if codeOf(err) >= ftp.StatusFileActionIgnored && forbidden.MatchString(err.Error()) {
-				err = deniedError{err}
+			switch code := codeOf(err); {
+			case mayBeMissing(err) && empty.MatchString(err.Error()):
+				err = nil
+			case code == ftp.StatusFileUnavailable, code == ftp.StatusFileActionIgnored && forbidden.MatchString(err.Error()):
+				err = deniedError{fmt.Errorf("the server cannot read the folder (%w); check its permissions", err)}
 			}
 			return nil, 0, err
 		}

@@ -2,6 +2,7 @@ package ftp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -40,6 +41,8 @@ type session struct {
 	// data is the connection of the latest transfer.
 	data  *dataConn
 	reply lastReply
+	// altersNames is set for Pure-FTPd, which stores a name with an underscore for a control character or a final space.
+	altersNames bool
 	// home is the login folder. All commands get absolute paths, so that the working folder does not matter, and no name is taken for
 	// an option.
 	home string
@@ -68,6 +71,7 @@ func (d *dialer) login(ctx context.Context, wire *remote.Wire) (*session, error)
 			}
 			return s.failLogin(err)
 		}
+		s.altersNames = strings.Contains(s.reply.greeting, "Pure-FTPd")
 		err = s.Login(d.endpoint.User, d.endpoint.Password)
 		if err != nil && codeOf(err) == 0 && wire.Err() == nil && !isTLS(err) { // the library reports a refusal of the user name without its code
 			code := s.reply.code
@@ -100,8 +104,8 @@ func isBusy(err error) bool {
 // lastReply follows the conversation, because the library discards the text of a positive reply. It also gets the commands and the lines
 // of listings, which do not begin with a code.
 type lastReply struct {
-	code int
-	text string
+	code           int
+	text, greeting string
 	// line is the beginning of the current line.
 	line []byte
 }
@@ -119,6 +123,7 @@ func (r *lastReply) Write(p []byte) (int, error) {
 				r.code, r.text = code, ""
 			}
 			r.text = strings.TrimSpace(r.text + " " + string(r.line[4:]))
+			r.greeting = cmp.Or(r.greeting, r.text)
 		}
 		r.line = r.line[:0]
 	}

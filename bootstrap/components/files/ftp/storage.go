@@ -42,7 +42,12 @@ func (s *storage) do(ctx context.Context, operation, name string, call func(c *s
 	if err := checkName(name); err != nil {
 		return err
 	}
-	return remote.Failed(operation, name, s.pool.Do(ctx, func(c *session) error { return call(c, c.abs(name)) }))
+	return remote.Failed(operation, name, s.pool.Do(ctx, func(c *session) error {
+		if c.altersNames && (strings.HasSuffix(name, " ") || strings.ContainsFunc(name, func(char rune) bool { return char < ' ' })) {
+			return component.Content(errors.New("the server would change the name, which has a control character or a final space"))
+		}
+		return call(c, c.abs(name))
+	}))
 }
 
 // Features implements files.Storage.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -146,5 +147,29 @@ func TestRefused(t *testing.T) {
 		if _, err := g.process(encrypt, options, order); component.IsContent(err) || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: want %q, got %v", options, want, err)
 		}
+	}
+}
+
+func TestConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the suite starts processes")
+	}
+	g := newGnuPG(t)
+	g.newKey("shop", curve)
+	plain := func(content []byte) []byte {
+		part, _ := g.process(decrypt, "key-file: shop.key,", content)
+		return part.Content
+	}
+	var samples sync.Map
+	for which, fixture := range []componenttest.Fixture{
+		encrypt: {Options: "key-file: shop.pub", Decode: plain},
+		decrypt: {Options: "{key-file: shop.key, key-passphrase: " + passphrase + "}", Secrets: []string{passphrase}, Bad: []byte("plain"), Sample: func(n int) []byte {
+			part, _ := g.process(encrypt, "key-file: shop.pub", fmt.Append(nil, n))
+			sample, _ := samples.LoadOrStore(n, part.Content)
+			return sample.([]byte)
+		}},
+	} {
+		fixture.Dir, fixture.Result = g.dir, func(content []byte) [][]byte { return [][]byte{plain(content)} }
+		componenttest.Run(t, Components()[which], func(*testing.T) componenttest.Fixture { return fixture })
 	}
 }

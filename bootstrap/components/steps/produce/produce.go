@@ -89,3 +89,8 @@ func (s *Service) asMessage(attempt ports.Attempt, part *component.Message) *com
 func (s *Service) TestConnection(ctx context.Context) error {
 	return component.TestConnection(ctx, s.Producer)
 }
+
+// TestWrite implements component.WriteTester.
+func (s *Service) TestWrite(ctx context.Context) ([]string, error) {
+	return component.TestWrite(ctx, s.Producer)
+}

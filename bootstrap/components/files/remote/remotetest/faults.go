@@ -55,7 +55,10 @@ func (s Server) namesAndSizes(t *testing.T) {
 		".hidden": 2, "a -> b": 3, "permission denied": 4,
 	}
 	for name, size := range want {
-		if _, err := Read(t.Context(), at, name); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := Read(t.Context(), at, name); name == "trailing " && component.IsContent(err) { // the server would change it
+			delete(want, name)
+			continue
+		} else if !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%q is missing, but reading it gives: %v", name, err)
 		}
 		Must(t, Write(t.Context(), at, name, Random(size)))
