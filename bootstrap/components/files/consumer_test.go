@@ -312,6 +312,8 @@ func TestWrongOptions(t *testing.T) {
 			"archive: in/old":                   "",
 			"marker: '*.done'":                  "without wildcards",
 			"temporary: .wip":                   "reserved",
+			"archive: '${! @day }'":             "is not evaluated",
+			"schedule: often":                   "want five fields",
 			"batch: 2":                          "is for records",
 			"stream: true, records: lines":      "unchanged",
 			"records: xml":                      "name of an element",

@@ -277,7 +277,15 @@ func (c *ConsumerConfig) compare(a, b Entry) (order int) {
 // refuseTemplates reports ${! } in the options that are not evaluated for each message.
 func refuseTemplates(options *component.Config) {
 	options.Walk(func(_ string, option component.Option, owner *component.Config) {
-		if option.Type == component.TypeString && !option.Secret && strings.Contains(owner.String(option.Name), "${!") {
+		var text string
+		switch option.Type {
+		case component.TypeString, component.TypeFile:
+			text = owner.String(option.Name)
+		case component.TypeStrings:
+			text = strings.Join(owner.Strings(option.Name), " ")
+		default:
+		}
+		if !option.Secret && strings.Contains(text, "${!") {
 			owner.Errorf(option.Name, "${! } is not evaluated here; for a folder that depends on the message, use a producer's name with subfolders: true")
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"path"
@@ -296,4 +297,21 @@ func TestRehearsal(t *testing.T) {
 			must(t, master.Produce(t.Context(), part("b", "", "x", 1)))
 		}, "sftp")
 	}
+}
+
+func TestFileRemovedUnreadIsReported(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		var log strings.Builder
+		consumer := files.NewConsumer(files.Location{Storage: &client{server: s}, Server: "memory:", Directory: "in"}, files.ConsumerConfig{
+			Poll: time.Second, Quiet: 10 * time.Second, MaxSize: 10, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
+		must(t, consumer.Open(t.Context()))
+		s.put("in/expires", "1")
+		s.put("in/stays", "2")
+		time.AfterFunc(5*time.Second, func() { s.delete("in/expires") })
+		consume(t, consumer, "2")
+		if must(t, consumer.Close(t.Context())); strings.Count(log.String(), "WARN") != 1 || !strings.Contains(log.String(), "in/expires") {
+			t.Errorf("the log has:\n%s", &log)
+		}
+	})
 }

@@ -69,7 +69,19 @@ func (c *session) exists(name string) (bool, error) {
 	if _, found, err := c.size(name); found || err != nil {
 		return found, err
 	}
-	return c.enter(name)
+	return c.isFolder(name)
+}
+
+// isFolder is enter for a name that is probably free. Pure-FTPd delays each failing CWD more than the last, and finally disconnects.
+func (c *session) isFolder(name string) (bool, error) {
+	if !c.pure || !c.IsTimePreciseInList() {
+		return c.enter(name)
+	}
+	entry, err := c.GetEntry(name)
+	if codeOf(c.check(err)) == ftp.StatusFileUnavailable {
+		return false, nil
+	}
+	return err == nil && entry.Type == ftp.EntryTypeFolder, err
 }
 
 // mustEnter changes to a folder. It returns fs.ErrNotExist only if the parent does not list it.

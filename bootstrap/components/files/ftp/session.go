@@ -41,8 +41,8 @@ type session struct {
 	// data is the connection of the latest transfer.
 	data  *dataConn
 	reply lastReply
-	// altersNames is set for Pure-FTPd, which stores a name with an underscore for a control character or a final space.
-	altersNames bool
+	// pure is set for Pure-FTPd.
+	pure bool
 	// home is the login folder. All commands get absolute paths, so that the working folder does not matter, and no name is taken for
 	// an option.
 	home string
@@ -71,7 +71,7 @@ func (d *dialer) login(ctx context.Context, wire *remote.Wire) (*session, error)
 			}
 			return s.failLogin(err)
 		}
-		s.altersNames = strings.Contains(s.reply.greeting, "Pure-FTPd")
+		s.pure = strings.Contains(s.reply.greeting, "Pure-FTPd")
 		err = s.Login(d.endpoint.User, d.endpoint.Password)
 		if err != nil && codeOf(err) == 0 && wire.Err() == nil && !isTLS(err) { // the library reports a refusal of the user name without its code
 			code := s.reply.code

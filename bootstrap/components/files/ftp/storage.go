@@ -43,8 +43,8 @@ func (s *storage) do(ctx context.Context, operation, name string, call func(c *s
 		return err
 	}
 	return remote.Failed(operation, name, s.pool.Do(ctx, func(c *session) error {
-		if c.altersNames && (strings.HasSuffix(name, " ") || strings.ContainsFunc(name, func(char rune) bool { return char < ' ' })) {
-			return component.Content(errors.New("the server would change the name, which has a control character or a final space"))
+		if c.pure && (strings.HasSuffix(name, " ") || strings.ContainsFunc(name, func(char rune) bool { return char < ' ' })) {
+			return component.Content(errors.New("the server would replace a control character or a final space in the name"))
 		}
 		return call(c, c.abs(name))
 	}))
@@ -121,7 +121,7 @@ func (c *session) stat(name string) (entry files.Entry, err error) {
 		entry.LocalTime = c.hasLocalTime()
 		return entry, c.explain(err, name)
 	}
-	if entry.Dir, err = c.enter(name); entry.Dir || err != nil {
+	if entry.Dir, err = c.isFolder(name); entry.Dir || err != nil {
 		return entry, err
 	}
 	if err := c.mustEnter(path.Dir(name)); err != nil {
