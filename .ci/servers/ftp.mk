@@ -10,3 +10,10 @@ $(FTP_SERVERS)/bin/vsftpd:
 		apt-get install -s --no-install-recommends $$server | awk '$$1 == "Inst" && $$2 ~ /^lib/ { print $$2 }'; done)
 	cd $(FTP_SERVERS) && for deb in debs/*.deb; do dpkg -x $$deb .; done && rm -r debs && mkdir -p lib bin && \
 		find lib usr/lib -mindepth 2 -name 'lib*.so*' -exec ln -sf ../{} lib \; && ln -s ../usr/sbin/pure-ftpd ../usr/sbin/proftpd ../usr/sbin/vsftpd bin
+
+.PHONY: soak-files
+soak: soak-files
+soak-files: connector-servers ## as root: many files on each SFTP, FTP and S3 server, and many seeds of the simulated ones
+	go test -count=1 -vet=off -timeout=30m ./bootstrap/components/files -files.seeds=200
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=90m $(addprefix ./bootstrap/components/files/,ftp s3 sftp) -files.many=10500
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=60m -run='(FTP|S3)Count' ./test/e2e/connectors -messages=5000
