@@ -322,8 +322,12 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/backup"},
-		ours:     []string{"bootstrap/adapter/flow", "bootstrap/adapter/ports", "plugins/contract", "proto/gen/...", "internal/clusterproto", "internal/durable"},
-		why:      "a backup depends on no election and no kind of mirror",
+		// Of cachesync only the table, in tests.
+		ours: []string{
+			"bootstrap/adapter/flow", "bootstrap/adapter/ports", "plugins/component", "plugins/contract", "proto/gen/...", "internal/clusterproto",
+			"internal/durable", "cachesync/ledger", "cachesync/translate",
+		},
+		why: "a backup depends on no election and no kind of mirror",
 	},
 	{
 		packages: []string{"bootstrap/role/gate"},
