@@ -7,7 +7,7 @@
 //   - Each stream has resources of its own in Benthos. Those of an adapter file are for all components, so each runs once, and the streams have
 //     stand-ins for it: sharedResources.
 //   - What the engine has to know of a component before it runs is read from its configuration: Check, and the files traits, faults, references,
-//     writes and paths.
+//     outputtraits and paths.
 package benthos
 
 import (

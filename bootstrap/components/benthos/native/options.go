@@ -119,8 +119,8 @@ func nodeOf(value any) (node component.Node) {
 	return node
 }
 
-// WithoutLines returns the errors in options without their lines, which Benthos has not kept. It returns nil for nil.
-func WithoutLines(err error) error {
+// withoutLines returns the errors in options without their lines, which Benthos has not kept. It returns nil for nil.
+func withoutLines(err error) error {
 	var errs []error
 	for _, wrong := range component.OptionErrors(err, 0) {
 		errs = append(errs, errors.New(wrong.Message))

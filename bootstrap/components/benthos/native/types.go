@@ -165,7 +165,7 @@ func (t Type) ConfigSpec() (*service.ConfigSpec, error) {
 // inStream builds an instance for a stream of Benthos.
 func (t Type) inStream(parsed *service.ParsedConfig, resources *service.Resources, env component.Env) (*bridge.Instance, error) {
 	if !t.NodeLog {
-		env.Logger = slog.New(LogHandler(resources.Logger()))
+		env.Logger = slog.New(newLogHandler(resources.Logger()))
 	}
 	instance, err := t.Build(parsed, env)
 	if err == nil && t.Prepare != nil {
@@ -216,7 +216,7 @@ func (t Type) Build(parsed *service.ParsedConfig, env component.Env) (*bridge.In
 	}
 	instance, err := bridge.Build(t.Definition, component.Parse(t.Spec.Options, options, env.Dir), env)
 	if err != nil {
-		return nil, WithoutLines(err)
+		return nil, withoutLines(err)
 	}
 	if own, is := instance.Component.(*Service); is && own.container != nil {
 		own.Each, err = own.container.build(parsed)

@@ -2,6 +2,7 @@
 package message
 
 import (
+	"context"
 	"errors"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -229,3 +230,7 @@ func (b *Batch) RemoveMeta(key string) {
 		part.MetaDelete(key)
 	}
 }
+
+// FirstContext returns the context of the first part, in which an input may have left what it knows of the batch. The batch must have a
+// part.
+func (b *Batch) FirstContext() context.Context { return b.messages[0].Context() }
