@@ -121,6 +121,7 @@ var varyingResult = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v[47]|nano
 // mappingSamples are expressions about sampleDocument, for the functions and methods that have no example in their documentation, and for
 // those that could change a constant.
 var mappingSamples = map[string][]string{
+	"error_source_path":           {`error_source_path().or("none")`},
 	"calculate":                   {`calculate("$1 * 1.5", this.n)`},
 	"decode_mime_base64":          {`this.text.encode("base64").decode_mime_base64()`},
 	"encode_mime_base64":          {`content().encode_mime_base64()`},
