@@ -93,9 +93,13 @@ func TestDeploy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer taken.Close()
-	writeConfig(t, author, "adapter.yaml", mapped+fmt.Sprintf("        - {id: api, consumer: {http_server: {address: '%s'}}, producer: {drop: {}}}\n", taken.Addr()))
+	const server = "        - {id: %[1]s, consumer: {http_server: {address: '%[1]s:%[2]d', path: /%[1]s}}, producer: {drop: {}}}\n"
+	port := taken.Addr().(*net.TCPAddr).Port
+	writeConfig(t, author, "adapter.yaml", mapped+fmt.Sprintf(server, "localhost", port)+fmt.Sprintf(server, "127.0.0.1", port))
 	expectCommand(t, author, false, "nothing was changed", "deploy")
+	// With the port free, only the start reveals that both workflows need it.
+	_ = taken.Close()
+	expectCommand(t, author, false, "the cluster goes back", "deploy")
 	oneRelease(t, c)
 	stamps("second")
 
