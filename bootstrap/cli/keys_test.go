@@ -14,7 +14,7 @@ import (
 // overridden has for each property a value that is not its default, and what has to be set with it.
 var overridden = map[string]struct{ value, with string }{
 	"adapter.config": {"other.yaml", ""}, "node.id": {"orders-7", ""}, "cluster.name": {"Orders, Köln", ""}, "data.dir": {"some data", ""},
-	"lib.dir": {"plugins", ""}, "log.format": {"json", ""}, "log.level": {"debug", ""}, "stop.timeout": {"45s", ""},
+	"lib.dir": {"plugins", ""}, "log.format": {"json", ""}, "log.level": {"debug", ""}, "stop.timeout": {"45s", ""}, "adapter.deploy": {"true", ""},
 	"org.aspectj.weaver.loadtime.configuration": {"META-INF/profiler-interlok-all.xml", ""},
 	"plugin.start.timeout":                      {"20s", ""}, "plugin.checksums": {"off", ""}, "plugin.components": {"spool", ""}, "profiler.plugin.factory": {"failover,metrics", ""},
 
