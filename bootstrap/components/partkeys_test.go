@@ -108,6 +108,50 @@ func TestPartKeepsItsKeyInTheStore(t *testing.T) {
 	}
 }
 
+// A message fails as a whole although the receiver may have its lines. The operator removes one line and changes another.
+func TestEditChangesOnlyTheKeysOfChangedLines(t *testing.T) {
+	receiver := newKeyedReceiver(t, http.StatusGatewayTimeout)
+	w := run(t, workflow("retry: {max: 0}", fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf("producer: {http: {url: %q, retries: 0}}", receiver.url)))
+	w.drop(t, "order", "bad1\nbad2\nbad3\nbad3")
+	id := w.awaitStored(t).MessageID
+	receiver.status.Store(0)
+	must(t, w.store.Edit(t.Context(), id, 0, []byte("changed\nbad3\nbad3")))
+	if outcome, err := w.RetryFailed(within(t), id); err != nil || outcome.State != adapter.RetryDone {
+		t.Fatalf("retry: %+v, %v", outcome, err)
+	}
+	twins := receiver.keysOf("bad3")
+	all := slices.Concat(twins, receiver.keysOf("bad1"), receiver.keysOf("bad2"), receiver.keysOf("changed"))
+	if slices.Sort(all); len(twins) != 4 || !slices.Equal(twins[:2], twins[2:]) || len(slices.Compact(all)) != 5 {
+		t.Errorf("want five keys, and the same two for the equal lines in both attempts: %v", receiver.keys)
+	}
+}
+
+func TestEditedMessageGetsANewKeyOnce(t *testing.T) {
+	receiver := newKeyedReceiver(t, http.StatusGatewayTimeout)
+	w := run(t, workflow("retry: {max: 0}", fromFolder, fmt.Sprintf("producer: {http: {url: %q, retries: 0}}", receiver.url)))
+	w.drop(t, "order", "bad")
+	id := w.awaitStored(t).MessageID
+	must(t, w.store.Edit(t.Context(), id, 0, []byte("bad again")))
+	for range 2 {
+		_, err := w.RetryFailed(within(t), id)
+		must(t, err)
+	}
+	if keys := receiver.keysOf("bad again"); len(keys) != 2 || keys[0] != keys[1] || keys[0] == receiver.keysOf("bad")[0] {
+		t.Error(receiver.keys)
+	}
+}
+
+// The mirror of this test remembers no finished id.
+func TestReusedIDIsNotMistakenForTheFileOfAnother(t *testing.T) {
+	w := run(t, workflow("message-id: this.id", `consumer: {generate: {mapping: 'root = {"id": 1, "pays": counter()}', count: 2, interval: ""}}`,
+		"producer: {fs: {directory: DIR/done, create: true}}"))
+	failed := w.awaitStored(t)
+	outcome, err := w.RetryFailed(within(t), failed.MessageID)
+	if !strings.Contains(failed.Error, "already exists with other content") || outcome.State != adapter.RetryFailedAgain {
+		t.Errorf("%s; retry: %+v, %v", failed.Error, outcome, err)
+	}
+}
+
 func TestFullStoreRepeatsNoDeliveredPart(t *testing.T) {
 	receiver := newKeyedReceiver(t, http.StatusUnprocessableEntity)
 	w := run(t, workflow(fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf("producer: {http: {url: %q}}", receiver.url)))

@@ -28,7 +28,7 @@ func align(old Route, p *Policy) *alignment {
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
 	a.match(func(i, k int) bool {
 		twin := func(s Station) bool { return s.Key == strings.TrimSuffix(is[k].Key, "#1")+"#2" }
-		return p.Services[k].writes() && was[i].Key == is[k].Key && strings.HasSuffix(is[k].Key, "#1") && !slices.ContainsFunc(slices.Concat(was, is), twin)
+		return !p.Services[k].Pure && was[i].Key == is[k].Key && strings.HasSuffix(is[k].Key, "#1") && !slices.ContainsFunc(slices.Concat(was, is), twin)
 	})
 	a.match(a.isEdited)
 	return a
