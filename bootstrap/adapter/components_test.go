@@ -159,7 +159,9 @@ type factory struct {
 	away       func() error  // why producers have no connection; nil: they have one
 }
 
-func (*factory) Inspect(ports.Spec) ports.Inspection       { return ports.Inspection{} }
+func (f *factory) Inspect(ports.Spec) ports.Inspection {
+	return ports.Inspection{SelfContained: f.pure}
+}
 func (*factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }
 func (*factory) UseMemory(*ports.Memory)                   {}
 

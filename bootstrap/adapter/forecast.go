@@ -62,27 +62,15 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	for _, u := range a.units() {
 		var after *flow.Policy
 		if w := workflows[u.cfg.ID]; w != nil {
-			if a.builder.fingerprint(u.cfg) == b.fingerprint(w) {
-				continue
+			after = &flow.Policy{}
+			for _, s := range w.Services {
+				after.Services = append(after.Services, b.describeService(s))
 			}
-			after = b.sketch(ctx, w)
+			after.Route = flow.NewRoute(after.Services)
 		}
 		for _, line := range r.forecast(ctx, u, after).Lines() {
 			lines = append(lines, "workflow "+u.cfg.ID+": "+line)
 		}
 	}
 	return lines
-}
-
-// sketch returns the services and the route of a workflow's policy. Only a service that is built reports whether it is pure.
-func (b *builder) sketch(ctx context.Context, cfg *spec.WorkflowConfig) *flow.Policy {
-	p := &flow.Policy{}
-	for _, s := range cfg.Services {
-		built, err := build(s.Spec, b.factory.Service)
-		if p.Services = append(p.Services, b.describeService(s, err == nil && built.Pure(), false)); err == nil {
-			_ = guarded(s.Spec, "close", built.Close)(ctx) // it has had no message
-		}
-	}
-	p.Route = flow.NewRoute(p.Services)
-	return p
 }

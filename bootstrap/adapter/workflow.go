@@ -38,7 +38,9 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 			continue // b has the error
 		}
 		w.Services = append(w.Services, built)
-		w.Policy.Services = append(w.Policy.Services, b.describeService(s, built.Pure(), built.Merges()))
+		described := b.describeService(s)
+		described.Pure, described.Merges = built.Pure(), built.Merges()
+		w.Policy.Services = append(w.Policy.Services, described)
 	}
 	w.Policy.Route = flow.NewRoute(w.Policy.Services)
 	w.Policy.Agents = w.Producer.Hook != nil || len(w.Services) == 0 && w.Step.Hook != nil
@@ -58,12 +60,12 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 // mayVary matches the settings of a service that reads the clock, a counter or a random source.
 var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|random_int|counter|count|hostname)\(`)
 
-// describeService returns a service as the core knows it.
-func (b *builder) describeService(s spec.ServiceConfig, pure, merges bool) flow.Service {
-	settings := spec.Canonical(s.Node)
+// describeService returns what the configuration of a service shows.
+func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
+	settings, affects := spec.Canonical(s.Node), !b.factory.Inspect(s.Spec).SelfContained
 	return flow.Service{
 		ID: s.ID, Type: s.Type, Digest: ports.DigestOf(settings).String(), Target: b.traits(s.Spec).Target,
-		Checkpoint: s.Checkpoint, Pure: pure, Merges: merges, Varies: pure && mayVary.MatchString(settings),
+		Checkpoint: s.Checkpoint, Affects: affects, Varies: !affects && mayVary.MatchString(settings),
 	}
 }
 

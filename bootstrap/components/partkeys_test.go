@@ -111,7 +111,8 @@ func TestPartKeepsItsKeyInTheStore(t *testing.T) {
 // A message fails as a whole although the receiver may have its lines. The operator removes one line and changes another.
 func TestEditChangesOnlyTheKeysOfChangedLines(t *testing.T) {
 	receiver := newKeyedReceiver(t, http.StatusGatewayTimeout)
-	w := run(t, workflow("retry: {max: 0}", fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf("producer: {http: {url: %q, retries: 0}}", receiver.url)))
+	w := run(t, workflow("retry: {max: 0}", fromFolder, "producer: {drop: {}}",
+		fmt.Sprintf("services: [{unarchive: {format: lines}}, {http: {url: %q, retries: 0}}]", receiver.url)))
 	w.drop(t, "order", "bad1\nbad2\nbad3\nbad3")
 	id := w.awaitStored(t).MessageID
 	receiver.status.Store(0)

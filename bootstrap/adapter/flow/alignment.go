@@ -28,7 +28,7 @@ func align(old Route, p *Policy) *alignment {
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
 	a.match(func(i, k int) bool {
 		twin := func(s Station) bool { return s.Key == strings.TrimSuffix(is[k].Key, "#1")+"#2" }
-		return !p.Services[k].Pure && was[i].Key == is[k].Key && strings.HasSuffix(is[k].Key, "#1") && !slices.ContainsFunc(slices.Concat(was, is), twin)
+		return p.Services[k].Affects && was[i].Key == is[k].Key && strings.HasSuffix(is[k].Key, "#1") && !slices.ContainsFunc(slices.Concat(was, is), twin)
 	})
 	a.match(a.isEdited)
 	return a
@@ -86,7 +86,7 @@ func (a *alignment) check(done, next int, services []Service) error {
 			continue
 		}
 		for k, is := range services {
-			repeated := k >= next && (i < done || i == done && is.Type == was.Type && !is.Pure)
+			repeated := k >= next && (i < done || i == done && is.Type == was.Type && is.Affects)
 			skipped := k < next && i >= done && is.Type == was.Type
 			if a.from[k] == unmatched && (repeated || skipped) {
 				return fmt.Errorf("the workflow no longer has the service %s (%s), and the new %s (%s) may be the same, so the message could skip or "+

@@ -92,7 +92,7 @@ func (k keys) naming(services []Service) Naming {
 	}
 	basis := []string{k.scope.Edit}
 	for _, s := range services {
-		if s.Pure { // the address of a server may be corrected
+		if !s.writes() { // the address of a server may be corrected
 			basis = append(basis, s.Digest)
 		}
 	}

@@ -28,7 +28,7 @@ func (w *walk) policy() *Policy {
 		Retry:  Retry{Max: w.random.IntN(2), Explicit: w.chance(2), Services: w.chance(2)},
 	}
 	for i := range w.random.IntN(3) {
-		p.Services = append(p.Services, Service{ID: fmt.Sprint("s", i), Checkpoint: w.chance(3), Pure: w.chance(2)})
+		p.Services = append(p.Services, Service{ID: fmt.Sprint("s", i), Checkpoint: w.chance(3), Pure: w.chance(2), Affects: w.chance(2)})
 	}
 	p.Route = NewRoute(p.Services)
 	p.Errors = []ErrorPolicy{

@@ -36,7 +36,9 @@ type Policy struct {
 type Service struct {
 	// Digest is that of its settings, and Target is that of ports.Traits.
 	ID, Type, Digest, Target string
-	// Varies says that a pure service may make another result of the same message, as a mapping with now() does.
+	// Affects says that it uses a server, a cache or a program. A service that only logs or waits is not Pure, and affects nothing.
+	Affects bool
+	// Varies says that any other service may make another result of the same message, as a mapping with now() does.
 	Varies bool
 	// Checkpoint says that the standbys get its result before the next step begins.
 	Checkpoint bool
@@ -45,7 +47,7 @@ type Service struct {
 }
 
 // writes reports whether the service calls a receiver, and has no nested steps.
-func (s Service) writes() bool { return !s.Pure && s.Target != "" }
+func (s Service) writes() bool { return s.Affects && s.Target != "" }
 
 // Source describes where the messages of a workflow come from.
 type Source struct {

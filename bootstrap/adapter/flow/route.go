@@ -143,7 +143,7 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 		return a.route(0, 0, p.Services), 0, nil
 	}
 	// A step with an effect may have got the message already, and has to get the same content again.
-	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || !p.Services[own].Pure) && slices.Max(a.from[next:own]) == unmatched {
+	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || p.Services[own].Affects) && slices.Max(a.from[next:own]) == unmatched {
 		next = own
 	}
 	return a.route(done, next, p.Services), next, a.check(done, next, p.Services)

@@ -16,7 +16,8 @@ func policyOf(services string) *Policy {
 			id, settings = fmt.Sprint("service-", i+1), text
 		}
 		typ, _, _ := strings.Cut(settings, ":")
-		p.Services = append(p.Services, Service{ID: id, Type: typ, Digest: settings, Pure: typ == "map" || typ == "log"})
+		pure := typ == "map" || typ == "log"
+		p.Services = append(p.Services, Service{ID: id, Type: typ, Digest: settings, Pure: pure, Affects: !pure})
 	}
 	p.Route = NewRoute(p.Services)
 	return p

@@ -28,7 +28,7 @@ func (s serving) serve() Serve {
 // run calls the service.
 func (s serving) run() {
 	s.beginTrial(s.service.ID)
-	s.at.affected = s.at.affected || !s.service.Pure
+	s.at.affected = s.at.affected || s.service.Affects
 	s.await(s.serve(), func(e Event) {
 		if e.Result == OK {
 			s.at.served = true
@@ -137,7 +137,7 @@ func (s serving) keep() {
 // precedesEffect reports whether the next service has an effect, and would get other content or parts if the next master made them again.
 func (s serving) precedesEffect() bool {
 	passed, rest := s.policy.Services[:s.at.next+1], s.policy.Services[s.at.next+1:]
-	return len(rest) > 0 && !rest[0].Pure && (s.parts > 1 || slices.ContainsFunc(passed, varies))
+	return len(rest) > 0 && rest[0].Affects && (s.parts > 1 || slices.ContainsFunc(passed, varies))
 }
 
 func (s serving) saved(e Event, waited bool) {

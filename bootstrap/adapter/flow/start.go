@@ -112,7 +112,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	if m.at.route, m.at.next, err = p.Locate(Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed}); err != nil {
 		return err
 	}
-	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return !s.Pure })
+	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
 	m.keys.failedAt = slices.IndexFunc(m.at.route.Stations, func(s Station) bool { return s.Name == c.Envelope.FailedAt })

@@ -17,7 +17,9 @@ import (
 // factory makes the components of one master.
 type factory struct{ *master }
 
-func (factory) Inspect(ports.Spec) ports.Inspection       { return ports.Inspection{} }
+func (f factory) Inspect(s ports.Spec) ports.Inspection {
+	return ports.Inspection{SelfContained: service{id: s.Type}.Pure() && f.Traits(s) == ports.Traits{}}
+}
 func (factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }
 func (factory) UseMemory(*ports.Memory)                   {}
 

@@ -77,6 +77,6 @@ func (w *Workflow) mayRewind() bool {
 	p := &w.Policy
 	hooked := w.Step.Hook != nil || w.Producer.Hook != nil || // the changes of an agent must not get into the snapshot
 		slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
-	affects := slices.ContainsFunc(p.Services, func(s flow.Service) bool { return !s.Pure })
+	affects := slices.ContainsFunc(p.Services, func(s flow.Service) bool { return s.Affects })
 	return hooked || affects || p.Retry.Services || p.Source.EarlyAck || p.Source.EarlyResponse || p.Source.Transient || len(p.Errors.Handlers) > 0
 }
