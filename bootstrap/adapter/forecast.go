@@ -27,7 +27,11 @@ func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bo
 		b := all[id]
 		if at, found := stored.Position[id]; found && b.Failed { // a retry begins with the store's version
 			if b.Step, payload = stored.Messages[at].Step, nil; b.Step != "" {
-				f, _ := r.Store.Get(ctx, id) // as above
+				f, err := r.Store.Get(ctx, id)
+				if err != nil { // it cannot be retried anyway
+					delete(all, id)
+					continue
+				}
 				payload = f.Payload
 			}
 		}

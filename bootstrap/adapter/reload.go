@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
@@ -228,8 +229,9 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	}
 	for _, u := range n.built {
 		var moved error
-		if i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID }); i >= 0 && a.run != nil && !n.rollsBack {
-			moved = a.run.forecast(ctx, n.retired[i], &u.workflow.Policy).Refusal
+		i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID })
+		if i >= 0 && a.run != nil && !n.rollsBack && recovery.MovesIDs(&n.retired[i].workflow.Policy, &u.workflow.Policy) {
+			moved = a.run.forecast(context.WithoutCancel(ctx), n.retired[i], &u.workflow.Policy).Refusal // the stop may have used up the time
 		}
 		switch {
 		case stuck[u.cfg.ID] != nil:

@@ -24,13 +24,13 @@ type Forecast struct {
 func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forecast {
 	f := Forecast{Held: map[string][]string{}}
 	for _, id := range slices.Sorted(maps.Keys(messages)) {
-		b, next, err := messages[id], 0, errRemoved
+		b, err := messages[id], errRemoved
 		if after != nil {
-			_, next, err = after.Locate(b)
+			_, _, err = after.Locate(b)
 		}
 		if err != nil {
 			f.Held[err.Error()] = append(f.Held[err.Error()], id)
-		} else if b.Route == "" && f.Refusal == nil && hasMoved(before, after, b.Step, next) {
+		} else if b.Route == "" && f.Refusal == nil && hasMoved(before, after, b.Step) {
 			f.Refusal = fmt.Errorf("the id %s names another service now, so message %s would skip or repeat a service; give the existing "+
 				"services their old ids, as in id: %[1]s, and new services other ids, or finish the waiting and stored messages first", b.Step, id)
 		}
@@ -40,13 +40,17 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 
 var errRemoved = errors.New("the workflow is removed")
 
-// hasMoved reports whether the service that had an id before is not the one before the index next.
-func hasMoved(before, after *flow.Policy, step string, next int) bool {
-	if _, _, unknown := before.Locate(flow.Bookmark{Step: step}); unknown != nil { // the reload gives the service its id back
-		return false
-	}
+// MovesIDs reports whether Reload can refuse. Otherwise a reload need not read the store.
+func MovesIDs(before, after *flow.Policy) bool {
+	return slices.ContainsFunc(before.Services, func(s flow.Service) bool { return hasMoved(before, after, s.ID) })
+}
+
+// hasMoved reports whether both policies have a service with this id, and they are not the same service.
+func hasMoved(before, after *flow.Policy, step string) bool {
+	_, _, added := before.Locate(flow.Bookmark{Step: step})
+	_, next, removed := after.Locate(flow.Bookmark{Step: step})
 	_, right, err := after.Locate(flow.Bookmark{Route: before.Route.String(), Step: step, Failed: true})
-	return err != nil || right != next
+	return added == nil && removed == nil && (err != nil || right != next)
 }
 
 // Lines describes the forecast for an operator.
