@@ -86,8 +86,9 @@ func (a *alignment) check(done, next int, services []Service) error {
 			continue
 		}
 		for k, is := range services {
-			repeated := k >= next && (i < done || i == done && is.Type == was.Type && is.Affects)
-			skipped := k < next && i >= done && is.Type == was.Type
+			alike := is.Type == was.Type || isMapping(is.Type) && isMapping(was.Type)
+			repeated := i < done && k == next || k >= next && alike && (i < done || i == done && is.Affects)
+			skipped := k < next && i >= done && alike
 			if a.from[k] == unmatched && (repeated || skipped) {
 				return fmt.Errorf("the workflow no longer has the service %s (%s), and the new %s (%s) may be the same, so the message could skip or "+
 					"repeat it", was.ID, was.Type, is.ID, is.Type)
@@ -96,6 +97,8 @@ func (a *alignment) check(done, next int, services []Service) error {
 	}
 	return nil
 }
+
+func isMapping(typ string) bool { return typ == "mapping" || typ == "mutation" || typ == "bloblang" }
 
 // route returns the current services with the names and keys that the message knows them by; a new service gets unused ones. The message
 // has finished so many old services, and continues at the index next. A step keeps its number as long as it gets the same parts as before.

@@ -36,6 +36,8 @@ func TestLocate(t *testing.T) {
 		"URL corrected":                 {before: "map:a | http:typo", after: "map:a | http:right"},
 		"URL corrected, one added":      {before: "map:a | http:typo", after: "log map:b | http:right"},
 		"edited among moved ones":       {before: "log map:a | switch:a", after: "map:a log | switch:b"},
+		"one removed, another added":    {before: "map:a | sql:a", after: "| sql:a log"},
+		"passed one rewritten":          {before: "map:x100 | log", after: "script:x100 log"},
 		"own step removed":              {before: "map:a | http:a sql:a", after: "map:a | sql:a"},
 		"renamed":                       {before: "a=map:a | b=sql:a", after: "c=map:a | d=sql:a"},
 		"old ids kept":                  {before: "map:a | sql:a", after: "new=map:new service-1=map:b | service-2=sql:b"},

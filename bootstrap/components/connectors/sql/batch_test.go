@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -148,7 +149,7 @@ func TestIDsOfEarlierVersions(t *testing.T) {
 			query(fmt.Sprintf("insert into understudy_done (id, result) values ('%x', %s)", sha256.Sum256([]byte("shop\x00"+name)), result))
 		}
 		must(t, p.Produce(t.Context(), batch("m", "7:a", "1", "2", "3")))
-		out, err := lookup(t, options...).Process(ports.Attempt{MessageID: "m", Step: "step"}.In(t.Context()), batch("m", "", "4", "5", "6"))
+		out, err := lookup(t, options...).Process(ports.Attempt{MessageID: "m", Step: "step"}.In(begunEarlier(t)), batch("m", "", "4", "5", "6"))
 		must(t, err)
 		if got := fmt.Sprint(contents(t, out[0]), strings.Fields(query("select id from earlier order by id"))); got != `[[{"id":7}] 5 [{"id":6}]] [2 6]` {
 			t.Error(got)
@@ -184,4 +185,9 @@ func TestResultsAreBounded(t *testing.T) {
 			t.Errorf("%s, %v", d.MessageID, c.Unconnected())
 		}
 	})
+}
+
+// begunEarlier returns the context of a step for a message that began with the format version of 0.3.0.
+func begunEarlier(t *testing.T) context.Context {
+	return ports.WithCall(t.Context(), func(c *ports.Call) { c.Format = func() ports.FormatVersion { return component.FormatRows } })
 }

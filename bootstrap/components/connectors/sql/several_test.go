@@ -20,7 +20,7 @@ func TestTwoProducersOfAWorkflowInOneDatabase(t *testing.T) {
 		}
 		all := bridgetest.Build(t, fanout.Definition(), component.Env{}, "{}").ProducerOf(members)
 		for range 2 {
-			must(t, all.Produce(t.Context(), batch("twice", "", "a", "b")))
+			must(t, all.Produce(begunEarlier(t), batch("twice", "", "a", "b"))) // later formats get their keys from route.AsBranch
 		}
 		if got := query("select count(*) from booked") + query("select count(*) from audited"); got != "22" {
 			t.Errorf("rows: %s", got)
