@@ -151,6 +151,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 	}
 	if members > 0 {
 		properties["failover.members"] = strconv.Itoa(members)
+		properties["failover.fitness"] = "true"
 	}
 	s := layOutWith(t, cluster.Options{
 		Dir: dir, Nodes: 3, Properties: properties, Adapter: chaosAdapter(dir, c.parts), Journal: "journal.log",
@@ -246,6 +247,9 @@ func (c *chaos) suffer() {
 	}
 	o.over = time.Now()
 	o.promotions, o.reopened = c.promoted()-before, c.reopened()-reopened
+	if b.moves != nil && o.promotions != *b.moves {
+		c.t.Errorf("%s: %d promotions, want %d", o.name, o.promotions, *b.moves)
+	}
 	for _, node := range c.Nodes {
 		if same := node.PID() == pids[node.ID]; !node.Running() || same == c.replaced[node.ID] {
 			c.t.Errorf("%s: after %s it runs: %v, in the same process: %v", node.ID, o.name, node.Running(), same)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"syscall"
+	"testing"
 
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
@@ -18,6 +19,8 @@ type blow struct {
 	led bool
 	// apart: without a quorum both sides may have a master.
 	apart bool
+	// moves is how many promotions it must cause; nil if that depends on the moment.
+	moves *int
 }
 
 // blows are those that -chaos.faults selects and that this cluster can have, once each.
@@ -27,6 +30,9 @@ func (c *chaos) blows() []blow {
 		c.t.Fatalf("-chaos.faults: %v", err)
 	}
 	all := c.commonBlows()
+	if c.members > 0 && !testing.Short() {
+		all = append(all, c.sickBlows()...)
+	}
 	if len(c.powered) > 0 {
 		all = append(all, blow{name: powerLoss, strike: c.cutsPower})
 	}

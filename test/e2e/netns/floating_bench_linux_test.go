@@ -41,19 +41,20 @@ func BenchmarkFloatingAddress(b *testing.B) {
 			})
 		})
 		b.Run(fault+"/keepalived", func(b *testing.B) {
-			if _, err := exec.LookPath("keepalived"); err != nil {
-				b.Skip("no keepalived command: apt-get install keepalived")
-			}
 			n := newFloatingNetwork(b)
-			measureOutage(b, n, fault, keepalived(b, n))
+			measureOutage(b, n, fault, keepalived(b, n, "1"))
 		})
 	}
 }
 
-func keepalived(b *testing.B, n *network) contender {
+// keepalived sends an advertisement every interval, in seconds.
+func keepalived(b *testing.B, n *network, interval string) contender {
+	if _, err := exec.LookPath("keepalived"); err != nil {
+		b.Skip("no keepalived command: apt-get install keepalived")
+	}
 	config := filepath.Join(b.TempDir(), "keepalived.conf")
 	text := "global_defs {\n vrrp_version 3\n}\nvrrp_instance peer {\n state BACKUP\n nopreempt\n interface eth0\n virtual_router_id 77\n" +
-		" virtual_ipaddress {\n  " + floating4 + "\n }\n}\n"
+		" advert_int " + interval + "\n virtual_ipaddress {\n  " + floating4 + "\n }\n}\n"
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		b.Fatal(err)
 	}
