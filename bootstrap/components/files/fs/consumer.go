@@ -17,6 +17,7 @@ import (
 type Consumer struct {
 	*files.Consumer
 	config ConsumerConfig
+	calls  detacher
 }
 
 // NewConsumer touches nothing yet.
@@ -39,6 +40,14 @@ func (c *Consumer) Open(ctx context.Context) error {
 	}
 	return wrap(c.config.Path, err)
 }
+
+// Receive returns soon after ctx has ended, even if the folder hangs.
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
+	return c.calls.receive(ctx, c.Consumer)
+}
+
+// Close returns soon after ctx has ended, even if the folder hangs.
+func (c *Consumer) Close(ctx context.Context) error { return c.calls.close(ctx, c.Consumer) }
 
 func (c *ConsumerConfig) ensureFolders() error {
 	if err := ensure(c.Directory, c.Create); err != nil {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 )
 
 // deny has the system refuse this goroutine changes in a folder, until the result is called. Root may write everywhere, so it becomes
@@ -40,15 +42,19 @@ func TestConsumerTriesAgainWhatTheSystemRefuses(t *testing.T) {
 		config := consumerConfig(dir)
 		config.Logger = out.logger()
 		write(t, join(dir, "a"), "kept")
-		consumer := openConsumer(t, config)
+		consumer := fs.NewConsumer(config)
+		must(t, consumer.Open(t.Context()))
+		defer func() { must(t, consumer.Close(t.Context())) }()
 		allow := deny(t, dir)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		if _, err := consumer.Receive(ctx); err == nil {
+		if _, err := consumer.Consumer.Receive(ctx); err == nil { // in this goroutine
 			t.Error("taken although the system refuses it")
 		}
 		allow()
-		if got := content(t, receive(t, consumer)); got != "kept" {
+		delivery, err := consumer.Receive(within(t))
+		must(t, err)
+		if got := string(delivery.Parts[0].Content); got != "kept" {
 			t.Errorf("delivered %q", got)
 		}
 		if n := out.count("permission denied"); n != 1 {

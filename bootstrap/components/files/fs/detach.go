@@ -1,0 +1,104 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// A system call on a network share that hangs cannot be interrupted. The consumer leaves such a call behind, so that its node can hand over
+// without exiting. If the call claims a file when the share returns, the next consumer recovers that file as it does after a frozen master.
+
+// detachAfter is how long a call may outlast its context.
+const detachAfter = 2 * time.Second
+
+var errHung = errors.New("the folder does not answer")
+
+// call is a function that runs in a dedicated goroutine. Its results may be read when done is closed.
+type call struct {
+	done     chan struct{}
+	delivery *component.Delivery
+	err      error
+}
+
+func beginCall(f func() (*component.Delivery, error)) *call {
+	c := &call{done: make(chan struct{})}
+	go func() {
+		defer close(c.done)
+		defer func() {
+			if r := recover(); r != nil {
+				c.err = fmt.Errorf("the consumer panicked: %v", r)
+			}
+		}()
+		c.delivery, c.err = f()
+	}()
+	return c
+}
+
+// wait reports whether the call has returned in time.
+func (c *call) wait(ctx context.Context) bool {
+	select {
+	case <-c.done:
+		return true
+	case <-ctx.Done():
+	}
+	select {
+	case <-c.done:
+		return true
+	case <-time.After(detachAfter):
+		return false
+	}
+}
+
+// detacher calls a consumer that may hang. Like those of a consumer, its calls of receive must not overlap.
+type detacher struct {
+	// pending is a Receive that was left behind; nil if there is none.
+	pending atomic.Pointer[call]
+}
+
+func (d *detacher) receive(ctx context.Context, from component.Consumer) (*component.Delivery, error) {
+	for {
+		c := d.pending.Swap(nil)
+		resumed := c != nil
+		if !resumed {
+			c = beginCall(func() (*component.Delivery, error) { return from.Receive(ctx) })
+		}
+		if !c.wait(ctx) {
+			d.pending.Store(c)
+			return nil, fmt.Errorf("%w: %w", errHung, ctx.Err())
+		}
+		if !resumed || c.err == nil { // The error of a resumed call is that of its own context.
+			return c.delivery, c.err
+		}
+	}
+}
+
+// close closes the consumer once a pending Receive has returned, in the background if necessary.
+func (d *detacher) close(ctx context.Context, consumer component.Consumer) error {
+	pending := d.pending.Swap(nil)
+	closing := beginCall(func() (*component.Delivery, error) {
+		if pending != nil {
+			if <-pending.done; pending.delivery != nil && pending.delivery.Reservation != nil {
+				pending.delivery.Reservation.Release()
+			}
+		}
+		return nil, consumer.Close(ctx)
+	})
+	if pending != nil && !pending.returned() || !closing.wait(ctx) {
+		return errHung
+	}
+	return closing.err
+}
+
+func (c *call) returned() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
