@@ -204,8 +204,8 @@ netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network
 wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine
 	.ci/wine/run
 
-.PHONY: soak soak-builds soak-generated soak-netns soak-workers soak-deployments
-soak: fuzz sim compat soak-builds soak-generated soak-netns soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
+.PHONY: soak soak-builds soak-generated soak-netns soak-saturated soak-workers soak-deployments
+soak: fuzz sim compat soak-builds soak-generated soak-netns soak-saturated soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
 
 soak-builds: ## compile and link everything for Linux and macOS on arm64
 	for system in linux darwin; do GOOS=$$system GOARCH=arm64 $(GO_BUILD) -o /dev/null ./...; done
@@ -218,6 +218,9 @@ soak-netns: ## as root: every network fault for every cluster size, and random f
 
 soak-deployments: ## 50 deployments during outages and takeovers
 	go test -count=1 -vet=off -timeout=40m -run=TestDeploymentsUnderFaults ./test/e2e -deployments=50
+
+soak-saturated: ## as root: a detection time of 0.5 s causes no takeover in 30 minutes of saturated processors and disk
+	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=50m -run=TestSaturated -v ./test/e2e/netns -saturated.time=30m
 
 soak-workers: ## workflows on all nodes, while workers are killed, frozen and cut off
 	go test -count=1 -vet=off -timeout=30m -run=TestAllNodesUnderFaults ./test/e2e -shared.rounds=3
