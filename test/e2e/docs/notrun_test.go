@@ -25,7 +25,7 @@ var notRun = []excuse{
 	{"failover.floating.address=192.0.2.10\n", "it needs root and an interface in that network", "test/e2e/netns/floating_linux_test.go", "failover.floating.address"},
 	{"failover.floating.address=192.0.2.10, ", "it needs root and interfaces in these networks", "test/e2e/netns/floating_linux_test.go", "failover.floating.address"},
 	{"        node-1 (master)", "a picture", "", ""},
-	{"bootstrap test                #", "it needs a cluster with an edited release", "test/e2e/deploy_test.go", "func TestDeploy("},
+	{"bootstrap test                #", "it needs a cluster with an edited release", "test/e2e/deploy_unix_test.go", "func TestDeploy("},
 	{"go test ./test/e2e -run AllNodesUnderFaults", "it takes minutes, and needs root and brokers", "test/e2e/netns/allnodes_linux_test.go", "allnodes.rounds"},
 	{"memory budget limit-bytes=", "a log line", "", ""},
 	{"standby$ bootstrap history --key", "it needs a master that is killed during a request", "test/e2e/history_test.go", "func TestHistory("},
