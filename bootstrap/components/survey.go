@@ -129,11 +129,11 @@ func (v *survey) registered(s *steptree.Step) {
 		return
 	}
 	v.endpoints.add(endpoint{instance, path.Dir(s.Path), v.source(s.File), s.Node.Line})
-	surveyor, is := instance.Component.(component.Surveyor)
-	if !is {
-		return
+	findings := unevaluated(instance.Spec, instance.Config)
+	if surveyor, is := instance.Component.(component.Surveyor); is {
+		findings = append(findings, surveyor.Survey()...)
 	}
-	for _, finding := range surveyor.Survey() {
+	for _, finding := range findings {
 		if finding.Warning {
 			v.warnings = append(v.warnings, s.Fault(s.Node.Line, "%s: %s", finding.Option, finding.Message))
 		} else {

@@ -77,6 +77,12 @@ func modelFixture(t *testing.T, kind component.Kind, flaw string) Fixture {
 	}
 	fixture.Denied, fixture.Secrets = fmt.Sprintf(options, "wrong-password"), []string{modelLogin, "wrong-password"}
 	fixture.Outage, fixture.Stall = marker("down"), marker("stalled")
+	fixture.Limit = marker("down")
+	if flaw == "content only" {
+		fixture.PutHeaders = func(content []byte, _ map[string]string) error { return fixture.Put(content) }
+		fixture.Headers = func() (map[string]string, error) { return map[string]string{}, nil }
+		fixture.Expire = func() error { return os.RemoveAll(filepath.Join(dir, "data")) }
+	}
 	fixture.Received = func() (contents [][]byte, err error) {
 		for _, file := range server.files() {
 			content, failed := os.ReadFile(file)
@@ -129,6 +135,8 @@ func (m *model) connect() error {
 	switch {
 	case m.login != modelLogin:
 		err = fmt.Errorf("the login %s is refused", m.login)
+	case m.has("down") && m.flaw == "blames the login":
+		err = errors.New("check the password")
 	case m.has("down"):
 		err = errors.New("connection refused")
 		m.held.Store("lost connection", nil)

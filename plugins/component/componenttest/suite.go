@@ -75,6 +75,15 @@ type Fixture struct {
 	// Stall lets requests reach the server, but withholds its answers. They are lost when end is called. See [Proxy]. Optional.
 	Stall func() (end func())
 
+	// Limit makes the server refuse new connections or logins because of a limit, until end is called. Optional.
+	Limit func() (end func())
+	// Expire makes the source remove all its messages, as a retention limit would. Optional.
+	Expire func() error
+	// PutHeaders sends a message with these headers to the source of a consumer, and Headers returns those of the only message that the
+	// receiver of a producer has. Both use the server's own client. Optional.
+	PutHeaders func(content []byte, headers map[string]string) error
+	Headers    func() (map[string]string, error)
+
 	// Secrets are the credentials in Options and Denied. Each check fails if one of them would be visible to a user of the node.
 	Secrets []string
 	// Denied are options with a login that the server refuses. Optional.
@@ -99,6 +108,7 @@ func checks() []check {
 		{"lifecycle", all, checkLifecycle},
 		{"secrets", all, checkSecrets},
 		{"connection test", all, checkConnectionTest},
+		{"server limit", all, checkLimit},
 
 		{"delivery", consumers, checkReceiving},
 		{"crash", consumers, checkRedelivery},
@@ -109,6 +119,8 @@ func checks() []check {
 		{"concurrency", consumers, checkConcurrentSettling},
 		{"backlog", consumers, checkBacklog},
 		{"shared work", consumers, checkSharedWork},
+		{"removed messages", consumers, checkRemoved},
+		{"metadata", consumers, checkConsumedMetadata},
 
 		{"delivery", writers, checkWriting},
 		{"crash", writers, checkRepeatAfterCrash},
@@ -118,6 +130,7 @@ func checks() []check {
 		{"bad content", writers, checkBadContent},
 		{"cancellation", writers, checkCancelledWrite},
 		{"concurrency", writers, checkConcurrentWrites},
+		{"metadata", writers, checkProducedMetadata},
 		{"purity", services, checkPurity},
 	}
 }

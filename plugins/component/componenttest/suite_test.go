@@ -64,6 +64,10 @@ var wrongComponents = []struct {
 	{producer, "blames the content", "secrets", "with a wrong login the result must be a temporary failure"},
 	{consumer, "tests nothing", "connection test", "TestConnection succeeded with a wrong login"},
 	{producer, "tests by writing", "connection test", "TestConnection must write nothing"},
+	{producer, "blames the login", "server limit", "is reported as a problem with a password"},
+	{consumer, "content only", "removed messages", "until the consumer reports the removed messages"},
+	{consumer, "content only", "metadata", "the header term is lost"},
+	{producer, "content only", "metadata", `"items[0]" is lost or changed`},
 	{consumer, "constant backlog", "backlog", "until the backlog of an empty source is 0"},
 	{consumer, "removes early", "shared work", "until the other nodes get all messages, also that of a node that has crashed"},
 
