@@ -20,7 +20,7 @@ func init() { componenttest.ServeIfPlugin(jetstream.Components()...) }
 func conformanceFixture(t *testing.T, options string) componenttest.Fixture {
 	t.Parallel()
 	const password, wrong = "right-password", "wrong-password"
-	b := newBroker(t, func(o *server.Options) { o.Username, o.Password = "shop", password })
+	b := newBroker(t, func(o *server.Options) { o.Username, o.Password, o.MaxConn = "shop", password, 16 })
 	client, err := nats.Connect(b.ClientURL(), nats.UserInfo("shop", password), nats.NoReconnect())
 	if err != nil {
 		t.Fatal(err)
@@ -43,6 +43,32 @@ func conformanceFixture(t *testing.T, options string) componenttest.Fixture {
 			_, err := js.Publish(within(t), "orders.new", content)
 			return err
 		},
+		PutHeaders: func(content []byte, headers map[string]string) error {
+			msg := &nats.Msg{Subject: "orders.new", Data: content, Header: nats.Header{}}
+			for name, value := range headers {
+				msg.Header.Set(name, value)
+			}
+			_, err := js.PublishMsg(within(t), msg)
+			return err
+		},
+		Headers: func() (map[string]string, error) {
+			stored, err := stream.GetLastMsgForSubject(within(t), "orders.done")
+			if err != nil {
+				return nil, err
+			}
+			headers := map[string]string{}
+			for name := range stored.Header {
+				headers[name] = stored.Header.Get(name)
+			}
+			return headers, nil
+		},
+		Expire: func() error {
+			config := stream.CachedInfo().Config
+			config.MaxBytes = 1
+			_, err := js.UpdateStream(within(t), config)
+			return err
+		},
+		Limit: func() func() { return useAllConnections(b.ClientURL(), nats.UserInfo("shop", password)) },
 		Received: func() (contents [][]byte, err error) {
 			info, err := stream.Info(within(t))
 			for seq := uint64(1); err == nil && seq <= info.State.LastSeq; seq++ {
@@ -53,6 +79,47 @@ func conformanceFixture(t *testing.T, options string) componenttest.Fixture {
 			}
 			return contents, err
 		},
+	}
+}
+
+func useAllConnections(url string, login nats.Option) (end func()) {
+	conn, err := nats.Connect(url, login, nats.NoReconnect())
+	if err != nil {
+		return func() {}
+	}
+	endOthers := useAllConnections(url, login)
+	return func() {
+		conn.Close()
+		endOthers()
+	}
+}
+
+func TestEncodedHeadersAreRestored(t *testing.T) {
+	b := newBroker(t)
+	b.client(natsjs.StreamConfig{Name: "ORDERS", Subjects: []string{"orders.>"}})
+	build := func(kind int, options string) component.Component {
+		node, _ := component.ParseYAML(fmt.Sprintf("{url: %q, stream: ORDERS, %s}", b.ClientURL(), options))
+		instance, err := jetstream.Components()[kind].Build(node, component.Env{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		open(t, instance)
+		return instance
+	}
+	sent := &component.Message{Metadata: map[string]any{"a b": "1+", "a%20b": "%41", "": "3", "binary": []byte{0xff, ' '}, "jetstream_escaped_term": "net 30"}}
+	p, _ := build(1, "subject: orders.new").(component.Producer)
+	if err := p.Produce(within(t), []*component.Message{sent}); err != nil {
+		t.Fatal(err)
+	}
+	c, _ := build(0, "durable: work").(component.Consumer)
+	got, err := c.Receive(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key := range sent.Metadata {
+		if value := got.Parts[0].Meta(key); value != sent.Meta(key) {
+			t.Errorf("%q is %q, want %q", key, value, sent.Meta(key))
+		}
 	}
 }
 

@@ -45,6 +45,12 @@ func (c *connection) bindStream(ctx context.Context, config StreamConfig, window
 	return stream, nil
 }
 
+// The error codes of an account or a stream that has reached a limit.
+const (
+	codeConsumerLimit jetstream.ErrorCode = 10026
+	codeStreamLimit   jetstream.ErrorCode = 10027
+)
+
 // final reports whether an error is permanent, so that an operator has to fix its cause.
 func final(err error) bool {
 	if err == nil {
@@ -53,7 +59,7 @@ func final(err error) bool {
 	var answer *jetstream.APIError
 	if errors.As(err, &answer) {
 		// A status such as 503, for a cluster without a leader, is temporary.
-		return answer.Code >= 400 && answer.Code < 500
+		return answer.Code >= 400 && answer.Code < 500 && answer.ErrorCode != codeConsumerLimit && answer.ErrorCode != codeStreamLimit
 	}
 	return errors.As(err, new(*unfitError)) || errors.Is(err, nats.ErrPermissionViolation)
 }

@@ -24,18 +24,11 @@ type Producer struct {
 	mu   sync.RWMutex
 	open *publisher // guarded by mu; nil when not open
 
-	// warned has the metadata keys that could not become headers, so that each is logged once. warnings counts them, as their number is
-	// bounded.
-	warned   sync.Map
-	warnings atomic.Int64
 	// remembers: the stream recognises repeats. False until that is known.
 	remembers atomic.Bool
 }
 
 var _ component.Producer = (*Producer)(nil)
-
-// maxWarnings limits the metadata keys that are remembered for warnings, because services can create any number of keys.
-const maxWarnings = 100
 
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
 	config := readProducerConfig(options, env)
@@ -118,16 +111,7 @@ func (p *Producer) message(part *component.Message, format component.Format) (*n
 			return nil, component.Content(fmt.Errorf("subject %q: %s", subject, fault))
 		}
 	}
-	header, left := headers(part, p.config.Metadata)
-	for _, key := range left {
-		if p.warnings.Load() >= maxWarnings {
-			break
-		}
-		if _, again := p.warned.LoadOrStore(key, true); !again {
-			p.warnings.Add(1)
-			p.config.Connection.Logger.Warn("metadata cannot be a header, and is left out", "metadata", key)
-		}
-	}
+	header := headers(part, p.config.Metadata)
 	if part.ID != "" {
 		header.Set(HeaderMessageID, component.HeaderID(part.ID, false))
 		header.Set(jetstream.MsgIDHeader, component.HeaderID(keyOf(part, format), false))

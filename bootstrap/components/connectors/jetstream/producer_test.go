@@ -55,6 +55,7 @@ func TestProduce(t *testing.T) {
 	want := map[string]string{
 		"Nats-Msg-Id": "id-1", "Understudy-Message-Id": "id-1", "Understudy-Term": "7:a", "Understudy-Possible-Duplicate": "true",
 		"fs_name": "a.txt", "kind": "x", "Nats-Expected-Stream": "DONE", "list": "x y",
+		"bad%20name": "v", "lines": "a%0D%0Ab%3A%20c", "Understudy-Encoded": "bad%20name,lines",
 	}
 	for key, values := range got.Header {
 		if value := strings.Join(values, " "); want[key] != value {
@@ -65,9 +66,7 @@ func TestProduce(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("headers are missing: %v", want)
 	}
-	if n := strings.Count(log.String(), "is left out"); n != 2 {
-		t.Errorf("said of %d names that they are left out, want 2, once each:\n%s", n, log.String())
-	}
+
 }
 
 // What belongs to one message, and may go to one stream, is not taken for a repeat: parts, and what an on-error says.

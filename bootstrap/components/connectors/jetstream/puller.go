@@ -43,6 +43,8 @@ type puller struct {
 	// source.
 	reached progress
 	unseen  int
+	// gaps also has that owner.
+	gaps gaps
 	// patience is the server's acknowledgement timeout; 0 until it is known.
 	patience atomic.Int64
 
@@ -131,6 +133,7 @@ func (p *puller) bind(ctx context.Context) error {
 	}
 	p.patience.Store(int64(patience(info.Config)))
 	p.reached = progress{made: stream.CachedInfo().Created, floor: info.AckFloor.Stream}
+	p.gaps = watchGaps(p.conn.log, stream.CachedInfo(), info)
 	p.source, p.foundBy = source, current
 	return nil
 }
@@ -283,6 +286,7 @@ func (p *puller) fetch() error {
 	for msg := range batch.Messages() {
 		room--
 		fetched++
+		p.gaps.observe(msg)
 		p.enqueue(msg)
 	}
 	if err := batch.Error(); err != nil && ctx.Err() == nil {

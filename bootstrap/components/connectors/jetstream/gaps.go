@@ -1,0 +1,56 @@
+package jetstream
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// gaps reports messages that a stream has removed before the consumer read them. The server skips these silently.
+type gaps struct {
+	log *slog.Logger
+	// dense is set if the consumer should get every sequence number of the stream.
+	dense bool
+	// last has the latest delivery and the highest sequence number so far.
+	last jetstream.SequencePair
+}
+
+// watchGaps reports what was removed while no node was reading.
+func watchGaps(log *slog.Logger, stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) gaps {
+	g := gaps{log: log, last: jetstream.SequencePair{Consumer: consumer.Delivered.Consumer, Stream: consumer.Delivered.Stream}}
+	if stream.Config.MaxMsgsPerSubject > 0 || consumer.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy { // later messages replace earlier ones by design
+		return g
+	}
+	filters := slices.DeleteFunc(append([]string{consumer.Config.FilterSubject}, consumer.Config.FilterSubjects...), func(s string) bool { return s == "" })
+	g.dense = len(filters) == 0 || slices.Equal(filters, stream.Config.Subjects)
+	switch first := stream.State.FirstSeq; {
+	case g.dense:
+		g.skipTo(first)
+	case first > g.last.Stream+1 && g.last.Consumer > 0 && stream.Config.Retention == jetstream.LimitsPolicy:
+		log.Warn("the stream has removed messages beyond the consumer's position; any that matched its subjects were not read", "from", g.last.Stream+1, "to", first-1)
+	}
+	return g
+}
+
+// observe compares a delivery with the one before it, if no other node has got one in between.
+func (g *gaps) observe(msg jetstream.Msg) {
+	meta, err := msg.Metadata()
+	if err != nil || !g.dense {
+		return
+	}
+	follows := meta.Sequence.Consumer == g.last.Consumer+1
+	if follows {
+		g.skipTo(meta.Sequence.Stream)
+	}
+	if follows || meta.NumDelivered == 1 { // otherwise the highest sequence number is unknown
+		g.last = jetstream.SequencePair{Consumer: meta.Sequence.Consumer, Stream: max(g.last.Stream, meta.Sequence.Stream)}
+	}
+}
+
+func (g *gaps) skipTo(next uint64) {
+	if next > g.last.Stream+1 {
+		g.log.Error("the stream has removed messages before they were read; check its limits", "from", g.last.Stream+1, "to", next-1)
+		g.last.Stream = next - 1
+	}
+}
