@@ -38,5 +38,7 @@ var table = []Default{
 	{V02, OuterService, "subprocess", "retry_rejected", "true", nil},
 
 	// Better defaults for new files.
+	{V04, Producer, "amqp", "rabbitmq-text", "data", nil},
+	{V04, Producer, "amqp", "if-exchange-rejects", "fail", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
 }

@@ -46,6 +46,7 @@ func TestArtemis(t *testing.T) {
 			"equal ids": testEqualIDs, "no ids": testNoIDs, "eviction": testEviction, "dead letters": testDeadLetters, "subscription": testSubscription,
 			"undecodable": testUndecodable, "refusals": testRefusals, "connection test": testConnectionTest, "full": testFull, "blocked": testBlocked,
 			"large": testLarge, "all nodes": testAllNodes, "restrictions": testRestrictions, "lost requester": testLostRequester, "deleted queue": testDeletedQueue,
+			"computed queue": testComputedQueue,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -64,6 +65,14 @@ func conformanceFixture(t *testing.T, b broker, options string) (fixture compone
 	return componenttest.Fixture{
 		Options: options, Denied: strings.Replace(options, testserver.AMQPPassword, wrong, 1), Secrets: []string{testserver.AMQPPassword, wrong},
 		Outage: proxy.Outage, Stall: proxy.Stall,
+		PutHeaders: func(content []byte, headers map[string]string) error {
+			message := durable(unique("id"), string(content))
+			message.ApplicationProperties = map[string]any{}
+			for name, value := range headers {
+				message.ApplicationProperties[name] = value
+			}
+			return sender.Send(within(t), message, nil)
+		},
 		Put: func(content []byte) error {
 			message := durable(unique("id"), string(content))
 			if string(content) == "bad" {
@@ -88,6 +97,17 @@ func testProducerConformance(t *testing.T, b broker) {
 		fixture.Sample, fixture.Bad = func(n int) []byte { return fmt.Appendf(nil, " sample %d \x00 é\r\n", n) }, []byte{0xff}
 		receiver, err := b.session(t).NewReceiver(within(t), queue, &amqp.ReceiverOptions{Credit: 100, SourceCapabilities: []string{kindQueue}})
 		must(t, err)
+		fixture.Headers = func() (map[string]string, error) {
+			message, err := receiver.Receive(within(t), nil)
+			if err != nil {
+				return nil, err
+			}
+			headers := map[string]string{}
+			for name, value := range message.ApplicationProperties {
+				headers[name] = fmt.Sprint(value)
+			}
+			return headers, nil
+		}
 		var received [][]byte
 		fixture.Received = func() ([][]byte, error) {
 			for err := fixture.Put([]byte("end")); err == nil; err = nil {
@@ -104,6 +124,22 @@ func testProducerConformance(t *testing.T, b broker) {
 		}
 		return fixture
 	})
+}
+
+func testComputedQueue(t *testing.T, b broker) {
+	p := b.producer(t, "queue: '${! @to }'")
+	send := func(key, queue string) error {
+		part := keyed(key, key)
+		part.Evaluated = map[string]component.Evaluation{"queue": {Values: []any{queue}}}
+		return produce(t, p, part)
+	}
+	for queue, want := range map[string]string{"": "want a name", "a,b": "must not contain ,", "strict.missing": "create it", "drop.computed": "DROP", "forgetful.computed": "id-cache-size"} {
+		wantError(t, send("bad", queue), component.ClassContent, want)
+	}
+	eu, us := unique("eu"), unique("us")
+	must(t, errors.Join(send("1", eu), send("1", eu), send("2", us), send("3", eu)))
+	expect(t, b.consumer(t, "queue: %s", eu), "1", "3")
+	expect(t, b.consumer(t, "queue: %s", us), "2")
 }
 
 func testEqualIDs(t *testing.T, b broker) {

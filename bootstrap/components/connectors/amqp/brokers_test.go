@@ -92,11 +92,13 @@ func TestRabbitMQ(t *testing.T) {
 	var queues []string
 	for name, arguments := range map[string]string{
 		"orders": `"x-queue-type": "quorum"`, "replies": "", "events": "", "short": `"x-max-length": 1, "x-overflow": "reject-publish"`,
+		"log": `"x-queue-type": "stream"`,
 	} {
 		queues = append(queues, fmt.Sprintf(`{"name": %q, "vhost": "/", "durable": true, "auto_delete": false, "arguments": {%s}}`, name, arguments))
 	}
 	b := newBroker(testserver.StartRabbitMQ(t, "["+strings.Join(queues, ",")+"]",
-		`[{"source": "amq.topic", "vhost": "/", "destination": "events", "destination_type": "queue", "routing_key": "events.#", "arguments": {}}]`))
+		`[{"source": "amq.topic", "vhost": "/", "destination": "events", "destination_type": "queue", "routing_key": "events.#", "arguments": {}},
+		{"source": "amq.topic", "vhost": "/", "destination": "short", "destination_type": "queue", "routing_key": "short", "arguments": {}}]`))
 	testMarkedRepeats(t, b, "orders")
 
 	missing := b.build(t, component.KindProducer, "queue: missing")
@@ -115,6 +117,8 @@ func TestRabbitMQ(t *testing.T) {
 	wantError(t, produce(t, short, keyed("1", strings.Repeat("x", 17<<20))), component.ClassContent, "larger than")
 	must(t, produce(t, short, keyed("2", "fits")))
 	wantError(t, produce(t, short, keyed("3", "overflows")), component.ClassTemporary, "full")
+	wantError(t, produce(t, b.producer(t, "topic: short, if-exchange-rejects: fail"), keyed("4", "overflows")), component.ClassContent, "other queues")
+	wantError(t, b.build(t, component.KindConsumer, "queue: log").Open(within(t)), component.ClassTemporary, "it is a stream")
 
 	must(t, produce(t, b.producer(t, "topic: events.eu"), keyed("1", "one"), keyed("2", "two")))
 	b.env.AllNodes = true

@@ -27,7 +27,7 @@ const (
 // config has the options that the consumer and the producer share.
 type config struct {
 	endpoints []endpoint
-	// destination has no name in a producer that replies.
+	// destination has no name in a producer that replies, or that computes it for each part.
 	destination destination
 	tls         *tls.Config
 	timeout     time.Duration

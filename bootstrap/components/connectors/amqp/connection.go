@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -42,11 +43,13 @@ type brokerError struct {
 
 func (e brokerError) Error() string {
 	advice := map[amqp.ErrCond]string{
-		amqp.ErrCondNotFound:              "; create it on the broker, or correct the name",
-		amqp.ErrCondUnauthorizedAccess:    "; grant the permission on the broker",
-		amqp.ErrCondResourceLimitExceeded: "; the destination or the broker is full",
+		amqp.ErrCondNotFound:           "; create it on the broker, or correct the name",
+		amqp.ErrCondUnauthorizedAccess: "; grant the permission on the broker",
+	}[e.sent.Condition]
+	if isLimit(e.sent) {
+		advice = "; the destination or the broker is full"
 	}
-	return fmt.Sprintf("the broker reports %s: %.500s%s", e.sent.Condition, strings.TrimSpace(e.sent.Description), advice[e.sent.Condition])
+	return fmt.Sprintf("the broker reports %s: %.500s%s", e.sent.Condition, strings.TrimSpace(e.sent.Description), advice)
 }
 
 func (e brokerError) Unwrap() error { return e.wrapped }
@@ -62,11 +65,18 @@ func explain(err error) error {
 // attachError marks the broker's refusal of a link. An error that ends the whole connection, as at a shutdown, is no refusal.
 func attachError(err error) error {
 	sent, is := errors.AsType[*amqp.Error](err)
-	if is && sent.Condition != amqp.ErrCondConnectionForced {
+	if is && sent.Condition != amqp.ErrCondConnectionForced && !isLimit(sent) {
 		return refusedError{explain(err)}
 	}
 	return explain(err)
 }
+
+// isLimit recognizes a limit on connections, sessions or queues. RabbitMQ and Artemis report some as a missing permission or an internal error.
+func isLimit(sent *amqp.Error) bool {
+	return sent.Condition == amqp.ErrCondResourceLimitExceeded || limitText.MatchString(sent.Description)
+}
+
+var limitText = regexp.MustCompile(`(?i)\blimit\b.* reached|reached .*\blimit\b|too many `)
 
 func newContainerID() string { return "understudy-" + rand.Text() }
 
@@ -85,6 +95,9 @@ type connection struct {
 	receiver          *amqp.Receiver
 	sender            *amqp.Sender
 	removesDuplicates bool
+
+	// inspected has, as keys, the computed destinations whose settings on Artemis are suitable.
+	inspected sync.Map
 
 	closing sync.Once
 }
@@ -156,6 +169,8 @@ func dialError(err error) error {
 		return refusedError{fmt.Errorf("%w; check the host name and ca-file", err)}
 	}
 	switch text := err.Error(); {
+	case strings.Contains(text, "auth failed with code 0x2"), strings.Contains(text, "auth failed with code 0x4"): // sys and sys-temp
+		return errors.New("the broker cannot process a login at the moment")
 	case strings.Contains(text, "auth failed"):
 		return refusedError{errors.New("the broker has refused the login; check the user and the password, or the client certificate")}
 	case strings.Contains(text, "no supported auth mechanism"):

@@ -129,6 +129,9 @@ func (r *reader) connect(ctx context.Context) (*connection, error) {
 	if conn.product == artemis {
 		err = r.prepareArtemis(ctx, conn.endpoint, containerID)
 	}
+	if conn.product == rabbitMQ && r.destination.kind == kindQueue {
+		err = r.refuseStream(ctx, conn.endpoint)
+	}
 	if err == nil {
 		err = r.attach(ctx, conn)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/metadata"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -38,6 +39,9 @@ const (
 	metaUserID          = "amqp_user_id"
 	metaTimestamp       = "amqp_timestamp"
 	metaExpiration      = "amqp_expiration"
+	metaExchange        = "amqp_exchange"
+	metaRoutingKey      = "amqp_routing_key"
+	metaType            = "amqp_type"
 	// metaEscaped precedes the name of a property that would replace metadata of the component or of the engine.
 	metaEscaped = "amqp_escaped_"
 )
@@ -67,8 +71,11 @@ const (
 	annotationMessageType = "x-opt-jms-msg-type"
 	annotationReplyTo     = "x-opt-jms-reply-to"
 	annotationDestination = "x-opt-jms-dest"
-	javaObjectType        = "application/x-java-serialized-object"
-	defaultPriority       = 4
+	annotationType        = "x-basic-type"
+	// propertyOpenWireID is where Artemis keeps the JMSMessageID of an OpenWire client. It gives the message another id.
+	propertyOpenWireID = "__HDR_MESSAGE_ID"
+	javaObjectType     = "application/x-java-serialized-object"
+	defaultPriority    = 4
 )
 
 // jmsBodies has the bodies by their value of annotationMessageType.
@@ -81,6 +88,8 @@ type decoded struct {
 	fault error
 	// digest stands for all that the sender has set, and is the same for each redelivery.
 	digest string
+	// bareDigest leaves the annotations out. It is the digest before component.FormatKeys.
+	bareDigest string
 	// hasID is set if the sender has set a message id, and first if the broker states that no consumer has received the message before.
 	hasID, first bool
 }
@@ -104,8 +113,41 @@ func decode(raw []byte) decoded {
 		d.fault = component.Content(fmt.Errorf("the AMQP message cannot be decoded, so the content is its encoding: %w", err))
 		d.part.Content, d.part.Metadata[metaBody] = bare, bodyRaw
 	}
-	d.digest = digestOf(d.part)
+	d.bareDigest = digestOf(d.part)
+	if d.digest = d.bareDigest; setAnnotations(d.part, message) {
+		d.digest = digestOf(d.part)
+	}
+	if id, is := message.ApplicationProperties[propertyOpenWireID].(string); is && utf8.ValidString(id) {
+		d.part.Metadata[metaMessageID] = id
+	}
+	if d.part.Metadata[metaBody] == bodyBytes && annotation(message, annotationMessageType, jmsBodies) == bodyText && utf8.Valid(d.part.Content) {
+		d.part.Metadata[metaBody] = bodyText
+	}
 	return d
+}
+
+// annotationKeys has the metadata for the fields of AMQP 0-9-1 that RabbitMQ delivers as annotations.
+var annotationKeys = map[string]string{"x-exchange": metaExchange, "x-routing-key": metaRoutingKey, annotationType: metaType}
+
+// setAnnotations adds the annotations that are the same for each delivery, and reports whether there were any. RabbitMQ delivers all
+// headers that begin with x- as annotations.
+func setAnnotations(part *component.Message, message *amqp.Message) (added bool) {
+	for key, value := range message.Annotations {
+		name, _ := key.(string)
+		if !strings.HasPrefix(name, "x-") || strings.HasPrefix(name, "x-opt-") || name == "x-delivery-count" || name == "x-acquired-count" {
+			continue
+		}
+		name = cmp.Or(annotationKeys[name], strings.ToValidUTF8(name, "\uFFFD"))
+		if _, taken := part.Metadata[name]; taken {
+			name = metaPrefix + name
+		}
+		converted, err := types{}.toJSON(value, below(nil, name))
+		if err != nil {
+			converted = fmt.Sprintf("%q", value)
+		}
+		part.Metadata[name], added = converted, true
+	}
+	return added
 }
 
 // unmarshal decodes as many sections as it can. bare is the encoding of those that a broker may not change.
@@ -234,9 +276,7 @@ func annotation(message *amqp.Message, key string, names []string) string {
 	return ""
 }
 
-func isEngineMetadata(key string) bool {
-	return key == component.MetaMessageID || key == component.MetaTerm || key == component.MetaPossibleDuplicate
-}
+var metadataNames = metadata.Names{Escape: metaEscaped, Own: func(key string) bool { return strings.HasPrefix(key, metaPrefix) }}
 
 func setProperties(part *component.Message, message *amqp.Message) error {
 	found := types{}
@@ -251,19 +291,12 @@ func setProperties(part *component.Message, message *amqp.Message) error {
 		if err != nil {
 			return fmt.Errorf("property %w", err)
 		}
-		part.Metadata[metadataKey(name)] = converted
+		part.Metadata[metadataNames.Key(name)] = converted
 	}
 	if len(found) > 0 {
 		part.Metadata[metaPropertyTypes] = map[string]any(found)
 	}
 	return nil
-}
-
-func metadataKey(property string) string {
-	if strings.HasPrefix(property, metaPrefix) || isEngineMetadata(property) {
-		return metaEscaped + property
-	}
-	return property
 }
 
 func setBody(part *component.Message, message *amqp.Message) (err error) {

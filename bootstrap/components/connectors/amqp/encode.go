@@ -17,6 +17,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/metadata"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -114,12 +115,7 @@ func (e *encoder) messageID(part *component.Message, format component.Format) st
 	return "ID:" + hex.EncodeToString(sum[:16])
 }
 
-func (e *encoder) selects(key string) bool {
-	return slices.ContainsFunc(e.patterns, func(pattern string) bool {
-		matches, _ := path.Match(pattern, key)
-		return matches || pattern == "*"
-	})
-}
+func (e *encoder) selects(key string) bool { return metadata.Selected(e.patterns, key) }
 
 // header returns the value of a header, or "". A reply takes only the correlation from its request.
 func (e *encoder) header(part *component.Message, key string) (string, error) {
@@ -150,6 +146,9 @@ func (e *encoder) setHeaders(message *amqp.Message, part *component.Message) (re
 		if value := text(key); value != "" {
 			*field = &value
 		}
+	}
+	if value := text(metaType); value != "" {
+		message.Annotations[annotationType] = value
 	}
 	var idErr, sequenceErr, priorityErr error
 	if id := text(metaCorrelationID); id != "" {
@@ -193,9 +192,9 @@ func (e *encoder) setProperties(message *amqp.Message, part *component.Message) 
 	}
 	known := typesOf(part, metaPropertyTypes, e.propertyTypes)
 	for key, value := range part.Metadata {
-		name := strings.TrimPrefix(key, metaEscaped)
+		name, isProperty := metadataNames.Header(key)
 		reserved := slices.ContainsFunc(reservedProperties, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-		if name == "" || reserved || metadataKey(name) != key || !e.selects(key) {
+		if name == "" || reserved || !isProperty || !e.selects(key) {
 			continue
 		}
 		switch value.(type) {

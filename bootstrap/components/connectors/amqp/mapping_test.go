@@ -127,6 +127,50 @@ func TestDigests(t *testing.T) {
 	}
 }
 
+// begunHost has one message of an earlier master.
+type begunHost struct {
+	component.Standalone
+	id string
+}
+
+func (h begunHost) InFlight(id string) bool { return id == h.id }
+
+func TestRoutingKeyIsPartOfTheID(t *testing.T) {
+	event := func(key string, deliveries int64) decoded {
+		return decode(marshal(t, &amqp.Message{Value: "1001", Annotations: amqp.Annotations{"x-routing-key": key, "x-tenant": "a", "x-delivery-count": deliveries}}))
+	}
+	d := event("created", 0)
+	if d.digest == event("cancelled", 0).digest || d.digest != event("created", 1).digest || d.part.Meta(metaRoutingKey) != "created" || d.part.Meta("x-tenant") != "a" {
+		t.Errorf("wrong digest or metadata: %v", d.part.Metadata)
+	}
+	r, old := &reader{consumer: &consumer{}, ids: &identities{}}, decode(marshal(t, &amqp.Message{Value: "1001"})).digest
+	for begun, want := range map[string]string{"other": d.digest, old: old} {
+		if id, err := r.identify(component.WithHost(t.Context(), begunHost{id: begun}), d, true); err != nil || id != want {
+			t.Errorf("with %s in flight, the id is %s (%v), want %s", begun, id, err, want)
+		}
+	}
+}
+
+func TestTextReplyToOpenWire(t *testing.T) {
+	request := durable("the broker's id", "price")
+	request.ApplicationProperties = map[string]any{propertyOpenWireID: "ID:client-1"}
+	p := &producer{encoder: encoder{reply: true, body: bodyText}, textAsData: true}
+	reply, _, err := p.encoder.encode(decode(marshal(t, request)).part, component.FormatNewest)
+	must(t, err)
+	p.adaptToRabbitMQ(reply)
+	if got := decode(marshal(t, reply)).part; got.Meta(metaCorrelationID) != "ID:client-1" || got.Meta(metaBody) != bodyText || string(reply.GetData()) != "price" {
+		t.Errorf("the reply has the data %q and the metadata %v", reply.Data, got.Metadata)
+	}
+}
+
+func TestLimitsAreNoRefusals(t *testing.T) {
+	for _, sent := range []*amqp.Error{{Condition: amqp.ErrCondResourceLimitExceeded}, {Condition: amqp.ErrCondUnauthorizedAccess, Description: "connection limit (1) is reached"}} {
+		if err := dialError(sent); isRefusal(err) || strings.Contains(err.Error(), "permission") {
+			t.Errorf("%v counts as a refusal", err)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add(marshal(f, &amqp.Message{Value: simpleValues(), ApplicationProperties: simpleValues(), Properties: &amqp.MessageProperties{MessageID: "1"}}))
 	f.Add(marshal(f, &amqp.Message{Sequence: [][]any{{[]int32{1, 2}, map[any]any{int8(1): "x"}}}}))

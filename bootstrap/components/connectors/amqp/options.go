@@ -22,8 +22,6 @@ func Components() []component.Definition {
 var commonOptions = []component.Option{
 	{Name: "url", Type: component.TypeStrings, Required: true, Example: "amqp://127.0.0.1:5672",
 		Doc: "`amqp://`, or `amqps://` for TLS. The URLs of a list are tried in turn, and must lead to the same queues. A path names a virtual host of RabbitMQ."},
-	{Name: "queue", Type: component.TypeString, Doc: "The queue. Set this or `topic`."},
-	{Name: "topic", Type: component.TypeString, Doc: "The topic."},
 	{Name: "user", Type: component.TypeString, Doc: "The login, unless it is in the URL."},
 	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
 	{Name: "sasl", Type: component.TypeString, Default: saslAuto, Choices: []string{saslAuto, saslPlain, saslExternal, saslAnonymous},
@@ -39,6 +37,8 @@ var consumerSpec = component.Spec{
 	Name: "amqp", Summary: "Reads a queue or a durable subscription of an AMQP 1.0 or JMS broker.",
 	Capabilities: component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true},
 	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "queue", Type: component.TypeString, Doc: "The queue. Set this or `topic`."},
+		{Name: "topic", Type: component.TypeString, Doc: "The topic."},
 		{Name: "subscription", Type: component.TypeString, Doc: "The name of the durable subscription; required with `topic`. It is created if it is missing."},
 		{Name: "client-id", Type: component.TypeString, Doc: "The JMS client id of the subscription on ActiveMQ Classic; by default `understudy-` and its name."},
 		{Name: "selector", Type: component.TypeString, Doc: "A JMS selector, such as `region = 'EU' AND amount > 100`."},
@@ -53,6 +53,8 @@ var producerSpec = component.Spec{
 	Name: "amqp", Summary: "Sends to a queue or a topic of an AMQP 1.0 or JMS broker, and waits until the broker has accepted the message.",
 	Capabilities: component.Capabilities{RemovesDuplicates: true},
 	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "queue", Type: component.TypeTemplate, NotNull: true, Doc: "The queue, which may contain `${! ... }`. Set this or `topic`."},
+		{Name: "topic", Type: component.TypeTemplate, NotNull: true, Doc: "The topic, which may contain `${! ... }`."},
 		{Name: "reply", Type: component.TypeBool, Default: "false", Doc: "[Reply](#request-and-reply) to the consumed message, in place of `queue` or `topic`."},
 		{Name: "body", Type: component.TypeString, Default: bodyAuto, Choices: []string{bodyAuto, bodyText, bodyBytes, bodyMap, bodyObject},
 			Doc: "The [type of message](#bodies). `auto` is the type in `amqp_body`, or `bytes` without that metadata."},
@@ -68,6 +70,8 @@ var producerSpec = component.Spec{
 		{Name: "ttl", Type: component.TypeDuration, Max: "1000h", Doc: "The time after which the broker discards a message; by default never."},
 		{Name: "durable", Type: component.TypeBool, Default: "true", Doc: "With `false`, a restart of the broker loses the messages, and duplicates are marked instead of removed."},
 		{Name: "remove-duplicates", Type: component.TypeBool, Default: "true", Doc: "Rely on the duplicate detection of Artemis. With `false`, possible duplicates are marked."},
+		{Name: "rabbitmq-text", Type: component.TypeString, Default: "value", Choices: []string{"value", "data"}, Doc: "The section in which text is sent to [RabbitMQ](#rabbitmq)."},
+		{Name: "if-exchange-rejects", Type: component.TypeString, Default: "retry", Choices: []string{"retry", "fail"}, Doc: "What happens when one queue of an exchange of [RabbitMQ](#rabbitmq) is full."},
 		{Name: "timeout", Type: component.TypeDuration, Default: "30s", Min: "100ms", Doc: "The limit for sending one part, including the wait for a connection and for credit."},
 	}),
 }

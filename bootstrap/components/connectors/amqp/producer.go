@@ -19,6 +19,8 @@ import (
 const stopGrace = time.Second
 
 var (
+	errRejected = errors.New("the broker has rejected the message")
+	errDrops    = errors.New("its address-full-policy is DROP, so the broker would accept messages and discard them; set PAGE, BLOCK or FAIL")
 	errStopping = errors.New("the workflow is stopping")
 	errNoCredit = errors.New("the broker grants no credit or reads no data, as it does when the destination or its disk is full")
 )
@@ -29,6 +31,10 @@ type producer struct {
 	encoder          encoder
 	sendTimeout      time.Duration
 	removeDuplicates bool
+	// template is the name of the destination if that has expressions.
+	template string
+	// textAsData and failRejected apply to RabbitMQ.
+	textAsData, failRejected bool
 	// turn is held while a message is written to the destination's link.
 	turn chan struct{}
 
@@ -44,6 +50,10 @@ func newProducer(options *component.Config, env component.Env) (*producer, error
 	p.removeDuplicates = options.Bool("remove-duplicates") && p.encoder.durable
 	if p.encoder.reply == (p.destination.name != "") {
 		options.Errorf("queue", "set exactly one of queue, topic and reply: true")
+	}
+	p.textAsData, p.failRejected = options.String("rabbitmq-text") == "data", options.String("if-exchange-rejects") == "fail"
+	if strings.Contains(p.destination.name, "${!") {
+		p.template, p.destination.name = p.destination.name, ""
 	}
 	return p, nil
 }
@@ -82,9 +92,12 @@ func (p *producer) connect(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 	if conn.product == artemis {
-		err = p.inspectArtemis(ctx, conn)
+		conn.removesDuplicates, err = p.inspectArtemis(ctx, conn.endpoint, p.destination)
+		if err == nil && conn.removesDuplicates != p.removeDuplicates && !p.warned.Swap(true) {
+			p.log.Warn("duplicates are marked instead of removed, because the broker has id-cache-size=0 or persist-id-cache=false")
+		}
 	}
-	if err == nil && !p.encoder.reply {
+	if err == nil && p.destination.name != "" {
 		conn.sender, err = p.attach(ctx, conn, conn.session, p.destination)
 	}
 	if err != nil {
@@ -96,28 +109,26 @@ func (p *producer) connect(ctx context.Context) (*connection, error) {
 }
 
 // inspectArtemis checks the settings of the broker. If it cannot read them, it assumes the defaults.
-func (p *producer) inspectArtemis(ctx context.Context, conn *connection) error {
-	conn.removesDuplicates = p.removeDuplicates
-	err := p.manageArtemis(ctx, conn.endpoint, func(ctx context.Context, m *artemisManager) error {
-		settings, err := m.settings(ctx, p.destination)
+func (p *producer) inspectArtemis(ctx context.Context, at endpoint, to destination) (removesDuplicates bool, err error) {
+	removesDuplicates = p.removeDuplicates
+	err = p.manageArtemis(ctx, at, func(ctx context.Context, m *artemisManager) error {
+		settings, err := m.settings(ctx, to)
 		if err != nil {
 			return err
 		}
-		if settings.FullPolicy == "DROP" && p.encoder.durable && !p.encoder.reply {
-			return refusedError{errors.New("its address-full-policy is DROP, so the broker would accept messages and discard them; set PAGE, BLOCK or FAIL")}
+		if settings.FullPolicy == "DROP" && p.encoder.durable && to.name != "" {
+			return refusedError{errDrops}
 		}
 		remembers, err := m.remembersIDs(ctx, settings)
-		if err == nil && !remembers && p.removeDuplicates {
-			if conn.removesDuplicates = false; !p.warned.Swap(true) {
-				p.log.Warn("duplicates are marked instead of removed, because the broker has id-cache-size=0 or persist-id-cache=false")
-			}
+		if err == nil && !remembers {
+			removesDuplicates = false
 		}
 		return err
 	})
 	if errors.Is(err, errNoManagement) {
-		return nil
+		err = nil
 	}
-	return err
+	return removesDuplicates, err
 }
 
 // attach states the kind of destination. Without it, Artemis creates a missing address as a topic, which discards the messages.
@@ -133,11 +144,9 @@ func (p *producer) attach(ctx context.Context, conn *connection, session *amqp.S
 // Produce sends one part at a time, so that a refused part is not overtaken by later ones.
 func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
 	return component.InTurn(parts, func(part *component.Message) error {
-		to := p.destination
-		if p.encoder.reply {
-			if to = parseDestination(part.Meta(metaReplyTo), part.Meta(metaReplyToType)); to.name == "" || part.Metadata[metaReplyTo] == nil {
-				return component.Content(errors.New("cannot reply, because the message has no reply-to address in " + metaReplyTo))
-			}
+		to, err := p.destinationOf(part)
+		if err != nil {
+			return component.Content(err)
 		}
 		if err := p.produce(ctx, part, to); err != nil {
 			return fmt.Errorf("send to %s: %w", to, err)
@@ -174,15 +183,18 @@ func (p *producer) produce(ctx context.Context, part *component.Message, to dest
 		return err
 	}
 	conn.addressMessage(message, to, replyTo)
+	if conn.product == rabbitMQ {
+		p.adaptToRabbitMQ(message)
+	}
 	sender, turn := conn.sender, p.turn
-	if p.encoder.reply {
-		// Each reply has its own session, because a broker may end the whole session for one wrong address.
+	if sender == nil {
+		// Each part has its own session, because a broker may end the whole session for one wrong address.
 		session, err := conn.begin(stoppable, p.timeout)
 		if err != nil {
 			return notSent(stoppable, err)
 		}
 		defer conn.finish(ctx, session)
-		if sender, err = p.attachReply(stoppable, conn, session, to); err != nil {
+		if sender, err = p.attachForPart(stoppable, conn, session, to); err != nil {
 			return notSent(stoppable, err)
 		}
 		turn = make(chan struct{}, 1)
@@ -196,6 +208,9 @@ func (p *producer) produce(ctx context.Context, part *component.Message, to dest
 	} else {
 		err = conn.awaitOutcome(ctx, &receipt)
 	}
+	if errors.Is(err, errRejected) && conn.product == rabbitMQ && strings.HasPrefix(*message.Properties.To, "/exchanges/") {
+		return p.exchangeError(err)
+	}
 	if err == nil {
 		part.Answer = fmt.Sprintf("%s, message id %s", to, message.Properties.MessageID)
 	}
@@ -208,23 +223,6 @@ func notSent(ctx context.Context, err error) error {
 		return fmt.Errorf("%w: %w", component.ErrNotSent, err)
 	}
 	return err
-}
-
-// attachReply treats a missing or forbidden address as a fault of the request, which would otherwise block all later ones.
-func (p *producer) attachReply(ctx context.Context, conn *connection, session *amqp.Session, to destination) (*amqp.Sender, error) {
-	if conn.product == artemis && strings.HasPrefix(to.name, "activemq.") {
-		return nil, component.Content(errors.New("the reply-to address belongs to the broker itself"))
-	}
-	sender, err := p.attach(ctx, conn, session, to)
-	sent, is := errors.AsType[*amqp.Error](err)
-	_, disconnected := errors.AsType[*amqp.ConnError](err)
-	if is && !disconnected && slices.Contains([]amqp.ErrCond{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondInvalidField}, sent.Condition) {
-		return nil, component.Content(err)
-	}
-	if err != nil {
-		conn.end(err)
-	}
-	return sender, err
 }
 
 func (c *connection) begin(ctx context.Context, timeout time.Duration) (*amqp.Session, error) {
@@ -315,12 +313,12 @@ func (c *connection) awaitOutcome(ctx context.Context, receipt *amqp.SendReceipt
 
 func rejection(sent *amqp.Error) error {
 	if sent == nil {
-		return errors.New("the broker has rejected the message without a reason, as RabbitMQ does when the queue is full")
+		return fmt.Errorf("%w without a reason, as RabbitMQ does when the queue is full", errRejected)
 	}
 	aboutContent := []amqp.ErrCond{amqp.ErrCondDecodeError, amqp.ErrCondInvalidField, amqp.ErrCondMessageSizeExceeded}
 	// AMQ149005: the headers do not fit into the journal of Artemis.
 	if slices.Contains(aboutContent, sent.Condition) || strings.Contains(sent.Description, "AMQ149005") {
 		return component.Content(explain(sent))
 	}
-	return explain(sent)
+	return fmt.Errorf("%w: %w", errRejected, explain(sent))
 }

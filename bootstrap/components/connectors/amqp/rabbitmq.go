@@ -2,11 +2,14 @@ package amqp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/Azure/go-amqp"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // rabbitManager uses the HTTP-like management that RabbitMQ 4 offers over a pair of links.
@@ -31,20 +34,28 @@ func newRabbitManager(ctx context.Context, c *connection) (*rabbitManager, error
 	return &rabbitManager{requester{sender, receiver}}, nil
 }
 
-func (m *rabbitManager) waiting(ctx context.Context, queue string) (int64, error) {
+func (m *rabbitManager) describe(ctx context.Context, queue string) (map[string]any, error) {
 	response, err := m.request(ctx, &amqp.Message{Value: amqp.Null{}, Properties: &amqp.MessageProperties{
 		MessageID: "1", Subject: new("GET"), To: new(rabbitMQ.address(destination{name: queue, kind: kindQueue})), ReplyTo: new("$me"),
 	}})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if p := response.Properties; p != nil && p.Subject != nil && *p.Subject == "404" {
-		return 0, errNotFound
+		return nil, errNotFound
 	}
 	info, _ := response.Value.(map[string]any)
+	return info, nil
+}
+
+func (m *rabbitManager) waiting(ctx context.Context, queue string) (int64, error) {
+	info, err := m.describe(ctx, queue)
+	if err != nil {
+		return 0, err
+	}
 	count, err := strconv.ParseInt(fmt.Sprint(info["message_count"]), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %.300v", errNoManagement, response.Value)
+		return 0, fmt.Errorf("%w: %.300v", errNoManagement, info)
 	}
 	return count, nil
 }
@@ -55,4 +66,46 @@ func (m *rabbitManager) check(ctx context.Context, d destination) error {
 	}
 	_, err := m.waiting(ctx, d.name)
 	return err
+}
+
+// refuseStream fails if the source is a stream. It asks on a separate connection, so that a refusal does not affect the messages.
+func (c *config) refuseStream(ctx context.Context, at endpoint) error {
+	conn, err := c.dialEndpoint(ctx, at, newContainerID())
+	if err != nil {
+		return err
+	}
+	defer conn.close(ctx)
+	ctx, done := conn.bound(ctx, c.timeout)
+	defer done()
+	var info map[string]any
+	m, err := newRabbitManager(ctx, conn)
+	if err == nil {
+		info, err = m.describe(ctx, c.destination.name)
+	}
+	switch {
+	case info["type"] == "stream":
+		return refusedError{errors.New("it is a stream, which records no acknowledgements, so each restart or takeover would skip messages; " +
+			"bind a quorum queue to the same exchange, and consume from that")}
+	case errors.Is(err, errNoManagement), errors.Is(err, errNotFound):
+		return nil
+	}
+	return err
+}
+
+// adaptToRabbitMQ handles a body other than bytes, which RabbitMQ passes to readers of other protocols in its AMQP 1.0 encoding.
+func (p *producer) adaptToRabbitMQ(message *amqp.Message) {
+	if text, is := message.Value.(string); is && p.textAsData {
+		message.Value, message.Data = nil, [][]byte{[]byte(text)}
+	}
+	if message.Data == nil && !p.warned.Swap(true) {
+		p.log.Warn("readers that use AMQP 0-9-1 receive this body with extra bytes; set body: bytes, or rabbitmq-text: data for text")
+	}
+}
+
+// exchangeError explains a rejection by an exchange, which has nevertheless passed the message to its other queues.
+func (p *producer) exchangeError(err error) error {
+	if p.failRejected {
+		return component.Content(fmt.Errorf("%w; it is not retried, because the other queues of the exchange have it already", err))
+	}
+	return fmt.Errorf("%w; each retry gives the other queues of the exchange a marked copy, unless you set if-exchange-rejects: fail", err)
 }

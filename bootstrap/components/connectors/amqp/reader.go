@@ -50,10 +50,8 @@ func (r *reader) receive(ctx context.Context) (*component.Delivery, error) {
 	d := decode(rawMessage(h.received))
 	d.part.Metadata[metaPrefix+r.destination.kind] = r.destination.name
 	recognizable := r.idFrom == idFromContent || r.idFrom == idFromHeader && d.hasID
-	if h.id == "" && recognizable {
-		h.id = d.digest
-	} else if h.id == "" {
-		if h.id, err = r.ids.take(ctx, d.digest); err != nil {
+	if h.id == "" {
+		if h.id, err = r.identify(ctx, d, recognizable); err != nil {
 			r.retry(h)
 			return nil, err
 		}
@@ -64,6 +62,30 @@ func (r *reader) receive(ctx context.Context) (*component.Delivery, error) {
 		Redelivered: !d.first && (r.allNodes || !recognizable) || d.part.Metadata[propertyPossibleDuplicate] == true,
 		Settle:      func(ctx context.Context, failure error) error { return r.settle(ctx, h, failure) },
 	}, nil
+}
+
+// identify returns the id of a message. One that was begun under its bare digest keeps that id.
+func (r *reader) identify(ctx context.Context, d decoded, recognizable bool) (string, error) {
+	host := component.HostFrom(ctx)
+	if host.Format() < component.FormatKeys {
+		d.digest = d.bareDigest
+	}
+	if d.digest != d.bareDigest && !d.first && !r.allNodes {
+		if id, found := r.ids.takeAwaited(d.bareDigest); found {
+			return id, nil
+		}
+		finished, err := host.Finished(ctx, d.bareDigest)
+		if err != nil {
+			return "", err
+		}
+		if finished || host.InFlight(d.bareDigest) {
+			d.digest = d.bareDigest
+		}
+	}
+	if recognizable {
+		return d.digest, nil
+	}
+	return r.ids.take(ctx, d.digest)
 }
 
 // next waits for a message on a connection that is alive. The broker redelivers those of a lost connection.
