@@ -57,6 +57,7 @@ func StartKafka(t testing.TB, proxies int, settings ...string) *Kafka {
 		listeners, advertised, protocols = listeners+","+name+"://"+behind, advertised+","+name+"://"+k.Proxies[i].Address(), protocols+","+name+":SASL_PLAINTEXT"
 		for mechanism, module := range map[string]string{
 			"plain":         fmt.Sprintf("plain.PlainLoginModule required user_shop=%q user_guest=%[1]q", KafkaPassword),
+			"oauthbearer":   `oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="broker"`,
 			"scram-sha-256": "scram.ScramLoginModule required",
 			"scram-sha-512": "scram.ScramLoginModule required",
 		} {
@@ -68,7 +69,7 @@ func StartKafka(t testing.TB, proxies int, settings ...string) *Kafka {
 		"process.roles=broker,controller", "node.id=1", "log.dirs=" + filepath.Join(dir, "data"),
 		"controller.quorum.voters=1@" + controller, "controller.listener.names=CONTROLLER",
 		"listeners=" + k.controller + "," + listeners, "advertised.listeners=" + advertised, "listener.security.protocol.map=" + protocols,
-		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "ssl.client.auth=required",
+		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "ssl.client.auth=required",
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + keyStore, "ssl.truststore.type=PEM", "ssl.truststore.location=" + k.CertFile,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true", "super.users=User:ANONYMOUS",
 		"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",

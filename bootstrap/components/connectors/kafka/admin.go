@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,6 +28,9 @@ type topicSpec struct {
 	partitions, replicas int
 	configs              map[string]string
 }
+
+// computed reports whether the name is a template, which a producer evaluates for each part.
+func (t topicSpec) computed() bool { return strings.Contains(t.name, "${!") }
 
 // topicInfo describes a topic that exists. Its id is zero on brokers before version 2.8.
 type topicInfo struct {
@@ -94,6 +98,16 @@ func (a admin) describe(ctx context.Context, name string) (topicInfo, error) {
 		}
 	}
 	return info, nil
+}
+
+// reach checks the connection, and ensures the topic unless it is computed.
+func (a admin) reach(ctx context.Context, spec topicSpec) (err error) {
+	if spec.computed() {
+		_, err = ask[*kmsg.MetadataResponse](ctx, a.timeout, a, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	} else {
+		_, err = a.ensure(ctx, spec)
+	}
+	return err
 }
 
 // ensure describes a topic, and creates it first if that is wanted.

@@ -46,20 +46,23 @@ type connection struct {
 
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
-func checkTopicName(config *component.Config, option string) {
-	if name := config.String(option); name != "" && (!topicName.MatchString(name) || name == "." || name == "..") {
-		config.Errorf(option, "%q is not a valid name: use up to 249 letters, digits, dots, _ and -", name)
+func checkTopicName(name string) error {
+	if !topicName.MatchString(name) || name == "." || name == ".." {
+		return fmt.Errorf("%.250q is not a valid name for a topic: use up to 249 letters, digits, dots, _ and -", name)
 	}
+	return nil
 }
 
-func newConnection(config *component.Config, env component.Env) *connection {
+func newConnection(config *component.Config, env component.Env, topic string) *connection {
 	c := &connection{
 		brokers: readBrokers(config), timeout: config.Duration("connect-timeout"), refresh: config.Duration("refresh"), scope: env.Adapter,
-		topic: topicSpec{name: config.String("topic"), create: config.Bool("create-topic"), partitions: config.Int("partitions"), replicas: config.Int("replicas")},
-		log:   env.Logger.With("component", env.Path, "topic", config.String("topic")),
+		topic: topicSpec{name: topic, create: config.Bool("create-topic"), partitions: config.Int("partitions"), replicas: config.Int("replicas")},
+		log:   env.Logger.With("component", env.Path, "topic", topic),
 	}
 	c.options = c.clientOptions(config)
-	checkTopicName(config, "topic")
+	if err := checkTopicName(topic); err != nil && !c.topic.computed() {
+		config.Errorf("topic", "%v", err)
+	}
 	if config.Has("partitions") && !c.topic.create {
 		config.Errorf("partitions", "applies only to a topic that is created; set create-topic: true, or remove it")
 	}
@@ -104,6 +107,14 @@ func readBrokers(config *component.Config) (brokers []string) {
 }
 
 func readLogin(config *component.Config) sasl.Mechanism {
+	if config.String("sasl") == "oauthbearer" {
+		return readOAuth(config)
+	}
+	for _, option := range []string{"token-url", "token-file", "scopes", "sasl-extensions"} {
+		if config.Has(option) {
+			config.Errorf(option, "needs sasl: oauthbearer")
+		}
+	}
 	user, password := config.String("user"), config.String("password")
 	switch {
 	case user == "":
@@ -186,7 +197,7 @@ func (c *connection) open(ctx context.Context) (admin, error) {
 	a := admin{client: made, timeout: c.timeout}
 	soon, done := opening.Attempt(ctx, c.scope, strings.Join(c.brokers, ","), openPatience)
 	defer done()
-	if _, err = a.ensure(soon, c.topic); isRefusal(err) {
+	if err = a.reach(soon, c.topic); isRefusal(err) {
 		a.close()
 		return admin{}, c.explain(err)
 	}
@@ -202,6 +213,9 @@ func (c *connection) test(ctx context.Context, operation kmsg.ACLOperation) erro
 	}
 	defer made.close()
 	a := admin{client: made, timeout: c.timeout}
+	if c.topic.computed() {
+		return c.explain(a.reach(ctx, c.topic))
+	}
 	topic, err := a.describe(ctx, c.topic.name)
 	switch {
 	case errors.Is(err, errNoTopic) && c.topic.create:

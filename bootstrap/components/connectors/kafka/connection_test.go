@@ -1,9 +1,15 @@
 package kafka_test
 
 import (
+	"encoding/base64"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,6 +60,35 @@ func testLogins(t *testing.T, b *broker) {
 		n.producer(created, 1, options+", timeout: 1m, create-topic: true, partitions: 3").send("hello")
 		n.consumer(created, options).done("hello")
 	}
+}
+
+func testOAuth(t *testing.T, b *broker) {
+	token := func(life time.Duration) string {
+		encode := base64.RawURLEncoding.EncodeToString
+		return encode([]byte(`{"alg":"none"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"shop","exp":%d}`, time.Now().Add(life).Unix())) + "."
+	}
+	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, secret, _ := r.BasicAuth(); secret != "right" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"access_token":%q}`, token(time.Hour))
+	}))
+	t.Cleanup(endpoint.Close)
+	proxy, _ := b.proxy(t)
+	out, n, file := b.newTopic(t, 1), newNode(t, false), filepath.Join(t.TempDir(), "token")
+	login := fmt.Sprintf("brokers: '%s', sasl: oauthbearer, ", proxy.Address())
+	byFile, byEndpoint := login+fmt.Sprintf("token-file: %q", file), login+fmt.Sprintf("token-url: %q, user: shop, password: ", endpoint.URL)
+	must(t, os.WriteFile(file, []byte(token(-time.Hour)), 0o600))
+	for options, want := range map[string]string{byFile: "refused the OAuth token", byEndpoint + "wrong": "answers 401"} {
+		instance, err := n.build(producerKind, options+", topic: "+out.name)
+		must(t, err)
+		eventually(t, "the connection test says: "+want, func() bool { return strings.Contains(fmt.Sprint(component.TestConnection(within(t), instance)), want) })
+	}
+	must(t, os.WriteFile(file, []byte(token(time.Hour)+"\n"), 0o600))
+	n.producer(out, 1, byEndpoint+"right").send("hello")
+	n.consumer(out, byFile).done("hello")
 }
 
 // testRefusals: each mistake has one clear error, from the connection test and from the component at work.

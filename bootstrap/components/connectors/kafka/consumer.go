@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -27,6 +26,7 @@ type consumer struct {
 		topic   [16]byte
 		offsets map[int32]int64
 	}
+	first *firstTopics
 	links *links
 	// ready wakes Receive.
 	ready signal
@@ -80,12 +80,12 @@ func (s signal) send() {
 	}
 }
 
-func newConsumer(config *component.Config, env component.Env) (*consumer, error) {
+func newConsumer(config *component.Config, env component.Env, topic string, ready signal, first *firstTopics) *consumer {
 	c := &consumer{
-		connection: newConnection(config, env), group: config.String("group"), allNodes: env.AllNodes,
+		connection: newConnection(config, env, topic), group: config.String("group"), allNodes: env.AllNodes,
 		ordered: config.String("order") == "partition", skipRemoved: config.String("if-removed") == "skip",
 		retryDelay: config.Duration("retry-delay"), sessionTimeout: config.Duration("session-timeout"),
-		startsAtEnd: config.String("start") == "latest", links: linksOf(env), ready: newSignal(),
+		startsAtEnd: config.String("start") == "latest", links: linksOf(env), ready: ready, first: first,
 	}
 	if len(c.group) > 255 {
 		config.Errorf("group", "is longer than 255 bytes")
@@ -93,10 +93,13 @@ func newConsumer(config *component.Config, env component.Env) (*consumer, error)
 	if config.Has("replicas") && !c.topic.create {
 		config.Errorf("replicas", "applies only to a topic that is created; set create-topic: true, or remove it")
 	}
-	return c, nil
+	if c.topic.computed() {
+		config.Errorf("topic", "a consumer does not evaluate ${! }; write a list of topics")
+	}
+	return c
 }
 
-// Open implements component.Consumer.
+// Open begins to read.
 func (c *consumer) Open(ctx context.Context) error {
 	a, err := c.open(ctx)
 	if err != nil {
@@ -129,55 +132,32 @@ func (c *consumer) runSessions(ctx context.Context, a admin, hurry <-chan struct
 	}
 }
 
-// Close implements component.Consumer. It commits the progress, and leaves the group.
-func (c *consumer) Close(ctx context.Context) error {
+// stop commits the progress, and leaves the group.
+func (c *consumer) stop(ctx context.Context) {
 	c.mu.Lock()
 	r := c.running
 	c.running = nil
 	c.mu.Unlock()
 	r.close(ctx)
-	return nil
 }
 
-// TestConnection implements component.ConnectionTester.
-func (c *consumer) TestConnection(ctx context.Context) error {
-	return c.test(ctx, kmsg.ACLOperationRead)
-}
-
-// Receive implements component.Consumer.
-func (c *consumer) Receive(ctx context.Context) (*component.Delivery, error) {
-	for ctx.Err() == nil {
-		delivery, due, err := c.next()
-		if delivery != nil || err != nil {
-			return delivery, err
-		}
-		select {
-		case <-c.ready:
-		case <-due:
-		case <-ctx.Done():
-		}
-	}
-	return nil, ctx.Err()
-}
-
-// next returns a delivery, from each partition in turn. If there is none, due fires when a returned record may be delivered again.
-func (c *consumer) next() (delivery *component.Delivery, due <-chan time.Time, err error) {
+// next returns a delivery, from each partition in turn. If there is none, soonest is the time until a returned record is due, or 0.
+func (c *consumer) next() (delivery *component.Delivery, soonest time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s, now := c.current, time.Now()
 	if c.running == nil {
-		return nil, nil, errNotOpen
+		return nil, 0, errNotOpen
 	}
 	if s == nil {
-		return nil, nil, nil
+		return nil, 0, nil
 	}
-	var soonest time.Duration
 	for range s.owned {
 		s.turn = (s.turn + 1) % len(s.owned)
 		p := s.owned[s.turn]
 		if r, again := p.take(now, c.ordered); r != nil {
 			s.adjust(p)
-			return c.deliver(s, p, r, again), nil, nil
+			return c.deliver(s, p, r, again), 0, nil
 		}
 		for _, r := range p.returned {
 			if left := r.due.Sub(now); left > 0 && (soonest == 0 || left < soonest) {
@@ -185,10 +165,7 @@ func (c *consumer) next() (delivery *component.Delivery, due <-chan time.Time, e
 			}
 		}
 	}
-	if soonest > 0 {
-		due = time.After(soonest)
-	}
-	return nil, due, nil
+	return nil, soonest, nil
 }
 
 func (c *consumer) deliver(s *session, p *partition, r *kgo.Record, again bool) *component.Delivery {
@@ -218,7 +195,7 @@ func (c *consumer) deliver(s *session, p *partition, r *kgo.Record, again bool) 
 	return &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again && c.allNodes, Settle: settle}
 }
 
-// Backlog implements component.Backlogger. It counts offsets as Kafka's lag does. It includes the partitions of other nodes, because the
+// Backlog counts offsets as Kafka's lag does. It includes the partitions of other nodes, because the
 // cluster's backlog is the highest that a node reports.
 func (c *consumer) Backlog() (backlog component.Backlog, measured bool) {
 	c.mu.Lock()

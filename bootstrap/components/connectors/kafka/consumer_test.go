@@ -170,3 +170,29 @@ func testLargeBacklog(t *testing.T, b *broker) {
 	c.done(large[1:]...)
 	in.awaitCommits(600, 1)
 }
+
+func testSeveralTopics(t *testing.T, b *broker) {
+	for _, allNodes := range []bool{false, true} {
+		eu, us := b.newTopic(t, 1), b.newTopic(t, 1)
+		n := newNode(t, allNodes)
+		for round := range 2 {
+			both, _ := n.open(consumerKind, fmt.Sprintf("%s, topic: [%s, %s], group: %[2]s", eu.direct(), eu.name, us.name)).(component.Consumer)
+			c := reader{both, t}
+			for _, in := range []*topic{eu, us} {
+				in.put(0, fmt.Sprint(in.name, "/", round))
+				c.done(fmt.Sprint(in.name, "/", round))
+			}
+			c.close()
+		}
+	}
+}
+
+func testReplacedWhileStopped(t *testing.T, b *broker) {
+	in, n := b.newTopic(t, 1), newNode(t, false)
+	c := n.consumer(in, in.direct()+", start: latest")
+	in.awaitCommits(0)
+	c.close()
+	in.replace()
+	in.put(0, "new")
+	n.consumer(in, in.direct()+", start: latest").done("new")
+}

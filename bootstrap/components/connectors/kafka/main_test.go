@@ -29,7 +29,7 @@ const patience = time.Minute
 
 // TestBroker runs all tests that need a broker, because one takes seconds to start.
 func TestBroker(t *testing.T) {
-	server := testserver.StartKafka(t, 8, "log.cleaner.backoff.ms=200")
+	server := testserver.StartKafka(t, 8, "log.cleaner.backoff.ms=200", "transaction.partition.verification.enable=false")
 	b := &broker{Kafka: server, proxies: make(chan *testserver.Proxy, len(server.Proxies))}
 	for _, proxy := range server.Proxies {
 		b.proxies <- proxy
@@ -63,6 +63,9 @@ func TestBroker(t *testing.T) {
 
 		"marks on all nodes": testMarksOnAllNodes, "transactional crash": testTransactionalCrash, "transactional lost answer": testTransactionalLostAnswer,
 		"backlog on all nodes": testBacklogOnAllNodes,
+
+		"several topics": testSeveralTopics, "computed topic": testComputedTopic, "replaced while stopped": testReplacedWhileStopped,
+		"OAuth": testOAuth, "lost end markers": testLostEndMarkers,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -98,6 +101,25 @@ func (b *broker) fixture(t *testing.T, kind component.Kind) componenttest.Fixtur
 		Outage: proxy.Outage, Stall: proxy.DropAnswers,
 		Put: func(content []byte) error {
 			return topic.client.ProduceSync(t.Context(), &kgo.Record{Value: content, Partition: int32(len(content) % 2)}).FirstErr()
+		},
+		PutHeaders: func(content []byte, headers map[string]string) error {
+			r := &kgo.Record{Value: content}
+			for name, value := range headers {
+				r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+			}
+			return topic.client.ProduceSync(t.Context(), r).FirstErr()
+		},
+		Headers: func() (map[string]string, error) {
+			headers := map[string]string{}
+			for _, h := range topic.read()[0].Headers {
+				headers[h.Key] = string(h.Value)
+			}
+			return headers, nil
+		},
+		Expire: func() error {
+			all := []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0, Offset: -1}, {Partition: 1, Offset: -1}}
+			_, err := topic.client.Request(t.Context(), &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic.name, Partitions: all}}, TimeoutMillis: 60_000})
+			return err
 		},
 		Received: func() (contents [][]byte, _ error) {
 			for _, r := range topic.read() {
@@ -267,9 +289,23 @@ func (p *topic) direct() string { return "brokers: '" + p.broker.Address + "'" }
 
 // node builds components as one node does.
 type node struct {
-	t   *testing.T
-	env component.Env
-	log logBuffer
+	t    *testing.T
+	env  component.Env
+	log  logBuffer
+	host stateHost
+}
+
+// stateHost keeps the state of a consumer, as the mirror does.
+type stateHost struct {
+	component.Standalone
+	state string
+}
+
+func (h *stateHost) LoadState(context.Context) (string, error) { return h.state, nil }
+
+func (h *stateHost) SaveState(_ context.Context, state string) error {
+	h.state = state
+	return nil
 }
 
 func newNode(t *testing.T, allNodes bool) *node {
@@ -299,7 +335,7 @@ func (n *node) open(kind int, options string) component.Component {
 	n.t.Helper()
 	instance, err := n.build(kind, options)
 	must(n.t, err)
-	must(n.t, instance.Open(within(n.t)))
+	must(n.t, instance.Open(component.WithHost(within(n.t), &n.host)))
 	n.t.Cleanup(func() { must(n.t, instance.Close(context.WithoutCancel(n.t.Context()))) })
 	return instance
 }

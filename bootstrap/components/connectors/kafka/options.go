@@ -3,12 +3,13 @@
 //
 //	connection.go, admin.go     options of a connection, and the requests about topics and offsets
 //	record.go                   records as messages, and parts as records
-//	consumer.go                 the component; it runs one session after another
+//	subscription.go             the component; it has a consumer for each topic
+//	consumer.go                 one topic; it runs one session after another
 //	session.go, assignment.go   one client: fetching, and gaining and losing partitions
 //	partition.go, commit.go     the fetched records of a partition, and the commits of its progress
 //	producer.go                 the component; it gathers concurrent calls
 //	writer.go, transaction.go   what goes into a transaction, and the transaction itself
-//	statetopic.go               reading the markers
+//	statetopic.go, hanging.go   reading the markers, and ending a transaction that blocks them
 //	link.go                     on all nodes: the consumer's progress in the producer's transaction
 package kafka
 
@@ -20,18 +21,21 @@ import (
 
 // Components returns the definitions of the consumer and the producer.
 func Components() []component.Definition {
-	return []component.Definition{component.DefineConsumer(consumerSpec, newConsumer), component.DefineProducer(producerSpec, newProducer)}
+	return []component.Definition{component.DefineConsumer(consumerSpec, newSubscription), component.DefineProducer(producerSpec, newProducer)}
 }
 
 var commonOptions = []component.Option{
 	{Name: "brokers", Type: component.TypeStrings, Required: true, Example: "127.0.0.1:9092", Doc: "`host:port` of some brokers; a list, or several with commas."},
-	{Name: "topic", Type: component.TypeString, Required: true, Example: "orders", Doc: "The topic. It must exist, unless `create-topic` is set."},
 	{Name: "create-topic", Type: component.TypeBool, Default: "false", Doc: "Create the topic if it is missing."},
 	{Name: "partitions", Type: component.TypeInt, Min: "1", Max: "10000", Doc: "The partitions of a created topic; by default the broker's `num.partitions`."},
 	{Name: "replicas", Type: component.TypeInt, Min: "1", Max: "100", Doc: "The replicas of a created topic; by default the broker's `default.replication.factor`."},
 	{Name: "user", Type: component.TypeString, Doc: "A SASL login by name and `password`."},
 	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
-	{Name: "sasl", Type: component.TypeString, Default: "scram-sha-512", Choices: []string{"plain", "scram-sha-256", "scram-sha-512"}, Doc: "The mechanism of the login."},
+	{Name: "sasl", Type: component.TypeString, Default: "scram-sha-512", Choices: []string{"plain", "scram-sha-256", "scram-sha-512", "oauthbearer"}, Doc: "The mechanism of the login."},
+	{Name: "token-url", Type: component.TypeString, Doc: "For `oauthbearer`: the OAuth 2 token endpoint. `user` and `password` are the client's id and secret. It is trusted by the system's authorities or `ca-file`."},
+	{Name: "scopes", Type: component.TypeStrings, Doc: "The scopes that are requested from `token-url`."},
+	{Name: "token-file", Type: component.TypeString, Doc: "In place of `token-url`: a file with a token that another program renews. It is read for each login."},
+	{Name: "sasl-extensions", Type: component.TypeMap, Doc: "Extensions of `oauthbearer`, such as `{logicalCluster: lkc-1}`."},
 	{Name: "tls", Type: component.TypeBool, Default: "false", Doc: "Connect with TLS. `ca-file` and `cert-file` imply it."},
 	{Name: "ca-file", Type: component.TypeFile, Doc: "Certificate authorities in place of the system's."},
 	{Name: "cert-file", Type: component.TypeFile, Doc: "The client certificate."},
@@ -46,6 +50,7 @@ var consumerSpec = component.Spec{
 	Capabilities: component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true},
 	QualifiedIDs: true,
 	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "topic", Type: component.TypeStrings, Required: true, Example: "orders", Doc: "The topic, or a list. Each must exist, unless `create-topic` is set."},
 		{Name: "group", Type: component.TypeString, Required: true, Example: "orders", Doc: "The consumer group. Give each workflow its own."},
 		{Name: "start", Type: component.TypeString, Default: "earliest", Choices: []string{"earliest", "latest"},
 			Doc: "Where a group begins that has no offsets for the topic. A partition that is added later is always read from its beginning."},
@@ -64,12 +69,14 @@ var producerSpec = component.Spec{
 	Name: "kafka", Summary: "Writes to a Kafka topic in transactions, each record once.",
 	Capabilities: component.Capabilities{RemovesDuplicates: true, Fences: true},
 	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "topic", Type: component.TypeTemplate, NotNull: true, Required: true, Example: "orders", Doc: "The topic, which may contain `${! ... }`. It must exist, unless `create-topic` is set."},
 		{Name: "key", Type: component.TypeTemplate, NotNull: true, Doc: "The key of the record, which may contain `${! ... }`; by default the metadata `kafka_key`, or none."},
-		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. Names that begin with `kafka_` or `Understudy-` never do."},
+		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. The consumer's own metadata, and names that begin with `Understudy-`, never do."},
 		{Name: "compression", Type: component.TypeString, Default: "none", Choices: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Doc: "The compression of record batches."},
 		{Name: "transactional-id", Type: component.TypeString, Doc: "The transactional id, which is also the name of the state topic; by default `understudy.`, the path of the " +
 			"component and a digest. No other producer may use it."},
 		{Name: "duplicate-window", Type: component.TypeInt, Default: "100000", Min: "1000", Max: "1000000", Doc: "How many of the latest records are recognised if they are repeated."},
+		{Name: "if-hanging", Type: component.TypeString, Default: "stop", Choices: []string{"stop", "repeat"}, Doc: "What happens to a [hanging transaction](#hanging-transactions) whose outcome is unknown."},
 		{Name: "linger", Type: component.TypeDuration, Default: "3ms", Max: "1s", Doc: "How long a transaction waits for the messages of other workers."},
 		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "1s", Max: "15m", Doc: "The limit for one produce, and the time after which the broker aborts " +
 			"the transaction of a crashed node."},

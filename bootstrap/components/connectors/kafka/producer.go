@@ -28,8 +28,8 @@ import (
 // in a common transaction.
 type producer struct {
 	*connection
-	format   recordFormat
-	allNodes bool
+	format                  recordFormat
+	allNodes, repeatHanging bool
 	// name is the same on all nodes, and transactionalID is that of this node.
 	name, transactionalID  string
 	compression            string
@@ -87,8 +87,8 @@ var notInTopicName = regexp.MustCompile(`[^a-zA-Z0-9_-]`)
 
 func newProducer(config *component.Config, env component.Env) (*producer, error) {
 	p := &producer{
-		connection: newConnection(config, env), allNodes: env.AllNodes,
-		format:      recordFormat{topic: config.String("topic"), hasKey: config.String("key") != "", patterns: config.Strings("metadata")},
+		connection: newConnection(config, env, config.String("topic")), allNodes: env.AllNodes, repeatHanging: config.String("if-hanging") == "repeat",
+		format:      recordFormat{hasKey: config.String("key") != "", patterns: config.Strings("metadata")},
 		compression: config.String("compression"), window: config.Int("duplicate-window"),
 		linger: config.Duration("linger"), produceTimeout: config.Duration("timeout"), links: linksOf(env), queued: newSignal(),
 	}
@@ -97,14 +97,19 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 			config.Errorf("metadata", "%q is not a valid pattern", pattern)
 		}
 	}
-	checkTopicName(config, "transactional-id")
 	p.name = fmt.Sprintf("understudy.%.200s.%s", notInTopicName.ReplaceAllString(env.Path, "."), digest(env.Path, p.topic.name))
 	if p.transactionalID = cmp.Or(config.String("transactional-id"), p.name); p.transactionalID == p.topic.name {
 		config.Errorf("transactional-id", "is the name of the state topic, so it must differ from topic")
 	}
+	if err := checkTopicName(p.transactionalID); err != nil {
+		config.Errorf("transactional-id", "%v", err)
+	}
+	p.format.topic, p.format.stateTopic = p.topic, p.transactionalID
 	if p.allNodes {
-		if config.Has("duplicate-window") {
-			config.Errorf("duplicate-window", "needs a single master; remove it from a workflow with nodes: all")
+		for _, option := range []string{"duplicate-window", "if-hanging"} {
+			if config.Has(option) {
+				config.Errorf(option, "needs a single master; remove it from a workflow with nodes: all")
+			}
 		}
 		// Nodes that fail both look-ups share an id. They then abort each other's transactions, which is slow but safe.
 		host, _ := os.Hostname()
@@ -260,7 +265,7 @@ func (w *writer) run(ctx context.Context) {
 			wait.Sleep(ctx, w.linger)
 			w.serve(ctx)
 		case <-time.After(idle):
-			if _, err := w.admin.ensure(ctx, w.topic); ctx.Err() == nil {
+			if err := w.admin.reach(ctx, w.topic); ctx.Err() == nil {
 				w.report(err)
 			}
 		case <-ctx.Done():

@@ -2,8 +2,10 @@ package kafka_test
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"sync"
@@ -14,8 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/ledger"
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -207,6 +211,66 @@ func testHangingTransaction(t *testing.T, b *broker) {
 		return strings.Contains(fmt.Sprint(s.Produce(within(t), s.parts("x"))), "the transaction at offset 0 has not ended")
 	})
 	out.expect()
+}
+
+// putUnannounced writes a record of a transaction without informing the coordinator, which therefore writes no end marker there.
+func (p *topic) putUnannounced(id int64, epoch int16, key, value []byte) {
+	record, now := kmsg.Record{Key: key, Value: value}, time.Now().UnixMilli()
+	record.Length = int32(len(record.AppendTo(nil)) - 1)
+	const transactional = 0x10
+	batch := (&kmsg.RecordBatch{
+		Magic: 2, Attributes: transactional, FirstTimestamp: now, MaxTimestamp: now, ProducerID: id, ProducerEpoch: epoch, NumRecords: 1, Records: record.AppendTo(nil),
+	}).AppendTo(nil)
+	binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
+	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
+	response, err := (&kmsg.ProduceRequest{TransactionID: new("any"), Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: p.name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+	}}).RequestWith(within(p.t), p.newClient(kgo.MaxVersions(kversion.V3_7_0())))
+	must(p.t, err)
+	must(p.t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+}
+
+func testLostEndMarkers(t *testing.T, b *broker) {
+	scratch := b.newTopic(t, 1)
+	for outcome, want := range map[string][]string{"commit": {"hanging", "next"}, "abort": {"order", "next"}, "unknown": {"hanging", "order", "next"}} {
+		out, state := b.newTopic(t, 1), b.newTopic(t, 1, "cleanup.policy", "compact")
+		old := scratch.newClient(kgo.TransactionalID(state.name))
+		eventually(t, "a transaction begins", func() bool { return old.BeginTransaction() == nil })
+		must(t, old.ProduceSync(within(t), kgo.StringRecord("x")).FirstErr())
+		id, epoch, err := old.ProducerID(within(t))
+		must(t, err)
+		key, value := ledger.Marker{Written: []ledger.Key{ledger.KeyOf(out.name, "order")}}.Encode()
+		state.putUnannounced(id, epoch, key, value)
+		out.putUnannounced(id, epoch, nil, []byte("hanging"))
+		must(t, old.EndTransaction(within(t), outcome != "abort"))
+
+		options := out.direct() + ", transactional-id: " + state.name
+		if outcome == "unknown" {
+			_, _, err := scratch.newClient(kgo.TransactionalID(state.name)).ProducerID(within(t))
+			must(t, err)
+			s := newNode(t, false).producer(out, 1, options)
+			eventually(t, "the error names the remedy", func() bool { return strings.Contains(fmt.Sprint(s.Produce(within(t), s.parts("order"))), "if-hanging") })
+			options += ", if-hanging: repeat"
+		}
+		newNode(t, false).producer(out, 1, options).send("order", "next")
+		out.expect(want...)
+	}
+}
+
+func testComputedTopic(t *testing.T, b *broker) {
+	eu, us := b.newTopic(t, 1), b.newTopic(t, 1)
+	for term := range uint64(2) { // the second master repeats the message
+		s := newNode(t, false).producer(&topic{name: "'${! @to }'"}, term+1, eu.direct())
+		parts := s.parts(eu.name, "missing", "not valid", us.name)
+		for _, part := range parts {
+			part.Evaluated = map[string]component.Evaluation{"topic": {Values: []any{string(part.Content)}}}
+		}
+		if refused, is := errors.AsType[*component.PartErrors](s.try(parts...)); !is || len(refused.Failed) != 2 || !component.IsContent(refused) {
+			t.Fatalf("the result is %v, want two content failures", refused)
+		}
+	}
+	eu.expect(eu.name)
+	us.expect(us.name)
 }
 
 func testQuota(t *testing.T, b *broker) {

@@ -4,14 +4,13 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/metadata"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -20,6 +19,10 @@ const (
 	metaKey       = "kafka_key"
 	metaTombstone = "kafka_tombstone"
 )
+
+var names = metadata.Names{Escape: "kafka_escaped_", Own: func(key string) bool {
+	return slices.Contains([]string{metaKey, metaTombstone, "kafka_topic", "kafka_partition", "kafka_offset", "kafka_timestamp"}, key)
+}}
 
 // messageID returns the same id on every node. The digest makes it differ for a record that has the same offset in a topic that was
 // created again, or in a log that was truncated. It contains neither "!" nor "#".
@@ -30,22 +33,17 @@ func messageID(group string, topic topicInfo, r *kgo.Record) string {
 
 func messageOf(r *kgo.Record) *component.Message {
 	m := component.NewMessage(r.Value)
+	headers := map[string][]any{}
 	for _, header := range r.Headers {
-		name, value := strings.ToValidUTF8(header.Key, "\uFFFD"), valueOf(header.Value)
-		before, repeated := m.Metadata[name]
-		if list, isList := before.([]any); isList {
-			list = append(list, value)
-			value = list
-		} else if repeated {
-			value = []any{before, value}
-		}
-		m.Metadata[name] = value
+		name := strings.ToValidUTF8(header.Key, "\uFFFD")
+		headers[name] = append(headers[name], metadata.Value(header.Value))
 	}
+	names.Set(m, headers)
 	// Headers must not pass for the properties of the record.
 	delete(m.Metadata, metaKey)
 	delete(m.Metadata, metaTombstone)
 	if r.Key != nil {
-		m.Metadata[metaKey] = valueOf(r.Key)
+		m.Metadata[metaKey] = metadata.Value(r.Key)
 	}
 	if r.Value == nil {
 		m.Content, m.Metadata[metaTombstone] = []byte{}, true
@@ -55,36 +53,23 @@ func messageOf(r *kgo.Record) *component.Message {
 	return m
 }
 
-// valueOf returns text if the bytes are text.
-func valueOf(data []byte) any {
-	switch {
-	case data == nil:
-		return nil
-	case utf8.Valid(data):
-		return string(data)
-	}
-	return data
-}
-
-// bytesOf is the inverse of valueOf. Other values become text, as in a template.
-func bytesOf(value any) []byte {
-	if value == nil {
-		return nil
-	}
-	holder := component.Message{Metadata: map[string]any{"": value}}
-	return append([]byte{}, holder.Meta("")...)
-}
-
 // recordFormat makes records of parts.
 type recordFormat struct {
-	topic string
+	topic      topicSpec
+	stateTopic string
 	// hasKey is set if the option key is.
 	hasKey   bool
 	patterns []string
 }
 
 func (f recordFormat) record(part *component.Message) (kgo.Record, error) {
-	r := kgo.Record{Topic: f.topic, Key: bytesOf(part.Metadata[metaKey]), Value: part.Content, Headers: f.headers(part)}
+	r := kgo.Record{Topic: f.topic.name, Key: metadata.Bytes(part.Metadata[metaKey]), Value: part.Content, Headers: f.headers(part)}
+	if f.topic.computed() {
+		var err error
+		if r.Topic, err = f.topicOf(part); err != nil {
+			return r, component.Content(err)
+		}
+	}
 	if f.hasKey {
 		key, err := part.Text("key")
 		if err != nil {
@@ -100,17 +85,29 @@ func (f recordFormat) record(part *component.Message) (kgo.Record, error) {
 	return r, nil
 }
 
+func (f recordFormat) topicOf(part *component.Message) (string, error) {
+	name, err := part.Text("topic")
+	if err != nil {
+		return "", err
+	}
+	if name == f.stateTopic || strings.HasPrefix(name, "understudy.") || strings.HasPrefix(name, "__") {
+		return "", fmt.Errorf("the topic %.250q is reserved for the state of Kafka or of a producer", name)
+	}
+	return name, checkTopicName(name)
+}
+
 func (f recordFormat) headers(part *component.Message) (headers []kgo.RecordHeader) {
 	add := func(name string, value any) {
-		headers = append(headers, kgo.RecordHeader{Key: name, Value: bytesOf(value)})
+		headers = append(headers, kgo.RecordHeader{Key: name, Value: metadata.Bytes(value)})
 	}
-	for _, name := range slices.Sorted(maps.Keys(part.Metadata)) {
-		if !f.forwards(name) {
+	for _, key := range slices.Sorted(maps.Keys(part.Metadata)) {
+		name, isHeader := names.Header(key)
+		if !isHeader || strings.HasPrefix(strings.ToLower(name), "understudy-") || !metadata.Selected(f.patterns, key) {
 			continue
 		}
-		values, isList := part.Metadata[name].([]any)
+		values, isList := part.Metadata[key].([]any)
 		if !isList {
-			add(name, part.Metadata[name])
+			add(name, part.Metadata[key])
 		}
 		for _, value := range values {
 			add(name, value)
@@ -125,17 +122,6 @@ func (f recordFormat) headers(part *component.Message) (headers []kgo.RecordHead
 		add("Understudy-Possible-Duplicate", "true")
 	}
 	return headers
-}
-
-func (f recordFormat) forwards(name string) bool {
-	if name == component.MetaMessageID || name == component.MetaTerm || name == component.MetaPossibleDuplicate ||
-		strings.HasPrefix(name, "kafka_") || strings.HasPrefix(strings.ToLower(name), "understudy-") {
-		return false
-	}
-	return slices.ContainsFunc(f.patterns, func(pattern string) bool {
-		matches, _ := path.Match(pattern, name) // the constructor has checked the pattern
-		return matches || pattern == "*"
-	})
 }
 
 // sizeOf returns the size of a record without its framing.

@@ -100,8 +100,12 @@ func (s *session) connect(ctx context.Context) (err error) {
 		return err
 	}
 	if s.startsAtEnd {
+		replaced, err := s.first.replaced(ctx, s.host, s.group, s.topic)
+		if err != nil {
+			return err
+		}
 		commits, err := s.admin.committed(ctx, s.group, s.topic, s.topic.partitions())
-		if err == nil && len(commits) == 0 {
+		if err == nil && len(commits) == 0 && !replaced {
 			s.starts.topic = s.topic.id
 			s.starts.offsets, err = s.admin.offsets(ctx, s.topic, stableEnd)
 		}

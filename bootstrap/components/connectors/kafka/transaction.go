@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +26,14 @@ var (
 type transactor struct {
 	client *client
 	id     string
-	topic  string
+	// limits has the topicLimits of each topic, from before its first record. The client reads them from its own goroutines.
+	limits sync.Map
+}
+
+func (t *transactor) limitsOf(topic string) (topicLimits, bool) {
+	stored, _ := t.limits.Load(topic)
+	limits, known := stored.(topicLimits)
+	return limits, known
 }
 
 type producerID struct {
@@ -37,14 +45,15 @@ var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-func (p *producer) newTransactor(ctx context.Context, limits topicLimits) (*transactor, error) {
+func (p *producer) newTransactor(ctx context.Context) (*transactor, error) {
+	t := &transactor{id: p.transactionalID}
 	made, err := p.newClient(ctx,
 		kgo.TransactionalID(p.transactionalID), kgo.TransactionTimeout(p.produceTimeout), kgo.ConcurrentTransactionsBackoff(busyPause),
 		kgo.ProducerBatchCompression(codecs[p.compression]), kgo.RecordRetries(6), kgo.WithHooks(p),
 		// Records with a key go where the Java client puts them: murmur2 of the key, modulo the partitions.
 		kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)),
 		kgo.ProducerBatchMaxBytesFn(func(topic string) int32 {
-			if topic == p.topic.name {
+			if limits, known := t.limitsOf(topic); known {
 				return int32(max(limits.maxBytes, 512))
 			}
 			return defaultMaxBytes
@@ -53,7 +62,7 @@ func (p *producer) newTransactor(ctx context.Context, limits topicLimits) (*tran
 	if err != nil {
 		return nil, err
 	}
-	t := &transactor{client: made, id: p.transactionalID, topic: p.topic.name}
+	t.client = made
 	defer context.AfterFunc(ctx, made.close)()
 	if _, err := t.producerID(ctx); err != nil {
 		made.close()
@@ -101,7 +110,7 @@ func (t *transactor) fill(ctx context.Context, records []*kgo.Record, offsets *o
 	}
 	// The broker would commit a transaction in which some records have failed.
 	for _, result := range t.client.ProduceSync(ctx, records...) {
-		if result.Record.Topic == t.topic && refusesContent(result.Err) {
+		if result.Record.Topic != t.id && refusesContent(result.Err) {
 			return fmt.Errorf("%w: %w", errRefusedRecord, result.Err)
 		}
 		if result.Err != nil {

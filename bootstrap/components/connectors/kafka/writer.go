@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/ledger"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -50,7 +53,6 @@ type writer struct {
 	// The following are set together, and discarded after any failure. On all nodes there is no ledger.
 	transactor *transactor
 	ledger     *ledger.Ledger
-	limits     topicLimits
 	cluster    string
 	// warned is set once a warning has been logged that a source is in another cluster.
 	warned bool
@@ -65,19 +67,15 @@ func (w *writer) disconnect() {
 
 // connect takes the transactional id. A master reads the markers before that, so that an old master does not displace the new one, and
 // again afterwards, when no other transaction can be committed any more.
-func (w *writer) connect(ctx context.Context, term component.Term) error {
+func (w *writer) connect(ctx context.Context, term component.Term) (err error) {
 	// This may outlast the calls that wait. If it ended with them, a slow broker would make it begin again for ever.
 	ctx, cancel := context.WithTimeout(ctx, connectRequests*w.timeout)
 	defer cancel()
-	topic, err := w.admin.ensure(ctx, w.topic)
-	if err != nil {
+	if err := w.admin.reach(ctx, w.topic); err != nil {
 		return err
 	}
-	if w.limits, err = w.readLimits(ctx); err != nil {
-		return err
-	}
-	if w.cluster = topic.cluster; w.allNodes {
-		w.transactor, err = w.newTransactor(ctx, w.limits)
+	if w.allNodes {
+		w.transactor, err = w.newTransactor(ctx)
 		return err
 	}
 	state, err := openStateTopic(ctx, w.admin, w.transactionalID, w.topic.replicas, ledgerLimits(w.window))
@@ -94,7 +92,10 @@ func (w *writer) connect(ctx context.Context, term component.Term) error {
 	if err := w.host.Leads(); err != nil {
 		return err
 	}
-	if w.transactor, err = w.newTransactor(ctx, w.limits); err != nil {
+	if err := w.endHanging(ctx, state.topic); err != nil {
+		return err
+	}
+	if w.transactor, err = w.newTransactor(ctx); err != nil {
 		return err
 	}
 	if w.ledger, err = state.replay(ctx, logEnd); err != nil {
@@ -104,8 +105,17 @@ func (w *writer) connect(ctx context.Context, term component.Term) error {
 	return nil
 }
 
-func (w *writer) readLimits(ctx context.Context) (topicLimits, error) {
-	configs, err := w.admin.configs(ctx, w.topic.name, "max.message.bytes", "cleanup.policy")
+func (w *writer) readLimits(ctx context.Context, name string) (topicLimits, error) {
+	spec := w.topic
+	spec.name = name
+	topic, err := w.admin.ensure(ctx, spec)
+	if err != nil {
+		return topicLimits{}, err
+	}
+	if w.cluster = topic.cluster; w.topic.computed() && !topic.allows(kmsg.ACLOperationWrite) {
+		return topicLimits{}, fmt.Errorf("topic %s: %w", name, kerr.TopicAuthorizationFailed)
+	}
+	configs, err := w.admin.configs(ctx, name, "max.message.bytes", "cleanup.policy")
 	limits := topicLimits{maxBytes: defaultMaxBytes, compacted: strings.Contains(configs["cleanup.policy"], "compact")}
 	if size, unknown := strconv.Atoi(configs["max.message.bytes"]); unknown == nil {
 		limits.maxBytes = min(size, mostBytes)
@@ -121,7 +131,7 @@ func (w *writer) write(ctx context.Context, items []*item) error {
 	}
 	// The broker refuses a whole batch of records, so only a record that is alone is known to be at fault.
 	if items = undecided(items); len(items) == 1 {
-		items[0].fail(component.Content(fmt.Errorf("topic %s: %w", w.topic.name, err)))
+		items[0].fail(component.Content(fmt.Errorf("topic %s: %w", items[0].record.Topic, err)))
 		return nil
 	}
 	if err := w.write(ctx, items[:len(items)/2]); err != nil {
@@ -193,21 +203,40 @@ func (w *writer) linked(it *item) bool {
 
 // withinLimits fails the items that the topic would refuse, which saves an aborted transaction, and returns the others.
 func (w *writer) withinLimits(ctx context.Context, items []*item) ([]*item, error) {
-	if !slices.ContainsFunc(items, func(it *item) bool { return w.limits.check(&it.record) != nil }) {
-		return items, nil
-	}
-	switch limits, err := w.readLimits(ctx); {
-	case err != nil:
-		return nil, err
-	case limits != w.limits:
-		return nil, errors.New("the settings of the topic have changed")
-	}
+	byTopic := map[string][]*item{}
 	for _, it := range items {
-		if err := w.limits.check(&it.record); err != nil {
-			it.fail(component.Content(err))
+		byTopic[it.record.Topic] = append(byTopic[it.record.Topic], it)
+	}
+	for topic, items := range byTopic {
+		if err := w.checkTopic(ctx, topic, items); err != nil {
+			return nil, err
 		}
 	}
 	return undecided(items), nil
+}
+
+// checkTopic is withinLimits for one topic. A computed topic that is missing or forbidden fails its items, so that they block no others.
+func (w *writer) checkTopic(ctx context.Context, topic string, items []*item) error {
+	before, known := w.transactor.limitsOf(topic)
+	if known && !slices.ContainsFunc(items, func(it *item) bool { return before.check(&it.record) != nil }) {
+		return nil
+	}
+	limits, err := w.readLimits(ctx, topic)
+	switch {
+	case w.topic.computed() && (errors.Is(err, errNoTopic) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.InvalidTopicException)):
+	case err != nil:
+		return err
+	case known && limits != before:
+		return errors.New("the settings of the topic have changed")
+	default:
+		w.transactor.limits.Store(topic, limits)
+	}
+	for _, it := range items {
+		if err := cmp.Or(err, limits.check(&it.record)); err != nil {
+			it.fail(component.Content(err))
+		}
+	}
+	return nil
 }
 
 // withMarkers writes the items that the ledger does not have.
@@ -260,7 +289,7 @@ func (w *writer) commit(ctx context.Context, items []*item, markers []*kgo.Recor
 		return err
 	}
 	for i, it := range items {
-		it.succeed(fmt.Sprintf("topic %s, partition %d, offset %d", w.topic.name, records[i].Partition, records[i].Offset))
+		it.succeed(fmt.Sprintf("topic %s, partition %d, offset %d", records[i].Topic, records[i].Partition, records[i].Offset))
 	}
 	return nil
 }
