@@ -23,6 +23,8 @@ type Delivery struct {
 	// Fault, if not nil, is why the message must not be processed without a decision of the operator. The message fails with it before
 	// its first step, and goes to the on-error like any other.
 	Fault error
+	// Notes are added to the history of the message.
+	Notes []string
 	// Settle is called once to end the delivery. nil acknowledges it; an error returns it to the source, which redelivers it if it can (see
 	// Traits.Transient).
 	Settle func(ctx context.Context, failure error) error

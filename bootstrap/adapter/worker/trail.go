@@ -55,6 +55,11 @@ func openTrail(t *task) *trail {
 		r.describe([]ports.Batch{t.delivery.Batch})
 	}
 	r.Add(received)
+	if t.parent == nil && t.delivery != nil {
+		for _, note := range t.delivery.Notes {
+			r.Add(ports.Event{Kind: ports.EventNote, Step: received.Step, Detail: r.hide(note)})
+		}
+	}
 	return r
 }
 
@@ -85,11 +90,15 @@ func (r *trail) findKeys(batches []ports.Batch) {
 // answer records what the receiver of the worker's current step has answered.
 func (w *worker) answer(text string) {
 	if r := w.answered.Load(); r != nil {
-		if r.tracker != nil {
-			text = r.tracker.Hide(text)
-		}
-		r.Answer(text)
+		r.Answer(r.hide(text))
 	}
+}
+
+func (r *trail) hide(text string) string {
+	if r.tracker == nil {
+		return text
+	}
+	return r.tracker.Hide(text)
 }
 
 // recordRequest records the start of a step, or the end of the task.

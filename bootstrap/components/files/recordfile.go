@@ -87,7 +87,7 @@ func (m *recordMessage) parts() []*component.Message {
 		for key, value := range record.Metadata {
 			metadata[key] = value
 		}
-		parts[i] = &component.Message{Content: record.Content, Metadata: metadata}
+		parts[i] = &component.Message{Content: record.Content, Metadata: metadata, Answer: record.LeftOut}
 	}
 	return parts
 }

@@ -37,6 +37,8 @@ type Record struct {
 	// Metadata must not be changed.
 	Metadata map[string]string
 	After    Position
+	// LeftOut describes the rows next to the record that are not data, for the history.
+	LeftOut string
 	// Fault is set if the record is invalid. Content is then its text.
 	Fault error
 	// Last is set with a Fault if the rest of the file cannot be split. There is no Content, and no After.
@@ -191,6 +193,6 @@ func splitCSV(splitter *csv.Splitter, t *text, at Position, log *slog.Logger) (s
 	title := rows.Title()
 	return func() (Record, error) {
 		row, err := rows.Next()
-		return Record{Content: row.Object, Line: row.Line, Fault: row.Fault, Metadata: title, After: Position{CSV: row.After}}, err
+		return Record{Content: row.Object, Line: row.Line, Fault: row.Fault, Metadata: title, LeftOut: row.LeftOut, After: Position{CSV: row.After}}, err
 	}, nil
 }

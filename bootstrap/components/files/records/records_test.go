@@ -240,3 +240,16 @@ func TestXMLRecords(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestCSVRecordsReportTheRowsThatAreLeftOut(t *testing.T) {
+	const content = "name,price\n,EUR\nBolt,1\nNut,2\nNail,4\nTotal,7\n"
+	all, err := readFrom(newFormat(t, "records: csv", nil), content, records.Position{}, len(content))
+	must(t, err)
+	var got []string
+	for _, record := range all {
+		got = append(got, record.LeftOut)
+	}
+	if want := []string{`left out line 2 (units): "EUR"`, "", `left out line 6 (footer): "Total 7"`}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

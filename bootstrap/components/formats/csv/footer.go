@@ -24,6 +24,8 @@ type totalSigns struct {
 	plain bool
 	// These are set if a cell is a sum other than 0, is the sum 0, is another number, or is missing although all other rows have it.
 	sum, zero, other, gap bool
+	// details is set if the row has text like that of a customer: a cell that is neither a number nor a unit, or "Total (UK) Ltd".
+	details bool
 }
 
 // isFooter decides about the last row if the option footer is not a number of rows. above counts the data rows above it, and regular is
@@ -41,7 +43,7 @@ func (t *table) isFooter(last row, above int, regular bool) (bool, error) {
 		return likely, nil
 	case t.guess:
 		return likely && !s.other && len(t.columns) == 0, nil
-	case s.plain && s.sum && !s.other:
+	case s.plain && s.sum && !s.other && !s.details:
 		return true, nil
 	case s.sum || s.zero || s.other && s.gap:
 		return false, fmt.Errorf("line %d looks like a total (%q): set footer: 1 to leave out the last row of every file, footer: total to "+
@@ -65,7 +67,9 @@ func (t *table) continuesFirstColumn(c cell, rows int) bool {
 		start, err := strconv.Atoi(string(first))
 		return err == nil && n == start+rows
 	}
-	return isSameCode(c.trimmed(), first) || isSimilarCode(c.trimmed(), first) && len(first) == len(c.trimmed())
+	// A shorter cell may be the end of a truncated file.
+	text := c.trimmed()
+	return isSameCode(text, first) && len(text) >= len(first) || isSimilarCode(text, first) && len(text) == len(first)
 }
 
 // totalSigns compares the last row with the sums of the rows above it.
@@ -103,7 +107,7 @@ func (t *table) totalSigns(last row, regular bool) (s totalSigns, err error) {
 	if err != nil || rows == 0 {
 		return s, err
 	}
-	s.plain = plainLabel.Match(text)
+	s.plain, s.details = plainLabel.Match(text), bytes.Contains(text, []byte(") "))
 	for i := range sums {
 		s.gap = s.gap || regular && filled[i] == rows && last.at(i).blank()
 		number, matches := false, false
@@ -115,6 +119,9 @@ func (t *table) totalSigns(last row, regular bool) (s totalSigns, err error) {
 			number = number || ok
 		}
 		s.other = s.other || number && !matches
+		if word := last.at(i).trimmed(); i != label && !number && len(word) > 0 && !unitWord.Match(word) && !noValue.Match(word) {
+			s.details = true
+		}
 	}
 	return s, nil
 }

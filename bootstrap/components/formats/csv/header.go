@@ -46,7 +46,7 @@ func (o *options) hasUnits(head row, below []sampleRow) bool {
 	if !o.detectUnits || o.headerRow > 0 || len(below) < 2 || !continuesHeader(head, below[0], below[1:]) {
 		return false
 	}
-	known, gap := true, false
+	known, letters, gap := true, true, false
 	for i := range max(len(below[0].cells), head.filled()) {
 		switch c, column := below[0].at(i), columnKind(below[1:], i); {
 		case c.blank():
@@ -54,13 +54,13 @@ func (o *options) hasUnits(head row, below []sampleRow) bool {
 		case column < kindNumber:
 			return false
 		default:
-			known = known && unitWord.Match(c.trimmed())
+			known, letters = known && unitWord.Match(c.trimmed()), letters && oneLetter.Match(c.trimmed())
 		}
 	}
 	if o.guess {
 		return gap
 	}
-	return known
+	return known && !letters
 }
 
 // checkHeaderRow returns an error if header-row points at data: the file has fewer lines above its header than expected.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -32,9 +33,17 @@ func (r leftOutRow) String() string {
 
 // record adds the rows with content to the history of the message.
 func (l *leftOut) record(ctx context.Context) {
-	for _, r := range l.rows {
-		ports.CallOf(ctx).Answer(r.String())
+	for _, text := range l.describe(0) {
+		ports.CallOf(ctx).Answer(text)
 	}
+}
+
+// describe returns the rows from an index on. The last one comes first: the history shortens a long list, and a footer matters most.
+func (l *leftOut) describe(from int) (texts []string) {
+	for _, r := range slices.Backward(l.rows[from:]) {
+		texts = append(texts, r.String())
+	}
+	return texts
 }
 
 func (l *leftOut) add(line int, kind, meta, text string) {

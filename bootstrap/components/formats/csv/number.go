@@ -89,9 +89,3 @@ func isNumber(text []byte) bool {
 	_, comma := numberFormat{decimal: ','}.append(nil, text)
 	return len(text) > 0 && (point == nil || comma == nil)
 }
-
-// needsDecimalPoint reports whether a text is a number only if the decimal mark is the point, as 12,345.50 is.
-func needsDecimalPoint(text []byte) bool {
-	_, comma := numberFormat{decimal: ','}.append(nil, text)
-	return comma != nil && isNumber(text)
-}

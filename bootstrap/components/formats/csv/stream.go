@@ -48,6 +48,8 @@ type Row struct {
 	Fault  error
 	Line   int
 	After  Position
+	// LeftOut describes the rows with content that were left out above the first row, or below the last one.
+	LeftOut string
 }
 
 // Rows is a stream that is being read.
@@ -55,6 +57,11 @@ type Rows struct {
 	rows    *dataRows
 	objects *objectWriter
 	log     *slog.Logger
+	// ahead and err are the next result. It is read early, so that the last row can report the footer.
+	ahead Row
+	err   error
+	// reported counts the rows of table.left that a Row has described.
+	reported int
 }
 
 // Open continues at a position. from returns the text, as UTF-8 without a byte order mark, from an offset on; the reader that it has
@@ -74,7 +81,8 @@ func (s *Splitter) Open(from func(offset int64) io.Reader, at Position, log *slo
 	if !utf8.Valid(head[:start]) {
 		return nil, notUTF8(1, head[:start])
 	}
-	if at.Line == 0 {
+	resumed := at.Line > 0
+	if !resumed {
 		at = Position{Offset: start, Line: t.file.line}
 	}
 	if at.Offset > int64(len(head)) {
@@ -87,7 +95,12 @@ func (s *Splitter) Open(from func(offset int64) io.Reader, at Position, log *slo
 			return nil, notUTF8(above.line, []byte(above.String()))
 		}
 	}
-	return &Rows{rows: t.dataRows(source, at, unknown), objects: t.newObjectWriter(), log: log}, nil
+	r := &Rows{rows: t.dataRows(source, at, unknown), objects: t.newObjectWriter(), log: log}
+	if resumed {
+		r.reported = len(t.left.rows)
+	}
+	r.ahead, r.err = r.read()
+	return r, nil
 }
 
 // detect finds the table in the beginning of a text. whole is set if head is all of it.
@@ -134,10 +147,20 @@ func (r *Rows) Title() map[string]string {
 
 // Next returns the next row of data, or io.EOF. After any other error, the rest cannot be split into rows.
 func (r *Rows) Next() (Row, error) {
+	if r.err != nil {
+		return Row{}, r.err
+	}
+	row := r.ahead
+	r.ahead, r.err = r.read()
+	left := &r.rows.table.left
+	row.LeftOut, r.reported = strings.Join(left.describe(r.reported), "; "), len(left.rows)
+	return row, nil
+}
+
+func (r *Rows) read() (Row, error) {
 	next, err := r.rows.next()
-	if t := r.rows.table; errors.Is(err, io.EOF) {
-		t.left.log(r.log)
-		t.left = leftOut{}
+	if errors.Is(err, io.EOF) {
+		r.rows.table.left.log(r.log)
 	}
 	if err != nil {
 		return Row{}, err

@@ -177,14 +177,14 @@ func (t *table) newObjectWriter() *objectWriter {
 		w.number = numberFormat{decimal: t.decimal[0]}
 	}
 	w.numeric = make([]bool, len(t.names))
+	point, comma := false, false
 	for _, name := range t.numbers {
 		if i := findName(t.names, name); i >= 0 {
 			w.numeric[i] = true
-			w.number.assumed = w.number.assumed && !slices.ContainsFunc(t.sample, func(r sampleRow) bool {
-				return r.line > t.header.line && needsDecimalPoint(r.at(i).trimmed())
-			})
+			point, comma = point || t.rulesOut(i, ','), comma || t.rulesOut(i, '.')
 		}
 	}
+	w.number.assumed = w.number.assumed && (comma || !point)
 	for i := range t.names {
 		// The first column often has no name, because it numbers the rows. Elsewhere that is a sign of a title or of grouped columns.
 		if i > 0 && len(t.columns) == 0 && t.headerRow == 0 && t.header.cells[i].blank() {
@@ -192,6 +192,15 @@ func (t *table) newObjectWriter() *objectWriter {
 		}
 	}
 	return w
+}
+
+// rulesOut reports whether a column has a number in the sample that cannot be read with a decimal mark.
+func (t *table) rulesOut(column int, decimal byte) bool {
+	return slices.ContainsFunc(t.sample, func(r sampleRow) bool {
+		text := r.at(column).trimmed()
+		_, err := numberFormat{decimal: decimal}.append(nil, text)
+		return r.line > t.header.line && err != nil && isNumber(text)
+	})
 }
 
 func (w *objectWriter) append(out []byte, r row) ([]byte, error) {

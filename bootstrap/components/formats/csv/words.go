@@ -8,10 +8,14 @@ import (
 // Where the shape of a file allows two readings, these words can rule one out. A word that is missing here makes the file fail as
 // ambiguous.
 var (
-	columnWord = regexp.MustCompile(`(?i)^(\pL+[ _-])?(id|nr|sku|code|name|number|article|item|product|model|style|size|colou?r|description|` +
+	// Few words may follow a space or a hyphen: "Order date" is a name, but "Kansas City" and "Corner Store" are data.
+	columnWord = regexp.MustCompile(`(?i)^\pL+[ -](id|nr|sku|code|name|number|description|date|price|amount|qty|quantity|nummer)$|` +
+		`^(\pL+_)?(id|nr|sku|code|name|number|article|item|product|model|style|size|colou?r|description|` +
 		`category|customer|supplier|account|address|street|city|country|region|store|department|e-?mail|date|year|month|price|amount|qty|` +
 		`quantity|artikel|produkt|modell|nummer|bezeichnung|kunde|ort|stadt|datum|preis|betrag|menge|nom|ville|prix|nombre|naam)$`)
 	unitWord = regexp.MustCompile(`(?i)^[(\[]?(in )?` + unit + `(/` + unit + `)?[)\]]?$`)
+	// oneLetter may be a unit, but also a size or a code.
+	oneLetter = regexp.MustCompile(`^[A-Z]$`)
 	// noValue stands in a column of figures for one that is missing.
 	noValue = regexp.MustCompile(`(?i)^(-+|\?|#?n[/.]?a\.?|nan|null|none|unknown|tbd|on request)$`)
 )

@@ -60,6 +60,11 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		delivery.Memory.Release()
 		return nil, errors.Join(err, delivery.Settle(ctx, err))
 	}
+	for _, part := range from.Parts {
+		if part.Answer != "" { // a built-in consumer reports what it has left out
+			delivery.Notes = append(delivery.Notes, part.Answer)
+		}
+	}
 	parts := Import(from.Parts)
 	if c.in.Spec.Capabilities.SenderWaits {
 		message.Request{ID: from.ID, Digest: from.Digest}.AttachTo(parts) //nolint:contextcheck // parts have contexts of their own
