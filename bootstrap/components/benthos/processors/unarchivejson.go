@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -94,15 +95,17 @@ func members(ctx context.Context, m *service.Message, into *expansion) (map[stri
 			return nil, err
 		}
 		key, _ := token.(string) // the decoder allows nothing else here
-		if parts[key] != nil {
-			return nil, fmt.Errorf("the key %.200q occurs twice", key)
-		}
 		if err := into.grow(ctx, namedPartSize); err != nil {
 			return nil, err
 		}
 		value, err := text.next(ctx, into)
 		if err != nil {
 			return nil, err
+		}
+		if earlier := parts[key]; earlier != nil {
+			if content, err := earlier.AsBytes(); err != nil || !bytes.Equal(content, value) {
+				return nil, fmt.Errorf("the key %.200q occurs twice", key)
+			}
 		}
 		parts[key] = withContent(m, value)
 	}
@@ -228,7 +231,7 @@ func (t *jsonText) next(ctx context.Context, into *expansion) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if keysIn(value) != message.CountJSON(raw).Members {
+	if keysIn(value) != message.CountJSON(raw).Members && !repeatsAgree(raw) {
 		return nil, fmt.Errorf("the value that ends in line %d has an object with the same key twice", 1+bytes.Count(t.text[:end], []byte("\n")))
 	}
 	t.written.Reset()
@@ -265,6 +268,35 @@ func isCanonical(raw []byte) bool {
 		}
 	}
 	return true
+}
+
+// repeatsAgree reports whether each key that an object in a valid JSON value repeats has the same value every time.
+func repeatsAgree(raw []byte) bool {
+	decoder, agree := json.NewDecoder(bytes.NewReader(raw)), true
+	decoder.UseNumber()
+	var read func() any
+	read = func() any {
+		token, _ := decoder.Token() // the text is valid
+		if _, nested := token.(json.Delim); !nested {
+			return token
+		}
+		items := map[any]any{token: nil} // the bracket distinguishes {} from []
+		for decoder.More() {
+			var key any = len(items)
+			if token == json.Delim('{') {
+				key = read()
+			}
+			value := read()
+			if earlier, repeated := items[key]; repeated && !reflect.DeepEqual(earlier, value) {
+				agree = false
+			}
+			items[key] = value
+		}
+		_, _ = decoder.Token() // the closing bracket
+		return items
+	}
+	read()
+	return agree
 }
 
 // keysIn counts the keys of all objects in a value.

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -98,7 +99,7 @@ func (t *text) checkDeclared(declared string) error {
 	switch ascii, valid, err := charset.Inspect(t.raw(0)); {
 	case err != nil:
 		return err
-	case ascii, valid && dom.IsSingleByte(declared):
+	case ascii, valid && dom.Contradicts(bufio.NewReader(t.raw(0)), declared):
 		t.encoding = charset.UTF8
 	case valid:
 		return fmt.Errorf("the document declares the encoding %.40s, but looks like UTF-8; set charset to the right one", declared)

@@ -92,7 +92,7 @@ func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		return nil, err
 	}
 	return func(value any) (any, error) {
-		doc, err := parseValue(value, dom.Parse)
+		doc, err := parseValue(value, dom.ParseTolerant)
 		if err != nil {
 			return nil, err
 		}

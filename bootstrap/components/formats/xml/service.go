@@ -80,7 +80,7 @@ func newToJSON(config *component.Config) (native.Each, error) {
 		return nil, err
 	}
 	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
-		doc, err := parseMessage(m, dom.Parse)
+		doc, err := parseMessage(m, dom.ParseTolerant)
 		if err != nil {
 			return nil, err
 		}

@@ -48,8 +48,9 @@ func newSplit(config *component.Config, log *slog.Logger) (native.Each, error) {
 	}
 	s := splitter{path: path, ifNone: config.String("if-none"), log: log, byPrefix: len(namespaces) == 0}
 	if m := lastStep.FindStringSubmatch(source); m != nil {
-		// For //order the list is a root element such as <orders>. A text that is no path leaves list nil.
-		s.list, _ = xpath.Compile(cmp.Or(m[1], "/*[contains(local-name(), '"+m[2]+"')]"), namespaces)
+		// For //order the list is a root element such as <orders>, but not <o:order id="7"/>. A text that is no path leaves list nil.
+		root := fmt.Sprintf("/*[local-name() = '%ss' or contains(local-name(), '%[1]s') and not(@*)]", m[2])
+		s.list, _ = xpath.Compile(cmp.Or(m[1], root), namespaces)
 	}
 	return s.split, nil
 }

@@ -168,3 +168,24 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestRepairedAttributes(t *testing.T) {
+	doc, err := dom.ParseTolerant(`<a x="1"y="2" x='1'/>`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := string(doc.WithoutDTD()); got != `<a x="1" y="2"  />` {
+		t.Errorf("got %s", got)
+	}
+	if _, err := dom.ParseTolerant(`<a x="1"x="2"/>`); err == nil {
+		t.Error("two values of an attribute are accepted")
+	}
+}
+
+func TestLegacyTextIsNotTakenForUTF8(t *testing.T) {
+	for encoding, text := range map[string]string{"ISO-8859-1": "CAF\xc9\xae", "ISO-8859-2": "SP\xd3\xa3KA", "windows-1251": "\xcd\xb3"} {
+		if got, err := dom.Decode([]byte(declared(encoding) + "<a>" + text + "</a>")); err == nil {
+			t.Errorf("%s: got %s", encoding, got)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -51,16 +52,26 @@ func isLegacyEncoding(name string) bool {
 	return true
 }
 
-var singleByte = regexp.MustCompile(`(?i)8859|latin|125\d|ascii`)
+var (
+	singleByte = regexp.MustCompile(`(?i)8859|latin|125\d|ascii`)
+	// These match UTF-8 whose bytes are no plausible text in an encoding with one byte, or with several bytes, for a character.
+	notSingleByte = regexp.MustCompile(`[\x{80}-\x{24F}Α-ω\x{800}-\x{10FFFF}]|[^\x00-\x7F]{2}`)
+	notMultiByte  = regexp.MustCompile(`[\x{800}-\x{FFFF}]{2}`)
+)
 
-// IsSingleByte reports whether an encoding is one like Latin-1. Real text in it is not valid UTF-8, which would need pairs such as "Ã¶" in
-// place of all its special characters. So a document that declares it and is valid UTF-8 has a wrong declaration.
-func IsSingleByte(encoding string) bool { return singleByte.MatchString(encoding) }
+// Contradicts reports whether valid UTF-8 shows that the declared encoding is wrong. Being valid is not enough: so are "CAFÉ®" in Latin-1
+// and "SPÓŁKA" in Latin-2.
+func Contradicts(text io.RuneReader, encoding string) bool {
+	if singleByte.MatchString(encoding) {
+		return notSingleByte.MatchReader(text)
+	}
+	return notMultiByte.MatchReader(text)
+}
 
 func decodeAs(encoding string, content []byte) (string, error) {
 	ascii := !bytes.ContainsFunc(content, func(r rune) bool { return r >= utf8.RuneSelf })
 	if !ascii && utf8.Valid(content) {
-		if IsSingleByte(encoding) {
+		if Contradicts(bytes.NewReader(content), encoding) {
 			return string(content), nil
 		}
 		return "", fmt.Errorf("the document declares the encoding %.40s, but looks like UTF-8; put charset: {from: utf-8} or charset: {from: %.40[1]s} before this step",

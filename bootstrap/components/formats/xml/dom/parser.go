@@ -3,27 +3,42 @@ package dom
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 )
 
 // Parse parses a document. The text must be valid UTF-8, as Decode returns it.
-func Parse(text string) (*Document, error) { return parse(text, false) }
+func Parse(text string) (*Document, error) { return parse(text, syntax{}) }
 
-// ParseSequence is like Parse, but accepts several documents in a row. Their root elements are all children of Root.
-func ParseSequence(text string) (*Document, error) { return parse(text, true) }
+// ParseTolerant is like Parse, but repairs two errors that leave no doubt: no space between attributes, and an attribute that is repeated
+// with the same value.
+func ParseTolerant(text string) (*Document, error) { return parse(text, syntax{tolerant: true}) }
+
+// ParseSequence is like ParseTolerant, but accepts several documents in a row. Their root elements are all children of Root.
+func ParseSequence(text string) (*Document, error) {
+	return parse(text, syntax{tolerant: true, sequence: true})
+}
+
+// syntax is what a parser accepts beyond a well-formed document.
+type syntax struct{ tolerant, sequence bool }
+
+// maxCompared bounds the search for a repeated attribute.
+const maxCompared = 64
 
 // parser builds the tree.
 type parser struct {
 	scanner
-	doc      *Document
-	sequence bool
-	names    *nameTable
-	dtd      dtd
+	syntax
+	doc   *Document
+	names *nameTable
+	dtd   dtd
 	// open has the document node and the elements whose end tag is still to come.
 	open []openElement
 	// attributes are those of the current start tag.
 	attributes []attribute
 	hasRoot    bool
+	// repairs are the ranges that have to be replaced with a space.
+	repairs []span
 }
 
 type openElement struct {
@@ -38,7 +53,7 @@ type attribute struct {
 	flags flags
 }
 
-func parse(text string, sequence bool) (*Document, error) {
+func parse(text string, accepted syntax) (*Document, error) {
 	if len(text) > math.MaxInt32/2 {
 		return nil, errors.New("the document is larger than 1 GiB")
 	}
@@ -46,7 +61,7 @@ func parse(text string, sequence bool) (*Document, error) {
 		return nil, errorAt(text, at, "XML does not allow the character %+.1q", text[at:])
 	}
 	p := &parser{
-		scanner: scanner{text: text}, sequence: sequence, names: newNameTable(), open: []openElement{{node: Root}},
+		scanner: scanner{text: text}, syntax: accepted, names: newNameTable(), open: []openElement{{node: Root}},
 		doc: &Document{text: text, nodes: append(make([]record, 0, estimateNodes(text)), record{parent: None})},
 	}
 	// White space before the declaration is not well-formed, but common and harmless.
@@ -67,9 +82,21 @@ func parse(text string, sequence bool) (*Document, error) {
 	if !p.hasRoot {
 		return nil, errors.New("the content is not XML: it has no element")
 	}
+	if len(p.repairs) > 0 { // parts are copied from the text, and must be well-formed
+		return parse(p.repaired(), syntax{sequence: p.sequence})
+	}
 	p.doc.nodes[Root].end = Node(len(p.doc.nodes))
 	p.doc.names = p.names.names
 	return p.doc, nil
+}
+
+func (p *parser) repaired() string {
+	var pieces []string
+	at := int32(0)
+	for _, r := range p.repairs {
+		pieces, at = append(pieces, p.text[at:r.start]), r.stop
+	}
+	return strings.Join(append(pieces, p.text[at:]), " ")
 }
 
 // estimateNodes is close to the number of nodes in usual documents. Growing the slice instead would need twice the memory.
@@ -170,12 +197,20 @@ func (p *parser) readAttributes() {
 		if p.peek(">") || p.peek("/>") {
 			return
 		}
-		if !separated {
+		start := p.at
+		if !separated && p.tolerant && len(p.attributes) > 0 {
+			p.repairs = append(p.repairs, p.since(start))
+		} else if !separated {
 			p.unexpected(`white space or ">"`)
 		}
 		a := attribute{name: p.name()}
 		p.equals()
 		a.value, a.flags = p.attributeValue()
+		same := func(b attribute) bool { return a.name == b.name && p.source(a.value) == p.source(b.value) }
+		if p.tolerant && len(p.attributes) <= maxCompared && slices.ContainsFunc(p.attributes, same) {
+			p.repairs = append(p.repairs, p.since(start))
+			continue
+		}
 		p.attributes = append(p.attributes, a)
 	}
 }

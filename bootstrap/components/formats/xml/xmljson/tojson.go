@@ -65,7 +65,7 @@ func (e *encoder) value(text string) {
 		if e.Form != Ordered {
 			literal = strings.TrimFunc(text, dom.IsSpace)
 		}
-		if isLiteral(literal) || e.CastAll && isJSONNumber(literal) {
+		if e.CastAll && (isLiteral(text) || isJSONNumber(literal)) || !e.CastAll && isLiteral(literal) {
 			e.out = append(e.out, literal...)
 			return
 		}
@@ -243,7 +243,8 @@ func (e *encoder) alternateRegularly(element dom.Node) bool {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return counts[name] == 1 })
 	round := 1 + slices.Index(names[1:], names[0])
-	return len(names)%round == 0 && slices.Equal(names[round:], names[:len(names)-round])
+	uneven := slices.ContainsFunc(names, func(name string) bool { return counts[name]*round != len(names) })
+	return !uneven && slices.Equal(names[round:], names[:len(names)-round])
 }
 
 // textBesideChildren returns the text of an element that has child elements, without the indentation. The simple form can hold only text
