@@ -21,6 +21,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/backup"
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/management"
@@ -48,7 +49,7 @@ func Check(ctx context.Context, options Options) error {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
 	if s.adapter != nil {
-		for _, note := range s.adapter.LevelNotes() {
+		for _, note := range s.adapter.LevelNotes(release.ImportedMappings) {
 			fmt.Fprintln(options.Stdout, "note:", note)
 		}
 	}

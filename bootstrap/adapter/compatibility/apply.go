@@ -10,7 +10,7 @@ import (
 )
 
 // Kind is what a node of an adapter file configures.
-type Kind uint8
+type Kind uint16
 
 // The kinds.
 const (
@@ -25,6 +25,8 @@ const (
 	Resources
 	// Method is a Bloblang method, whose options are its parameters; see Argument.
 	Method
+	// Scanner splits the stream of a consumer.
+	Scanner
 )
 
 // containers are the types whose value is a component or a list of them, in place of options.
@@ -36,6 +38,7 @@ var containers = map[string]Kind{
 // holders are the options that hold components.
 var holders = map[string]Kind{
 	"input": Consumer, "inputs": Consumer, "input_resources": Consumer,
+	"scanner": Scanner, "into": Scanner,
 	"processors": Service, "processor_resources": Service,
 	"output": Producer, "outputs": Producer, "output_resources": Producer, "producer": Producer, "producers": Producer,
 }
@@ -43,16 +46,16 @@ var holders = map[string]Kind{
 // Apply adds the defaults of the level to a node and to the components inside it, wherever the option is not set. The node must not
 // contain aliases. Apply returns what it has added, as in "xml form: lossy", and the defaults of the methods that the node calls.
 func (l Level) Apply(kind Kind, node *yaml.Node) []string {
-	return apply(slices.DeleteFunc(slices.Clone(table), func(d Default) bool { return !l.has(d) }), kind, node)
+	return l.apply(slices.DeleteFunc(slices.Clone(table), func(d Default) bool { return !l.has(d) }), kind, node)
 }
 
-func apply(defaults []Default, kind Kind, node *yaml.Node) []string {
-	a := applier{defaults: defaults}
+func (l Level) apply(defaults []Default, kind Kind, node *yaml.Node) []string {
+	a := applier{level: l, defaults: defaults}
 	switch {
 	case node == nil:
 	case kind == Workflow:
 		a.set(Workflow, "", node)
-	case kind == Resources:
+	case kind == Resources, kind == Method:
 		a.search(node)
 	case kind == Service:
 		a.components(Service|OuterService, node)
@@ -63,6 +66,7 @@ func apply(defaults []Default, kind Kind, node *yaml.Node) []string {
 }
 
 type applier struct {
+	level    Level
 	defaults []Default
 	added    []string
 }
@@ -115,9 +119,19 @@ func (a *applier) search(node *yaml.Node) {
 	}
 }
 
+func (d Default) isFor(kind Kind, name string, options *yaml.Node) bool {
+	return d.Kind&kind != 0 && slices.Contains(strings.Split(d.Types, " "), name) && (d.When == nil || d.When(options))
+}
+
 func (a *applier) set(kind Kind, name string, options *yaml.Node) {
+	for _, r := range respellings {
+		if value := valueOf(options, r.Option); value != nil && a.level.has(r.Default) && r.isFor(kind, name, options) && r.old.MatchString(value.Value) {
+			value.Value = r.old.ReplaceAllString(value.Value, r.Value)
+			a.added = append(a.added, name+" "+r.Option+": "+value.Value)
+		}
+	}
 	for _, d := range a.defaults {
-		if d.Kind&kind != 0 && slices.Contains(strings.Split(d.Types, " "), name) && (d.When == nil || d.When(options)) && add(options, d.Option, d.Value) {
+		if d.isFor(kind, name, options) && add(options, d.Option, d.Value) {
 			a.added = append(a.added, strings.TrimSpace(name+" "+d.Option+": "+d.Value))
 		}
 	}

@@ -30,7 +30,7 @@ func TestApply(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(strings.ReplaceAll(text, "+", "")), &document); err != nil {
 			t.Fatal(err)
 		}
-		added := apply(defaults, kind, document.Content[0])
+		added := V04.apply(defaults, kind, document.Content[0])
 		got, err := yaml.Marshal(&document)
 		if want := strings.ReplaceAll(text, "+", "a: 1") + "\n"; err != nil || string(got) != want || len(added) != strings.Count(text, "+") {
 			t.Errorf("got %s with %q, %v; want %s", got, added, err, want)
@@ -50,6 +50,27 @@ func TestEachDefaultIsValidAndDocumented(t *testing.T) {
 		}
 		if !strings.Contains(string(page), "`"+setting+"`") {
 			t.Errorf("docs/compatibility.md lacks `%s` of %s", setting, d.Types)
+		}
+	}
+}
+
+func TestValuesKeepTheirOldMeaning(t *testing.T) {
+	for text, want := range map[string]string{
+		"output: {fs: {name: a, if-exists: fail}}":                    "fs if-exists: wait",
+		"output: {fs: {name: a, if-exists: replace}}":                 "",
+		"input: {http_server: {path: /a/*}}":                          "http_server path: /a/{star:[*]}",
+		"input: {file: {scanner: {csv: {custom_delimiter: '; '}}}}":   "csv custom_delimiter: ;",
+		"input: {file: {scanner: {csv: {custom_delimiter: '${D}'}}}}": "",
+	} {
+		var document yaml.Node
+		if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+			t.Fatal(err)
+		}
+		if got := Base.Apply(Resources, document.Content[0]); len(got) > 0 {
+			t.Errorf("%s: got %q without a level", text, got)
+		}
+		if got := strings.Join(V02.Apply(Resources, document.Content[0]), ", "); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 }

@@ -14,7 +14,7 @@ func is(option string, values ...string) func(*yaml.Node) bool {
 		if value == nil {
 			return slices.Contains(values, "")
 		}
-		return value.Value != "" && slices.Contains(values, value.Value) || strings.HasPrefix(value.Value, "${")
+		return value.Value != "" && slices.Contains(values, strings.ToLower(value.Value)) || strings.HasPrefix(value.Value, "${")
 	}
 }
 

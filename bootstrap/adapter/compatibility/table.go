@@ -1,6 +1,10 @@
 package compatibility
 
-import "gopkg.in/yaml.v3"
+import (
+	"regexp"
+
+	"gopkg.in/yaml.v3"
+)
 
 // Default is a default that differs from the one at Base.
 type Default struct {
@@ -41,4 +45,16 @@ var table = []Default{
 	{V04, Producer, "amqp", "rabbitmq-text", "data", nil},
 	{V04, Producer, "amqp", "if-exchange-rejects", "fail", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
+}
+
+// respelling replaces a value that had another meaning at a level. Value is the template for what old matches.
+type respelling struct {
+	Default
+	old *regexp.Regexp
+}
+
+var respellings = []respelling{
+	{Default{V02, Producer, "fs", "if-exists", "wait", contains("name", "")}, regexp.MustCompile(`^fail$`)},
+	{Default{V02, Consumer, "http http_server", "path", "/{star:[*]}", nil}, regexp.MustCompile(`/\*$`)},
+	{Default{V02, Scanner, "csv", "custom_delimiter", "$1", nil}, regexp.MustCompile(`^([^$]).+`)},
 }

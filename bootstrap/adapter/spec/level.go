@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,7 +48,8 @@ func (c *Config) Assuming(level compatibility.Level) (*Config, error) {
 }
 
 // LevelNotes returns, for a file that sets no level, a line for each workflow whose results may differ between 0.2.0 and 0.3.0.
-func (c *Config) LevelNotes() (notes []string) {
+// imported returns the text of the mapping files that a component uses.
+func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
 	old, err := c.Assuming(compatibility.V02)
 	if err != nil || c.Compatibility.Declared {
 		return nil
@@ -56,7 +58,16 @@ func (c *Config) LevelNotes() (notes []string) {
 	if old == c {
 		format = `workflow %s keeps the results of 0.2.0 with %s, because its cluster was upgraded; set adapter.compatibility to "0.2" to confirm that`
 	}
-	added := old.Compatibility.added
+	added := maps.Clone(old.Compatibility.added)
+	addImported := func(place string, node *yaml.Node) {
+		added[place] = slices.Concat(added[place], compatibility.V02.Apply(compatibility.Method, &yaml.Node{Value: imported(node)}))
+	}
+	if c.Resources != nil {
+		addImported(c.ID, c.Resources)
+	}
+	for s := range c.Specs {
+		addImported(strings.TrimSuffix(s.Path, "/"+s.ID), s.Node)
+	}
 	for _, channel := range c.Channels {
 		place := c.ID + "/" + channel.ID
 		for _, w := range channel.Workflows {

@@ -3,6 +3,8 @@ package spec
 import (
 	"strings"
 	"testing"
+
+	"gopkg.in/yaml.v3"
 )
 
 func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
@@ -18,10 +20,14 @@ func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if notes := cfg.LevelNotes(); len(notes) != 1 || !strings.HasPrefix(notes[0], "workflow tables") || !strings.Contains(notes[0], "csv trim-quoted: true") {
+	if notes := cfg.LevelNotes(func(*yaml.Node) string { return "root = content().parse_xml()" }); len(notes) != 3 {
+		t.Errorf("with a method in an imported file: %q", notes)
+	}
+	noImports := func(*yaml.Node) string { return "" }
+	if notes := cfg.LevelNotes(noImports); len(notes) != 1 || !strings.HasPrefix(notes[0], "workflow tables") || !strings.Contains(notes[0], "csv trim-quoted: true") {
 		t.Errorf("without a level: %q", notes)
 	}
-	if cfg, err = LoadGenerated("adapter.yaml", []byte(text+"  compatibility: 0.3\n"), nil); err != nil || len(cfg.LevelNotes()) > 0 {
+	if cfg, err = LoadGenerated("adapter.yaml", []byte(text+"  compatibility: 0.3\n"), nil); err != nil || len(cfg.LevelNotes(noImports)) > 0 {
 		t.Errorf("with a level there are notes, or the error %v", err)
 	}
 	if _, err = LoadGenerated("adapter.yaml", []byte(text+"  compatibility: 0.1\n"), nil); err == nil {

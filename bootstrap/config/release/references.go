@@ -181,6 +181,24 @@ func roots(cfg *spec.Config) map[string]reference {
 	return found
 }
 
+// ImportedMappings returns the text of all mapping files that a component imports, directly or not.
+func ImportedMappings(node *yaml.Node) string {
+	var text []byte
+	resolved, _ := document.Source{Lookup: os.LookupEnv}.Resolve(node) // the check of the component reports errors
+	settings(resolved, func(_ *yaml.Node, references []reference) {
+		for _, r := range references {
+			if r.language != bloblang {
+				continue
+			}
+			b, _ := collect(r) // Capture reports the error
+			for _, f := range b.Files {
+				text = append(text, f.Text...)
+			}
+		}
+	})
+	return string(text)
+}
+
 // redirect replaces each reference in a text for which target returns a path.
 func redirect(text string, references []reference, target func(reference) string) string {
 	for _, r := range slices.Backward(references) {

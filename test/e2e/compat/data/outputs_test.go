@@ -44,12 +44,16 @@ func TestOutputsOfSQL(t *testing.T) {
 type sample struct {
 	// Since is the first release to compare with; by default 0.2.0. Corrected is the reason, if earlier ones had a wrong result.
 	Since, Corrected string
+	// Only is the one release to compare with, if later ones retry the message or store it as failed.
+	Only string
 	// Input is the body of a request, or the content of the file that File names.
 	Input, File string
 	// Producer writes each part as a line by default.
 	Services, Producer any
 	// Fails is set if the input must be refused. Any other input that a release refuses may be accepted later.
 	Fails bool
+	// Retried leaves out the on-error, which would take the message after a temporary failure.
+	Retried bool
 }
 
 const (
@@ -95,7 +99,9 @@ func readSamples(t *testing.T, file string, old released.Build) (samples map[str
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
 	must(t, decoder.Decode(&samples))
-	maps.DeleteFunc(samples, func(_ string, s sample) bool { return s.Since != "" && !old.Since(s.Since) })
+	maps.DeleteFunc(samples, func(_ string, s sample) bool {
+		return s.Since != "" && !old.Since(s.Since) || s.Only != "" && s.Only != old.Name
+	})
 	return samples
 }
 
@@ -117,8 +123,12 @@ func (s sample) workflow(t *testing.T, name string) string {
 	if s.File != "" {
 		consumer = "{fs: {directory: $IN, recursive: true, quiet: 0}}"
 	}
-	return fmt.Sprintf("      - {id: %s, acknowledge: late, consumer: %s, services: %s, producer: %s, on-error: {file: {path: $OUT/failed}}}\n",
-		name, consumer, inline(s.Services, "[]"), inline(s.Producer, "{file: {path: $OUT/lines}}"))
+	onError := ", on-error: {file: {path: $OUT/failed}}"
+	if s.Retried {
+		onError = ""
+	}
+	return fmt.Sprintf("      - {id: %s, acknowledge: late, consumer: %s, services: %s, producer: %s%s}\n",
+		name, consumer, inline(s.Services, "[]"), inline(s.Producer, "{file: {path: $OUT/lines}}"), onError)
 }
 
 // outputsOf runs all samples in one node. It returns the response, the requests and the files that each has caused.
@@ -221,6 +231,9 @@ func (l *requestLog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.bySample[name] = append(l.bySample[name], fmt.Sprintf("%s %s %v: %s", r.Method, r.RequestURI, stableHeaders(r.Header), body))
+	if coding := r.URL.Query().Get("claim-coding"); coding != "" {
+		w.Header().Set("Content-Encoding", coding)
+	}
 	_, _ = io.WriteString(w, `{"stock": 12.50}`)
 }
 

@@ -26,6 +26,7 @@ schema-violated: {fails: true, input: *order, services: [json_schema: {schema: '
 # Parts and control flow
 lines: {input: "a\r\n\nb\n", services: [unarchive: {format: lines}, mapping: root = content().string().quote()]}
 json-array: {input: '[{"b": 1.50, "a": 2}, "x"]', services: [unarchive: {format: json_array}]}
+json-repeated-key: {input: '{"a": {"c": [1]}, "a": {"c": [1], "c": [1]}}', services: [unarchive: {format: json_map}]}
 batches: {input: "1\n2\n3", services: [unarchive: {format: lines}, split: {size: 2}, archive: {format: json_array}]}
 filtered-part: {input: "1\n2\n3", services: [unarchive: {format: lines}, mapping: 'root = if this == 2 { deleted() }']}
 failed-part: {fails: true, input: "1\nx\n3", services: [unarchive: {format: lines}, mapping: root = this + 1]}
@@ -34,6 +35,8 @@ branch: {input: *order, services: [branch: {request_map: root = this.id, process
 switch: {input: *order, services: [switch: [{check: this.id > 9, processors: [mapping: root = "high"]}, {processors: [mapping: root = "low"]}]]}
 caught: {input: x, services: [for_each: [try: [mapping: root = throw("no"), mapping: root = "skipped"], catch: [mapping: root = "caught"]]]}
 command: {input: "b\na\n", services: [command: {name: sort}]}
+command-retried: {only: 0.2.0, retried: true, file: a, input: x, services: [command: {name: sh, args_mapping: 'root = ["-c", "! mkdir $OUT/.tried 2>/dev/null && cat"]'}]}
+subprocess-retried: {only: 0.2.0, retried: true, file: a, input: x, services: [subprocess: {name: sh, args: [-c, 'read line; echo busy >&2; cat']}]}
 routed:
   input: "1\n2\n3"
   services: [unarchive: {format: lines}]
@@ -58,6 +61,8 @@ csv-title: {input: "Order list\ncity,name\nUlm,Bolt\nBonn,Nut\n", services: *csv
 csv-short-row: {input: "id,note\n1,x\n2,y\n3\n", services: *csv}
 csv-numeric-header: {input: "article,36,38\nShirt,1,2\nCoat,4,5\n", services: *csv}
 csv-thousands: {input: "name\tprice\nBolt\t1,234\nNut\t12,345.50\n", services: [csv: {numbers: [price]}]}
+csv-customer-total: {since: 0.3.0, corrected: data was left out, fails: true, input: "name,city,qty\nAcme,Ulm,5\nTotal,Paris,5\n", services: *csv}
+csv-no-header: {since: 0.3.0, corrected: data was left out, fails: true, input: "Corner Store,10,20\nAcme,5,3\n", services: *csv}
 csv-no-number: {fails: true, input: "name,qty\nBolt,2\nNut,many\n", services: [csv: {numbers: [qty]}]}
 csv-method: {input: "name,qty\n Bolt,2\n", services: [mapping: root = content().parse_csv()]}
 csv-unarchived: {input: "name,qty\nBolt,2\nNut,3\n", services: [unarchive: {format: csv}]}
@@ -69,14 +74,20 @@ xml-key-order: {input: '<order><name>Bolt</name><amount>2</amount></order>', ser
 xml-namespaces: {input: '<o:order xmlns:o="urn:o"><o:id> 7 </o:id></o:order>', services: *to_json}
 xml-alternating: {input: '<r><a>1</a><b>2</b><a>3</a></r>', services: *to_json}
 xml-wrong-declaration: {input: '<?xml version="1.0" encoding="ISO-8859-1"?><name>Bölt</name>', services: *to_json}
+xml-wrong-multibyte: {input: '<?xml version="1.0" encoding="Shift_JIS"?><city>東京</city>', services: *to_json}
+xml-careless-attributes: {input: '<a x="1"y="2" x="1"/>', services: *to_json}
+xml-uneven-rounds: {since: 0.3.0, corrected: the order was lost, fails: true, input: '<r><k/><v/><v/><k/><v/><v/></r>', services: *to_json}
 xml-unclosed: {fails: true, input: '<order><id>7</order>', services: *to_json}
 xml-cast: {input: '<r><a>007</a><b>1.50</b><c>true</c></r>', services: [xml: {cast: true, lists: [a]}]}
 xml-cast-exponent: {input: '<r>1.5E3</r>', services: [xml: {cast: true}]}
+xml-cast-padding: {input: '<r><a> true </a><b> 5 </b></r>', services: [xml: {cast: true}]}
 xml-method: {input: *xml, services: [mapping: root = content().parse_xml().format_xml()]}
 xml-written: {input: '{"order": {"-id": 7, "line": ["A & B", 1.50], "note": null}}', services: [xml: {operator: from_json, indent: '  '}]}
 xml-element-order: {input: '{"order": {"name": "Bolt", "amount": 2}}', services: [xml: {operator: from_json}]}
 xml-split: {input: '<r><a n="1">x</a><a n="2">y</a></r>', services: [xml: {operator: split, path: /r/a}]}
 xml-split-empty: {input: '<orders/>', services: [xml: {operator: split, path: /orders/order}]}
+xml-split-careless: {input: '<r><a x="1"y="2">z</a></r>', services: [xml: {operator: split, path: /r/a}]}
+xml-split-missed: {since: 0.3.0, corrected: the order was dropped, fails: true, input: '<o:order xmlns:o="urn:o" id="7"/>', services: [xml: {operator: split, path: //order}]}
 xml-ordered: {since: 0.3.0, input: '<p>a<b>c</b><!-- d --></p>', services: [xml: {form: ordered}]}
 xpath: {input: *xml, services: [mapping: 'root = [content().xpath("/order/@id"), content().xpath("count(//line)"), content().xpath("//none"), content().xpath_all("//line")]']}
 charset-read: {input: !!binary QvZsdCCA, services: [charset: {from: windows-1252}]}
@@ -95,6 +106,14 @@ file-name: {file: Order 1.csv, input: x, producer: {fs: {directory: $OUT, name: 
 file-bytes: {file: a.bin, input: !!binary 77u/AP8NCg==}
 file-metadata: {file: 2024/a.csv, input: x, services: [mapping: 'root = [@fs_name, @fs_rel_path, @fs_size]']}
 file-for-each-part: {input: "a\nb", services: [unarchive: {format: lines}], producer: {fs: {directory: $OUT, name: '${! content() }.txt'}}}
+file-name-taken: &taken
+  only: 0.2.0
+  retried: true
+  file: a
+  input: x
+  services: [subprocess: {name: sh, args: [-c, 'read line; echo old > $OUT/a; echo new; sleep 2; rm $OUT/a; cat']}]
+  producer: {fs: {directory: $OUT, name: a}}
+file-name-taken-fail: {<<: *taken, producer: {fs: {directory: $OUT, name: a, if-exists: fail}}}
 
 # HTTP
 http-request: {input: *order, producer: {http: {url: $SINK}}}
@@ -105,6 +124,7 @@ http-url-value: {input: *order, producer: {http: {url: '$SINK/${! this.id }?pric
 http-url-folders: {file: 2024/a.csv, input: x, producer: {http: {url: '$SINK/${! @fs_rel_path }'}}}
 http-url-escaped: {input: A&B, services: [mapping: meta name = content().string().escape_url_query()], producer: {http: {url: '$SINK/find?name=${! @name }'}}}
 http-service: {input: x, services: [http: {url: $SINK}, mapping: 'root = [this, @http_status_code]']}
+http-unknown-coding: {only: 0.2.0, input: x, services: [http: {url: '$SINK?claim-coding=UTF-8'}]}
 http-metadata: {input: x, services: [mapping: 'root = [@shop, meta("X-Order"), @http_server_verb, @http_server_request_path]']}
 http-response: {input: *order, services: [mapping: root.id = this.id], producer: {sync_response: {}}}
 http-propagated: {input: x, producer: {http: {url: $SINK, propagate_response: true}}}
