@@ -89,6 +89,9 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 func (r *run) forgetDropped(ctx context.Context, id string, w inflight.Waiting) (err error) {
 	r.countLeft(w, flow.PartDropped)
 	r.ForgetSplits(id)
+	if release := r.ForgetNotes(id); release != nil {
+		release()
+	}
 	if settle := r.Table.Unpark(id); settle != nil {
 		err = settle(ctx, nil)
 	}

@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"context"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
@@ -44,7 +45,7 @@ func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bo
 // forecast returns what becomes of the messages of a workflow under another policy; nil stands for its removal.
 func (r *run) forecast(ctx context.Context, u *unit, after *flow.Policy) recovery.Forecast {
 	before := &u.workflow.Policy
-	if after != nil && after.Route.String() == before.Route.String() {
+	if after != nil && after.Route.String() == before.Route.String() && sameWriters(before, after) {
 		return recovery.Forecast{}
 	}
 	return recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID))
@@ -66,7 +67,7 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	for _, u := range a.units() {
 		var after *flow.Policy
 		if w := workflows[u.cfg.ID]; w != nil {
-			after = &flow.Policy{}
+			after = &flow.Policy{Writers: b.writers(w)}
 			for _, s := range w.Services {
 				after.Services = append(after.Services, b.describeService(s))
 			}
@@ -77,4 +78,28 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 		}
 	}
 	return lines
+}
+
+// writers returns flow.Policy.Writers.
+func (b *builder) writers(cfg *spec.WorkflowConfig) (all [][]ports.Writer) {
+	for _, s := range cfg.Services {
+		all = append(all, b.factory.Inspect(s.Spec).Writers)
+	}
+	return append(all, b.factory.Inspect(cfg.Producer).Writers)
+}
+
+func sameWriters(a, b *flow.Policy) bool {
+	return slices.Equal(slices.Concat(a.Writers...), slices.Concat(b.Writers...))
+}
+
+// refusal returns why a stopped workflow must not continue under another policy, or nil. It reads the messages only if there can be a reason.
+func (r *run) refusal(ctx context.Context, u *unit, after *flow.Policy) error {
+	if before := &u.workflow.Policy; !recovery.MovesIDs(before, after) && sameWriters(before, after) {
+		return nil
+	}
+	f := r.forecast(ctx, u, after)
+	if f.Refusal == nil && len(f.Rekeyed) > 0 {
+		r.Log.Warn("the reload changes the keys of failed messages", "workflow", u.cfg.ID, "effects", f.Lines())
+	}
+	return f.Refusal
 }

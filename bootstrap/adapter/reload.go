@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
@@ -229,9 +228,8 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	}
 	for _, u := range n.built {
 		var moved error
-		i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID })
-		if i >= 0 && a.run != nil && !n.rollsBack && recovery.MovesIDs(&n.retired[i].workflow.Policy, &u.workflow.Policy) {
-			moved = a.run.forecast(context.WithoutCancel(ctx), n.retired[i], &u.workflow.Policy).Refusal // the stop may have used up the time
+		if i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID }); i >= 0 && a.run != nil && !n.rollsBack {
+			moved = a.run.refusal(context.WithoutCancel(ctx), n.retired[i], &u.workflow.Policy) // the stop may have used up the time
 		}
 		switch {
 		case stuck[u.cfg.ID] != nil:

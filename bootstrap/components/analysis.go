@@ -219,7 +219,7 @@ func (a *analyzer) declaredTraits(s *steptree.Step) ports.Traits {
 }
 
 func (a *analyzer) benthosTraits(s *steptree.Step) ports.Traits {
-	node := native.WithPlaceholders(ownNode(s), s.Registered())
+	node := native.ForLinter(ownNode(s), s.Registered())
 	traits := ports.Traits{Uses: a.runtime.Uses(node) + a.files.contents(node)}
 	if s.Kind == profiler.KindConsumer {
 		traits.Forgets, traits.Transient = a.runtime.Forgets(node), a.runtime.Transient(node)

@@ -84,7 +84,7 @@ func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
-	outer, err := benthos.NewService(b.runtime, s.Path, native.WithPlaceholders(s.Node, s.Registered()))
+	outer, err := benthos.NewService(b.runtime, s.Path, native.WithPlaceholders(s.Node, s))
 	switch {
 	case err != nil:
 		return nil, err

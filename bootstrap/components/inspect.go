@@ -1,6 +1,7 @@
 package components
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,8 +10,11 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/bootstrap/components/steps/route"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -22,26 +26,60 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	if s.Definition == nil || s.Routes {
 		configurations = f.runtime.WithResources(s.Node)
 	}
-	if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message
-		configurations = valuesOf("sync_response", configurations)
-	}
 	for _, configuration := range configurations {
-		f.analyzer.files.namesInNode(configuration, found.Names)
+		readers := []*yaml.Node{configuration}
+		if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message
+			readers = benthos.OptionsOf("sync_response", configuration)
+		}
+		for _, reader := range readers {
+			f.analyzer.files.namesInNode(reader, found.Names)
+		}
+	}
+	for step := range s.All {
+		if sendsKeys(step) {
+			found.Writers = append(found.Writers, writerOf(step))
+		}
 	}
 	return found
 }
 
-// valuesOf returns the values of a key at any depth.
-func valuesOf(key string, nodes []*yaml.Node) (values []*yaml.Node) {
-	for _, node := range nodes {
-		for name, value := range document.Pairs(node) {
-			if name.Value == key {
-				values = append(values, value)
-			}
-		}
-		values = append(values, valuesOf(key, node.Content)...)
+// sendsKeys reports whether the receiver of a branch or a nested service may remove duplicates. The engine keeps the keys of other services.
+func sendsKeys(s *steptree.Step) bool {
+	d := s.Definition
+	if s.Kind == profiler.KindProducer {
+		return typeOf(s.Spec) == aliases[s.Kind] || d != nil && !s.Routes && d.Spec.Capabilities.RemovesDuplicates
 	}
-	return values
+	return s.Parent != nil && (s.Type == typeHTTP || d != nil && !d.Spec.Capabilities.Pure)
+}
+
+func writerOf(s *steptree.Step) ports.Writer {
+	w := ports.Writer{Receiver: s.Receiver, Path: s.Path}
+	if s.Kind == profiler.KindService || route.HasOwnKeys(s) {
+		w.Key = s.Key
+	}
+	for _, options := range benthos.OptionsOf("kafka", s.Node) {
+		if document.Value(options, "transactional-id") == nil { // the topic with its written keys is named after the path
+			w.Key += " " + s.Path
+		}
+	}
+	return w
+}
+
+// Outline returns an indented line for each step of a component. It returns none unless there are branches, or nested services with keys.
+func (f *Factory) Outline(spec ports.Spec) (lines []string) {
+	shown := false
+	for s := range f.Steps(spec).All {
+		indent := ""
+		for outer := s.Parent; outer != nil; outer = outer.Parent {
+			indent += "  "
+		}
+		lines = append(lines, fmt.Sprintf("%s%s (%s, line %d)", indent, s.Path, s.Type, s.Node.Line))
+		shown = shown || s.Routes || s.Parent != nil && sendsKeys(s)
+	}
+	if !shown {
+		return nil
+	}
+	return lines
 }
 
 // metadataName matches a name as Bloblang or a script reads metadata by it: meta("name"), @name, @.name, metadata().name, 'name'.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -13,9 +14,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/redpanda-data/benthos/v4/public/service"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -150,7 +156,7 @@ func TestRouting(t *testing.T) {
 			"a:10 b:1 b:2 content", "content",
 		},
 		"reason": {
-			"fallback: [{reject: full}, {to: {name: b}, processors: [{mapping: 'root = @fallback_error.has_suffix(\"full\")'}]}]", "1", nil, "b:true", "",
+			"fallback: [{reject: full}, {to: {name: b}, processors: [{mapping: 'root = @fallback_error'}]}]", "1", nil, "b:full", "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -264,5 +270,110 @@ func TestClassesOfFailuresInOutputs(t *testing.T) {
 		if got := r.produce(t, to, batch("1", "2")); got != want {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
+	}
+}
+
+// The check is true only once, and the receiver answers too late.
+func TestStoredPartKeepsItsBranch(t *testing.T) {
+	for _, order := range []string{"retry", "drop"} {
+		first, second := newKeyedReceiver(t, http.StatusGatewayTimeout), newKeyedReceiver(t, 0)
+		w := run(t, workflow("retry: {max: 0}", fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf(
+			"producer: {switch: {cases: [{check: counter() == 2, output: {http: {url: %q, retries: 0}}}, {output: {http: {url: %q}}}]}}", first.url, second.url)))
+		w.drop(t, "order", "one\nbad")
+		part := w.awaitStored(t).MessageID
+		if first.status.Store(0); order == "drop" {
+			must(t, w.DropFailed(within(t), part))
+		} else if _, err := w.RetryFailed(within(t), part); err != nil || len(first.keysOf("bad")) != 2 || len(second.keysOf("bad")) != 0 {
+			t.Errorf("the first branch got %q, and the second %q: %v", first.keysOf("bad"), second.keysOf("bad"), err)
+		}
+		w.eventually(t, "the note is removed after a "+order, func() bool {
+			w.cluster.mu.Lock()
+			defer w.cluster.mu.Unlock()
+			return slices.ContainsFunc(w.cluster.released, func(id string) bool { return strings.HasPrefix(id, ports.NotePrefix) })
+		})
+	}
+}
+
+func TestNestedRequestsHaveTheirOwnKeys(t *testing.T) {
+	for _, outer := range []string{"try: [%s, %s]", "workflow: {meta_path: '', branches: {query: {processors: [%s]}, tags: {processors: [%s]}}}"} {
+		r := newKeyedReceiver(t, 0)
+		call := func(tenant string) string {
+			return fmt.Sprintf("{http: {url: %q, headers: {Tenant: %s}}}", r.url, tenant)
+		}
+		w := run(t, workflow(fromFolder, "services: [{"+fmt.Sprintf(outer, call("a"), call("b"))+"}]", "producer: {drop: {}}"))
+		w.drop(t, "order", "1")
+		w.eventually(t, "both requests arrive", func() bool { return len(r.keysOf("1")) == 2 })
+		if keys := r.keysOf("1"); keys[0] == keys[1] {
+			t.Errorf("%s: both have the key %s", outer, keys[0])
+		}
+	}
+}
+
+func TestReloadThatChangesAKey(t *testing.T) {
+	const kafka, web = "kafka: {brokers: '127.0.0.1:1', topic: t}", "http: {url: 'http://127.0.0.1:1/orders'}"
+	policy := func(text string) *flow.Policy {
+		var options components.Options
+		text, raised := strings.CutPrefix(strings.NewReplacer("K", kafka, "H", web).Replace(text), "0.4 ")
+		if raised {
+			options.Level = compatibility.V04
+		}
+		return &flow.Policy{Route: flow.NewRoute(nil), Writers: [][]ports.Writer{factory(t, options).Inspect(spec(t, profiler.KindProducer, text)).Writers}}
+	}
+	for change, want := range map[string]bool{
+		"all: [{K}, {H}] -> all: [{H}, {K}]":         true,
+		"all: [{K}, {H}] -> 0.4 all: [{K}, {H}]":     true,
+		"all: [{H}] -> all: [{label: shop, H}]":      true,
+		"H -> all: [{H}]":                            true,
+		"K -> fallback: [{K}, {H}]":                  true,
+		"H -> fallback: [{H}, {K}]":                  false,
+		"all: [{K}, {H}] -> all: [{H}]":              false,
+		"0.4 all: [{K}, {H}] -> 0.4 all: [{H}, {K}]": false,
+	} {
+		from, to, _ := strings.Cut(change, " -> ")
+		before := policy(from)
+		route := before.Route.String()
+		got := recovery.Reload(before, policy(to), map[string]flow.Bookmark{"waiting": {Route: route}, "stored": {Route: route, Failed: true}})
+		if (got.Refusal != nil) != want || (len(got.Rekeyed) > 0) != want {
+			t.Errorf("%s: %q", change, got.Lines())
+		}
+	}
+}
+
+func TestReloadKeepsTheKeyOfAWaitingMessage(t *testing.T) {
+	r := newKeyedReceiver(t, http.StatusGatewayTimeout)
+	web := fmt.Sprintf("{http: {url: %q, retries: 0}}", r.url)
+	w := run(t, workflow(fromFolder, "producer: "+web))
+	w.drop(t, "order", "bad")
+	w.eventually(t, "the request arrives", func() bool { return len(r.keysOf("bad")) > 0 })
+	cfg, made, err := configure(t, w.dir, workflow(fromFolder, "producer: {all: ["+web+"]}"), components.Options{})
+	must(t, err)
+	if _, _, err := w.Reload(within(t), cfg, made); err == nil || !strings.Contains(err.Error(), "under another key") {
+		t.Errorf("want a refusal, got %v", err)
+	}
+	r.status.Store(0)
+	w.eventually(t, "the message is delivered", func() bool { return w.cluster.done() == 1 })
+	if keys := slices.Compact(r.keysOf("bad")); len(keys) != 1 {
+		t.Error(keys)
+	}
+}
+
+func TestOutline(t *testing.T) {
+	step := spec(t, profiler.KindProducer, "fallback: [{label: shop, drop: {}},\n {reject: no}]")
+	got := strings.ReplaceAll(strings.Join(factory(t, components.Options{}).Outline(step), "\n"), step.Path, "p")
+	if got != "p (fallback, line 1)\n  p.shop (drop, line 1)\n  p.reject (reject, line 2)" {
+		t.Error(got)
+	}
+}
+
+func TestOnlyAnUnreadablePartIsRestoredAsOne(t *testing.T) {
+	parts := service.MessageBatch{service.NewMessage(nil), service.NewMessage(nil)}
+	message.MarkUnreadable(parts[0], errDown)
+	parts[1].SetError(errors.New(parts[0].GetError().Error()))
+	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(parts)}, component.FormatNewest)
+	must(t, err)
+	batches, err := message.Codec{}.Unmarshal(payload)
+	must(t, err)
+	if parts, err = message.From(batches[0]); err != nil || !message.IsUnreadable(parts[0]) || message.IsUnreadable(parts[1]) {
+		t.Error("the text has decided", err)
 	}
 }

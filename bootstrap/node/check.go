@@ -24,6 +24,8 @@ type checker struct {
 	checkOnly bool
 	// missing is what the components would not have found on this machine when the adapter file was read.
 	missing []string
+	// outline describes the nested steps of the adapter file.
+	outline []string
 }
 
 // configure reads and checks it all. The error has every fault that was found.
@@ -191,6 +193,9 @@ func (s *checker) checkComponents(ctx context.Context) error {
 		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory
 		if s.checkOnly {
 			err = errors.Join(append([]error{err}, factory.Build(ctx, s.ownPart(s.adapter).Specs)...)...)
+			for step := range s.ownPart(s.adapter).Specs {
+				s.outline = append(s.outline, factory.Outline(step)...)
+			}
 		}
 	}
 	return errors.Join(err, factory.Close(ctx))

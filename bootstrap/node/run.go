@@ -53,6 +53,9 @@ func Check(ctx context.Context, options Options) error {
 			fmt.Fprintln(options.Stdout, "note:", note)
 		}
 	}
+	for _, line := range s.hideAll(s.outline) {
+		fmt.Fprintln(options.Stdout, "step:", line)
+	}
 	_, err = fmt.Fprintf(options.Stdout, "configuration is sound: %s, cluster %s\n", s.describeWorkload(), s.cluster())
 	return err
 }

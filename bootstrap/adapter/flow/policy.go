@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -30,6 +31,8 @@ type Policy struct {
 	HoldOnTakeover, DropOnTakeover bool
 	// MaxTakeovers is how many masters may crash with a message before it is suspect; 0 is any number.
 	MaxTakeovers int
+	// Writers has those of each service, and then those of the producer.
+	Writers [][]ports.Writer
 }
 
 // Service is one service of a workflow.

@@ -84,6 +84,8 @@ type Factory interface {
 
 // Inspection is what the configuration of a component shows.
 type Inspection struct {
+	// Writers are the steps in the component whose receivers may remove duplicates.
+	Writers []Writer
 	// SelfContained is set if the component works on the message alone, without a server, a database, a cache or a program.
 	SelfContained bool
 	// Names has, in lower case, every name by which the component may read metadata. For a consumer they are those that its answer reads.
@@ -98,3 +100,7 @@ type Weaver interface {
 	Messages(kind profiler.Kind, path, typ string) profiler.MessageHook
 	LogContext() *profiler.LogContext
 }
+
+// Writer is a step that writes to a receiver. Two with the same Receiver write the same to one server. That server recognises a repeat only
+// if their Keys are equal too, and for a message of a version up to 0.3.0 their Paths.
+type Writer struct{ Path, Receiver, Key string }

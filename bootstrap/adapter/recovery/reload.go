@@ -7,12 +7,15 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // Forecast is what a reload does to the messages of one workflow.
 type Forecast struct {
 	// Held has the ids of the messages that cannot continue, in order, by the reason.
 	Held map[string][]string
+	// Rekeyed has the ids of the failed messages whose retry would have another key, by the path of the step.
+	Rekeyed map[string][]string
 	// Refusal is why the reload must not take place; nil if it may.
 	Refusal error
 }
@@ -20,9 +23,9 @@ type Forecast struct {
 // Reload decides about the messages of a workflow whose policy changes. after is nil if the workflow is removed.
 //
 // A message of a version up to 0.3.0 has no route, and continues after the service with the id that it has recorded. If that is another
-// service now, nothing could detect it later, so the reload is refused.
+// service now, nothing could detect it later, so the reload is refused. So is one that would repeat a write under another key.
 func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forecast {
-	f := Forecast{Held: map[string][]string{}}
+	f := Forecast{Held: map[string][]string{}, Rekeyed: map[string][]string{}}
 	for _, id := range slices.Sorted(maps.Keys(messages)) {
 		b, err := messages[id], errRemoved
 		if after != nil {
@@ -33,6 +36,11 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 		} else if b.Route == "" && f.Refusal == nil && hasMoved(before, after, b.Step) {
 			f.Refusal = fmt.Errorf("the id %s names another service now, so message %s would skip or repeat a service; give the existing "+
 				"services their old ids, as in id: %[1]s, and new services other ids, or finish the waiting and stored messages first", b.Step, id)
+		} else if path := rekeyed(before, after, b); path != "" && b.Failed {
+			f.Rekeyed[path] = append(f.Rekeyed[path], id)
+		} else if path != "" && f.Refusal == nil {
+			f.Refusal = fmt.Errorf("%s may have written message %s, and would write it again under another key; keep the step's label and "+
+				"place and the compatibility level until the waiting messages have finished, or move them to the store with inflight fail", path, id)
 		}
 	}
 	return f
@@ -53,17 +61,45 @@ func hasMoved(before, after *flow.Policy, step string) bool {
 	return added == nil && removed == nil && (err != nil || right != next)
 }
 
+// rekeyed returns the path of a step that may have written a message and would repeat that under another key, or "".
+func rekeyed(before, after *flow.Policy, b flow.Bookmark) string {
+	has := func(all []ports.Writer, w ports.Writer) bool {
+		return slices.ContainsFunc(all, func(other ports.Writer) bool {
+			return other.Receiver == w.Receiver && other.Key == w.Key && (b.Route != "" || b.Failed || other.Path == w.Path)
+		})
+	}
+	old, now := slices.Concat(before.Writers...), slices.Concat(after.Writers...)
+	_, next, err := before.Locate(b)
+	for i := next; err == nil && i < len(before.Writers); i++ {
+		for _, w := range before.Writers[i] {
+			if !has(now, w) && slices.ContainsFunc(now, func(heir ports.Writer) bool { return heir.Receiver == w.Receiver && !has(old, heir) }) {
+				return w.Path
+			}
+		}
+		if !b.Failed && i < len(before.Services) && !before.Services[i].Pure && before.Services[i].Checkpoint {
+			break // the message has not got further
+		}
+	}
+	return ""
+}
+
 // Lines describes the forecast for an operator.
 func (f Forecast) Lines() (lines []string) {
 	if f.Refusal != nil {
 		lines = append(lines, "the reload would be refused: "+f.Refusal.Error())
 	}
 	for _, reason := range slices.Sorted(maps.Keys(f.Held)) {
-		which := f.Held[reason][0]
-		if more := len(f.Held[reason]) - 1; more > 0 {
-			which += fmt.Sprintf(" and %d more", more)
-		}
-		lines = append(lines, fmt.Sprintf("message %s would be held: %s", which, reason))
+		lines = append(lines, fmt.Sprintf("message %s would be held: %s", some(f.Held[reason]), reason))
+	}
+	for _, path := range slices.Sorted(maps.Keys(f.Rekeyed)) {
+		lines = append(lines, fmt.Sprintf("a retry of message %s would have another key at %s: check first whether that receiver has it", some(f.Rekeyed[path]), path))
 	}
 	return lines
+}
+
+func some(ids []string) string {
+	if len(ids) == 1 {
+		return ids[0]
+	}
+	return fmt.Sprintf("%s and %d more", ids[0], len(ids)-1)
 }

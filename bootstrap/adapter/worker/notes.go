@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -13,26 +14,63 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// noteTable has the ports.Notes of the messages of a term. Each note is a mark in the mirror.
+// noteTable has the ports.Notes of the messages of a term. Each note is a mark in the mirror. A split-off part reads the notes of its
+// ancestors until it writes its own, so these are kept until the part has finished too.
 type noteTable struct {
 	mu        sync.Mutex
-	byMessage map[string]map[string]string // guarded by mu
+	byMessage map[string]noteSet // guarded by mu
+}
+
+// noteSet has the notes of one message by their keys, and the ids of the unfinished messages that read them.
+type noteSet struct {
+	texts   map[string]string
+	readers map[string]bool
+}
+
+// lineage returns the id of a message, followed by those of the messages that it was split off.
+func lineage(id string) []string {
+	if part, is := flow.ParsePartID(id); is {
+		return append([]string{id}, lineage(part.Parent)...)
+	}
+	return []string{id}
 }
 
 func (n *noteTable) put(id, key, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.byMessage == nil {
-		n.byMessage = map[string]map[string]string{}
+		n.byMessage = map[string]noteSet{}
 	}
-	if n.byMessage[id] == nil {
-		n.byMessage[id] = map[string]string{}
+	set, found := n.byMessage[id]
+	if !found {
+		set = noteSet{map[string]string{}, map[string]bool{}}
 	}
-	if n.byMessage[id][key] = text; text == "" {
-		delete(n.byMessage[id], key)
+	if n.byMessage[id], set.readers[id], set.texts[key] = set, true, text; text == "" {
+		delete(set.texts, key)
 	}
-	if len(n.byMessage[id]) == 0 {
+	if len(set.texts) == 0 {
 		delete(n.byMessage, id)
+	}
+}
+
+// get returns the note of the first of these messages that has one.
+func (n *noteTable) get(key string, ids ...string) (text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, id := range ids {
+		text = cmp.Or(text, n.byMessage[id].texts[key])
+	}
+	return text
+}
+
+// keepFor keeps the notes that a message can read until ForgetNotes is called for it.
+func (n *noteTable) keepFor(id string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, owner := range lineage(id) {
+		if set, found := n.byMessage[owner]; found {
+			set.readers[id] = true
+		}
 	}
 }
 
@@ -51,28 +89,40 @@ func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	}
 	for i := range entries {
 		delete(finished, entries[i].MessageID)
+		t.notes.keepFor(entries[i].MessageID)
 	}
 	return finished
 }
 
-// ForgetNotes removes the notes of a finished message. The function that it returns, if any, removes them from the mirror.
+// ForgetNotes removes the notes that only a finished message has read. The function that it returns, if any, removes them from the mirror.
 func (t *Term) ForgetNotes(id string) (release func()) {
 	t.notes.mu.Lock()
 	defer t.notes.mu.Unlock()
-	texts := t.notes.byMessage[id]
-	if delete(t.notes.byMessage, id); len(texts) == 0 || t.Unmirrored {
+	var marks []string
+	for _, owner := range lineage(id) {
+		set := t.notes.byMessage[owner]
+		if delete(set.readers, id); len(set.readers) == 0 {
+			delete(t.notes.byMessage, owner)
+			for key := range set.texts {
+				marks = append(marks, noteMark(owner, key))
+			}
+		}
+	}
+	if len(marks) == 0 || t.Unmirrored {
 		return nil
 	}
 	return func() {
-		for key := range texts {
-			_ = t.Mirror.Release(t.Work, noteMark(id, key)) // the next term removes what is left
+		for _, mark := range marks {
+			_ = t.Mirror.Release(t.Work, mark) // the next term removes what is left
 		}
 	}
 }
 
 // endNotes is called when the state machine of a message has ended.
 func (t *task) endNotes(outcome flow.Outcome) {
-	if kind := outcome.Kind; kind == flow.Done || kind == flow.OnError || kind == flow.Dropped || t.loop.Workflow.Policy.AllNodes {
+	kind := outcome.Kind
+	withParent := t.parent != nil && (kind == flow.Returned || kind == flow.Repeated)
+	if withParent || kind == flow.Done || kind == flow.OnError || kind == flow.Dropped || t.loop.Workflow.Policy.AllNodes {
 		if release := t.loop.term.ForgetNotes(t.id); release != nil {
 			t.loop.term.Background.Go(release)
 		}
@@ -83,10 +133,7 @@ func (t *task) endNotes(outcome flow.Outcome) {
 type messageNotes struct{ *task }
 
 func (m messageNotes) Get(key string) string {
-	table := &m.loop.term.notes
-	table.mu.Lock()
-	defer table.mu.Unlock()
-	return table.byMessage[m.id][key]
+	return m.loop.term.notes.get(key, lineage(m.id)...)
 }
 
 // Set writes with the context of the workflow: a write that retry.timeout has cut off could leave a note that this node does not know of.
@@ -98,7 +145,7 @@ func (m messageNotes) Set(key, text string) (err error) {
 		err = l.writer.Release(l.ctx, mark)
 	default:
 		err = l.writer.Write(l.ctx, mark, "noted", func(ctx context.Context) error {
-			if m.Get(key) != "" {
+			if l.term.notes.get(key, m.id) != "" {
 				return ports.WriteMark(ctx, l.term.Mirror, mark, text)
 			}
 			entry := cluster.Entry{MessageID: mark, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()}

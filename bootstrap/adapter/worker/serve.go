@@ -125,6 +125,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)
 	}
+	l.term.notes.keepFor(id)
 	child.start(r.Child)
 	child.run()
 	return flow.Event{}

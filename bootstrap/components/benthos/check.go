@@ -260,7 +260,7 @@ func (r *Runtime) Unserved(node *yaml.Node) bool {
 
 // unserved returns the lines of http_server components without an address. They need the adapter's shared server.
 func unserved(node *yaml.Node) (lines []int) {
-	for key, value := range within(node) {
+	for key, value := range document.Within(node) {
 		if key.Value == "http_server" && value.Kind == yaml.MappingNode && !hasText(value, "address") {
 			lines = append(lines, key.Line)
 		}
@@ -287,7 +287,7 @@ var durations = []string{
 
 // unusable returns errors for components that can lose a message, or could not be built.
 func unusable(source document.Source, what string, node *yaml.Node) (faults []error) {
-	for key, value := range within(node) {
+	for key, value := range document.Within(node) {
 		if slices.Contains(durations, key.Value) && value.Kind == yaml.ScalarNode && value.Value != "" {
 			if _, err := time.ParseDuration(value.Value); err != nil {
 				faults = append(faults, source.Fault(value.Line, "%s: %s: %q is no duration; want 5s, 100ms and the like", what, key.Value, value.Value))

@@ -110,7 +110,7 @@ func (d *drain) readWithin(ctx context.Context, timeout time.Duration) (service.
 // Benthos flushes when the inputs below the policy have closed, and they close when their messages are acknowledged, so each waits for
 // the other (batcher.Impl.loop, v4.60.0). A read_until in between closes without waiting.
 func flushAtStop(key string, node *yaml.Node) (result *yaml.Node, batches bool) {
-	if key == "processors" || slices.Contains(freeKeys, key) {
+	if key == "processors" || document.HasUserKeys(key) {
 		return node, false
 	}
 	out := *node

@@ -36,14 +36,18 @@ const (
 	reachSome
 	// reachAll: it hands the message to a server, a file or a program.
 	reachAll
+	// reachCache is reachAll for a cache, whose options are expressions; see badCacheOption.
+	reachCache
 )
 
 // processorReach returns the reach of a processor.
 func (r *Runtime) processorReach(node *yaml.Node) reach {
-	if name := onlyKey(node); r.is(failsOutside)(name) && name != "cached" { // that has processors
+	switch name := onlyKey(node); {
+	case name == "cache" || name == "dedupe":
+		return reachCache
+	case r.is(failsOutside)(name) && name != "cached": // that has processors
 		return reachAll
-	}
-	if r.uses(node, "", map[string]bool{}, r.is(failsOutside)) {
+	case r.uses(node, "", r.is(failsOutside)):
 		return reachSome
 	}
 	return reachNothing
@@ -54,11 +58,14 @@ func (r *Runtime) outputReach(node *yaml.Node) reach {
 	if r.Has(node, "reject") || r.Has(node, "reject_errored") || r.Has(node, "processors") || r.Has(node, "strict_mode") {
 		return reachSome
 	}
+	if r.Has(node, "cache") {
+		return reachCache
+	}
 	return reachAll
 }
 
-// badCacheOption matches the error for an expression in the options of cache or dedupe, for which Benthos has no type. It is anchored, so
-// that no text of a message or a receiver can match.
+// badCacheOption matches the error for an expression in the options of cache or dedupe, for which Benthos has no type. Every error of
+// these components begins with words of Benthos, so no text of a message or a receiver can match.
 var badCacheOption = regexp.MustCompile(`^(key|value|ttl) interpolation error: `)
 
 // classify marks a failure that the message's content has caused.
@@ -73,7 +80,7 @@ func (r reach) isContentFault(err error) bool {
 	if r == reachNothing {
 		return !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 	}
-	return !isExternal(err) && (r == reachSome || badCacheOption.MatchString(err.Error()))
+	return !isExternal(err) && (r == reachSome || r == reachCache && badCacheOption.MatchString(err.Error()))
 }
 
 // isExternal reports whether an error is about a server, a connection, a file or a deadline.
@@ -129,7 +136,7 @@ func asBatchError(err error) error {
 
 // Catches reports whether a processor or an output, or a component inside of it, looks at the failures that parts carry.
 func (r *Runtime) Catches(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, r.is(handlesFailures)) ||
+	return r.uses(node, "", r.is(handlesFailures)) ||
 		slices.ContainsFunc(r.WithResources(node), asksForErrors)
 }
 
@@ -149,7 +156,7 @@ func asksForErrors(node *yaml.Node) bool {
 
 // Merges reports whether a processor, or one inside of it, makes one part of several.
 func (r *Runtime) Merges(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == "archive" || r.declared(component.KindService, key).Merges })
+	return r.uses(node, "", func(key string) bool { return key == "archive" || r.declared(component.KindService, key).Merges })
 }
 
 // SelfContained reports whether a processor works on the message alone.

@@ -80,7 +80,7 @@ func (r *Runtime) WaitsForEver(output *yaml.Node, isBranch bool) bool {
 		_, output = Batching(output)
 	}
 	return slices.ContainsFunc(r.WithResources(output), func(node *yaml.Node) bool {
-		for key, value := range within(node) {
+		for key, value := range document.Within(node) {
 			if key.Value == "batching" && gathers(value) > 0 && !hasText(value, "period") {
 				return true
 			}

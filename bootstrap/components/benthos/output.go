@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +57,7 @@ func (r *Runtime) Construct(path string, node *yaml.Node) (faults []error) {
 			if err := r.construct(path, one); err != nil {
 				faults = append(faults, err)
 			}
-		case key.Value != "processors" && key.Value != "dynamic" && !slices.Contains(freeKeys, key.Value):
+		case key.Value != "processors" && key.Value != "dynamic" && !document.HasUserKeys(key.Value):
 			faults = append(faults, r.Construct(path, value)...)
 		}
 	}

@@ -55,7 +55,7 @@ func (r *Runtime) receiptUse(node *yaml.Node) message.ReceiptUse {
 
 // changesParts reports whether a component may have other processors in it than mappings.
 func changesParts(node *yaml.Node) bool {
-	for key, value := range within(node) {
+	for key, value := range document.Within(node) {
 		if key.Value == "dynamic" ||
 			key.Value == "processors" && slices.ContainsFunc(value.Content, func(p *yaml.Node) bool { return !onlyMaps(p) }) {
 			return true
@@ -66,7 +66,7 @@ func changesParts(node *yaml.Node) bool {
 
 // retriesForEver reports whether an output is, or contains, a retry, a broker that fans out, or a switch that retries.
 func retriesForEver(node *yaml.Node) bool {
-	for key, value := range within(node) {
+	for key, value := range document.Within(node) {
 		if key.Value == "retry" || key.Value == "retry_until_success" && value.Value == "true" ||
 			key.Value == "broker" && (!hasText(value, "pattern") || hasValue(value, "fan_out")) {
 			return true

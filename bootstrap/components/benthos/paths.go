@@ -23,7 +23,7 @@ var defaultPaths = map[Kind]string{KindInput: "/post", KindOutput: "/get"}
 // Paths returns the paths of the http_server components in a resolved node, except those with a server of their own. The default paths
 // for websockets and streams are left out: they are the same for all components, and seldom used.
 func Paths(kind Kind, node *yaml.Node) (paths []Path) {
-	for key, value := range within(node) {
+	for key, value := range document.Within(node) {
 		if key.Value != "http_server" || value.Kind != yaml.MappingNode {
 			continue
 		}
@@ -62,7 +62,7 @@ type Listener struct {
 
 // Listeners returns the addresses of the http_server and socket_server components in a resolved node.
 func Listeners(node *yaml.Node) (found []Listener) {
-	for key, value := range within(node) {
+	for key, value := range document.Within(node) {
 		if key.Value != "http_server" && key.Value != "socket_server" {
 			continue
 		}

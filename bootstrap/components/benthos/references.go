@@ -104,7 +104,7 @@ func references(node *yaml.Node, in string) []reference {
 			}
 			continue
 		}
-		if !slices.Contains(freeKeys, key.Value) {
+		if !document.HasUserKeys(key.Value) {
 			found = append(found, references(value, key.Value)...)
 		}
 	}

@@ -37,6 +37,8 @@ type Guard struct {
 	beforeOutput bool
 	// afterInput is set if failed parts may reach the producer without a service, see message.MarkUnreadable.
 	afterInput bool
+	// key is the value of native.KeyField, or "".
+	key string
 }
 
 // Processor is what a Guard runs.

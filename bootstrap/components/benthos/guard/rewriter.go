@@ -12,6 +12,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
@@ -76,7 +78,7 @@ var literalKeys = []string{"args", "query", "schema", "expressions", "init_value
 
 // rewrite rewrites the value of a key.
 func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node {
-	if slices.Contains(literalKeys, key) {
+	if slices.Contains(literalKeys, key) && document.Value(node, "processors") == nil { // a branch of a workflow may have any name
 		return node
 	}
 	out := *node
@@ -134,6 +136,9 @@ func (r *Rewriter) list(list *yaml.Node, at position, unchecked bool) *yaml.Node
 	for i, node := range list.Content {
 		out.Content[i] = r.rewrite("", node, at)
 		g := ForProcessor(node, r.files)
+		if key := document.Value(node, native.KeyField); key != nil {
+			g.key, out.Content[i] = key.Value, document.Omit(out.Content[i], native.KeyField)
+		}
 		g.afterInput, g.beforeOutput, g.checksInput = at.afterInput, at.beforeOutput, unchecked && i == 0
 		kind, _ := typeOf(node)
 		if g.checksInput || !slices.Contains(passThrough, kind) || kind == "resource" && at != (position{}) {
@@ -176,6 +181,10 @@ type processor struct {
 
 // ProcessBatch implements service.BatchProcessor.
 func (p *processor) ProcessBatch(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error) {
+	if attempt := ports.CallOf(ctx).Attempt; p.guard.key != "" && !attempt.Scope.IsZero() {
+		attempt.Scope = attempt.Scope.Within(p.guard.key)
+		ctx = attempt.In(ctx)
+	}
 	return p.guard.Run(ctx, p.guarded, batch)
 }
 

@@ -59,10 +59,7 @@ func (t *traits) addProcessor(node *yaml.Node) {
 		path := document.Value(options, "meta_path")
 		t.overwrites, t.readsJSON = true, path == nil || path.Value != ""
 	case "jq":
-		raw := false
-		if value := document.Value(options, "raw"); value != nil {
-			_ = value.Decode(&raw) // the configuration has been checked
-		}
+		raw := document.Flag(options, "raw")
 		t.overwrites, t.sharesConstants, t.readsText, t.readsJSON = true, true, raw, !raw
 		if !raw {
 			t.rounds = roundsDecimals
@@ -147,7 +144,7 @@ func isMappingKey(key string) bool {
 
 // isProcessorList reports whether the value of a key is a list of one or more processors.
 func isProcessorList(key string, value *yaml.Node) bool {
-	return value != nil && value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
+	return value != nil && value.Kind == yaml.SequenceNode && len(value.Content) > 0 && value.Content[0].Kind == yaml.MappingNode &&
 		slices.Contains([]string{"processors", "try", "catch", "for_each"}, key)
 }
 
@@ -161,9 +158,6 @@ func typeOf(node *yaml.Node) (kind string, options *yaml.Node) {
 	return kind, options
 }
 
-// userKeyed are the options whose keys the user chooses, so that a key inside does not identify its value.
-var userKeyed = []string{"headers", "fields", "metadata", "labels", "env", "tags", "extra_headers", "init_values", "pattern_definitions", "claims", "endpoint_params", "parameters"}
-
 // children yields the values inside of the value of a key, each with its own key. A list element has the key of its list.
 func children(key string, node *yaml.Node) func(yield func(string, *yaml.Node) bool) {
 	return func(yield func(string, *yaml.Node) bool) {
@@ -173,7 +167,7 @@ func children(key string, node *yaml.Node) func(yield func(string, *yaml.Node) b
 				if i%2 == 0 {
 					continue
 				}
-				if inner = node.Content[i-1].Value; slices.Contains(userKeyed, key) {
+				if inner = node.Content[i-1].Value; document.HasUserKeys(key) && !isProcessorList(inner, child) {
 					inner = ""
 				}
 			}

@@ -27,36 +27,51 @@ import (
 // input. These are the same in every attempt, whichever other parts take the same route. Two parts that were made of one input part have no
 // such identity, so the service refuses them.
 
-// WithPlaceholders returns a copy of a configuration with a placeholder for each of these services.
-func WithPlaceholders(node *yaml.Node, sites []*steptree.Step) *yaml.Node {
-	return replace(node, sites, func(i int) (string, *yaml.Node) {
-		return Placeholder, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.Itoa(i)}
-	})
+// KeyField has the steptree.Identity.Key of a nested processor, beside its type. guard.Rewriter moves it to the guard.
+const KeyField = "understudy_key"
+
+// WithPlaceholders returns a copy of node, the configuration of a step, with a placeholder for each registered service. An http service
+// stays in Benthos, because it may stand in a loop, and gets its key from its guard.
+func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
+	contents := map[*yaml.Node][]*yaml.Node{}
+	for i, site := range step.Registered() {
+		contents[site.Node] = standIn(site, Placeholder, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.Itoa(i)})
+	}
+	for s := range step.All {
+		if s != step && s.Type == "http" {
+			contents[s.Node] = append(slices.Clip(s.Node.Content), &yaml.Node{Value: KeyField}, &yaml.Node{Value: s.Key})
+		}
+	}
+	return replace(node, contents)
 }
 
 // ForLinter returns a copy of a configuration in which these steps do nothing. The linter does not accept placeholders.
 func ForLinter(node *yaml.Node, sites []*steptree.Step) *yaml.Node {
-	return replace(node, sites, func(i int) (string, *yaml.Node) {
-		if sites[i].Kind == profiler.KindProducer {
-			return "drop", &yaml.Node{Kind: yaml.MappingNode}
+	contents := map[*yaml.Node][]*yaml.Node{}
+	for _, site := range sites {
+		name := "noop"
+		if site.Kind == profiler.KindProducer {
+			name = "drop"
 		}
-		return "noop", &yaml.Node{Kind: yaml.MappingNode}
-	})
+		contents[site.Node] = standIn(site, name, &yaml.Node{Kind: yaml.MappingNode})
+	}
+	return replace(node, contents)
 }
 
-func replace(node *yaml.Node, sites []*steptree.Step, by func(site int) (string, *yaml.Node)) *yaml.Node {
-	out := *node
-	if i := slices.IndexFunc(sites, func(site *steptree.Step) bool { return site.Node == node }); i >= 0 {
-		name, value := by(i)
-		out.Content = []*yaml.Node{{Kind: yaml.ScalarNode, Value: name}, value}
-		if label := document.Value(node, "label"); label != nil && sites[i].Kind == profiler.KindService {
-			out.Content = append(out.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "label", Line: label.Line}, label)
-		}
-		return &out
+func standIn(site *steptree.Step, name string, options *yaml.Node) []*yaml.Node {
+	content := []*yaml.Node{{Kind: yaml.ScalarNode, Value: name}, options}
+	if label := document.Value(site.Node, "label"); label != nil && site.Kind == profiler.KindService {
+		content = append(content, &yaml.Node{Kind: yaml.ScalarNode, Value: "label", Line: label.Line}, label)
 	}
-	out.Content = slices.Clone(node.Content)
-	for i, child := range node.Content {
-		out.Content[i] = replace(child, sites, by)
+	return content
+}
+
+func replace(node *yaml.Node, contents map[*yaml.Node][]*yaml.Node) *yaml.Node {
+	out := *node
+	if out.Content = contents[node]; out.Content == nil {
+		for _, child := range node.Content {
+			out.Content = append(out.Content, replace(child, contents))
+		}
 	}
 	return &out
 }

@@ -61,7 +61,7 @@ func (o originals) identify(root *Step) (faults []error) {
 	if len(root.Services) == 0 {
 		root.Target = root.Type + suffix(target(o.of(root.Node)))
 	}
-	for _, s := range steps {
+	for s := range root.All {
 		s.Receiver = hash(s.Type, target(o.of(s.Node)), options(o.of(s.Node), serverOptions))
 		if s.Kind != profiler.KindProducer || s.Label == "" { // Benthos checks the labels of services
 			continue

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/internal/redact"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -44,7 +43,7 @@ func marshalPart(message *service.Message, format ports.FormatVersion) (*mirrorv
 	}
 	part := &mirrorv1.PayloadPart{Content: content, Name: uint64(nameOf(message)), Types: typesOf(message, format)}
 	if failure := message.GetError(); failure != nil {
-		part.Failed, part.Error = true, []byte(redact.ErrorText(failure))
+		part.Failed, part.Error = true, []byte(storedError(failure))
 	}
 	if at, ok := message.Context().Value(placeKey{}).(place); ok {
 		part.Place, part.Places = uint32(at.index+1), uint32(at.total)

@@ -3,9 +3,12 @@ package message
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // ExternalError marks a failure that lies outside of the message, so that a repeat can help. It is for components that can be nested in
@@ -39,7 +42,17 @@ func MarkUnreadable(m *service.Message, reason error) {
 // IsUnreadable reports whether a part has the error of MarkUnreadable.
 func IsUnreadable(m *service.Message) bool { return errors.Is(m.GetError(), errUnreadable) }
 
-// restoreError returns the error of a part from the mirror, which keeps only its text.
+// storedError returns the error of a part for the mirror, which keeps only a text. The text of errUnreadable at its start stands for that
+// type, so any other error that begins alike, such as the output of a program, is quoted.
+func storedError(failure error) string {
+	text := redact.ErrorText(failure)
+	if strings.HasPrefix(text, errUnreadable.Error()) && !errors.Is(failure, errUnreadable) {
+		return strconv.Quote(text)
+	}
+	return text
+}
+
+// restoreError reads the result of storedError.
 func restoreError(text string) error {
 	if reason, is := strings.CutPrefix(text, errUnreadable.Error()); is {
 		return fmt.Errorf("%w%s", errUnreadable, reason)

@@ -21,12 +21,15 @@ func AsBranch(producer ports.Producer, leaf *steptree.Step) ports.Producer {
 	if leaf.Definition != nil && HasFallback(leaf) {
 		producer = replaceable{producer, leaf.Path}
 	}
-	if leaf.Closest(sharesParts) == nil {
+	if !HasOwnKeys(leaf) {
 		return producer
 	}
 	sum := sha256.Sum256([]byte(leaf.Key))
 	return keyed{producer, "+" + hex.EncodeToString(sum[:16]), wasPossibleBefore(leaf)}
 }
+
+// HasOwnKeys reports whether the Key of a leaf is in the keys of its parts.
+func HasOwnKeys(leaf *steptree.Step) bool { return leaf.Closest(sharesParts) != nil }
 
 // HasFallback reports whether another producer gets the parts for which a step fails.
 func HasFallback(step *steptree.Step) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
@@ -86,7 +87,7 @@ func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []w
 	batch := a.batchFor(branch, due)
 	if branch > 0 {
 		for at, m := range batch.MessagesFor(message.WritesNowhere) {
-			m.MetaSetMut(metaFallbackError, walks[due[at]].previous.Error())
+			m.MetaSetMut(metaFallbackError, a.withoutPath(walks[due[at]].previous))
 		}
 	}
 	result := a.send(ctx, branch, batch)
@@ -105,4 +106,13 @@ func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []w
 		}
 	}
 	return nil
+}
+
+// withoutPath returns the text of a failure as Benthos has it, because mappings compare it and write it.
+func (r *router) withoutPath(failure error) string {
+	text := failure.Error()
+	for _, leaf := range r.step.Leaves() {
+		text = strings.TrimPrefix(text, leaf.Path+": produce: ")
+	}
+	return text
 }

@@ -1,0 +1,30 @@
+package worker
+
+import (
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+func TestInheritedNotesLastAsLongAsTheirReaders(t *testing.T) {
+	var entries []ports.Entry
+	for _, id := range []string{noteMark("done", "k"), noteMark("open", "k"), noteMark("split", "k"), "open", "split!1.1", "split!1.2"} {
+		entries = append(entries, ports.Entry{Entry: cluster.Entry{MessageID: id, Payload: []byte("branch")}})
+	}
+	term := &Term{}
+	for id := range term.InheritNotes(entries) {
+		if removed := term.ForgetNotes(id) != nil; removed != (id == "done") {
+			t.Errorf("%s: removed is %t", id, removed)
+		}
+	}
+	for _, id := range []string{"open", "split!1.1", "split!1.2"} {
+		if text := term.notes.get("k", lineage(id)...); text != "branch" {
+			t.Errorf("%s reads %q", id, text)
+		}
+		term.ForgetNotes(id)
+	}
+	if len(term.notes.byMessage) > 0 {
+		t.Error("left:", term.notes.byMessage)
+	}
+}
