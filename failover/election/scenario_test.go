@@ -280,6 +280,8 @@ func (p *player) setHost(n *node, options map[string]string) error {
 			n.host.AtRest = value != "no"
 		case "sync":
 			n.host.MirrorInSync = value != "no"
+		case "format":
+			_, err = fmt.Sscan(value, &n.host.Forms)
 		case "handicap":
 			_, err = fmt.Sscan(value, &n.host.Handicap)
 		case "index":
