@@ -50,7 +50,8 @@ func newHandoverCommand(dataDir func() (string, error)) *cobra.Command {
 				return err
 			}
 			if request.To != "" && done.To != request.To {
-				return fmt.Errorf("%s leads, and not %s, which did not claim the role in time; bootstrap handover %s on the machine of %s tries it again",
+				return fmt.Errorf("%s leads, and not %s, which did not claim the role in time or has an older copy; "+
+					"bootstrap handover %s on the machine of %s tries it again",
 					done.To, request.To, request.To, done.To)
 			}
 			return nil

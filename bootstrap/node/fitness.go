@@ -35,9 +35,11 @@ func (r *runner) fitness() host.FitnessConfig {
 	var stalls fitness.Stalls
 	reasons := fitnessReasons{node: r.nodeID, moves: r.setup.cfg.FailoverFitness, log: r.log}
 	return host.FitnessConfig{
-		Moves:   reasons.moves,
-		Stalled: func(now time.Duration) []string { return stalls.Observe(now, adapter.Measure(r.engine.Adapter(), nil)) },
-		Report:  func(faults []fitness.Fault, move *fitness.Move) { r.problems.Set(unfitCode, reasons.of(faults, move)) },
+		Moves: reasons.moves,
+		Stalled: func(now time.Duration) (stalled, failing []string) {
+			return stalls.Observe(now, adapter.Measure(r.engine.Adapter(), nil))
+		},
+		Report: func(faults []fitness.Fault, move *fitness.Move) { r.problems.Set(unfitCode, reasons.of(faults, move)) },
 	}
 }
 

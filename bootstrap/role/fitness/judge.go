@@ -10,17 +10,18 @@ import (
 // inquiryTimeout is how long a master waits for the answers of the standbys.
 const inquiryTimeout = time.Minute
 
-// maxRefusals is the number of refused logins after which a master does not try again to confirm its fault.
+// maxRefusals is the number of refused logins after which a master does not try again to confirm its fault during the same stall.
 const maxRefusals = 2
 
 // View is the input of Judge.Step.
 type View struct {
 	// Now is positive, and never decreases.
 	Now time.Duration
-	// Works is set on a master whose workload runs. Stalled are its workflows that make no progress.
-	Works   bool
-	Stalled []string
-	Peers   []Peer
+	// Works is set on a master whose workload runs. Stalled are its workflows that make no progress, and Failing are those of them
+	// that have errors. The others may only be busy with a large message.
+	Works            bool
+	Stalled, Failing []string
+	Peers            []Peer
 }
 
 // Move is the advice to hand the role over. Probe is what fails on this node and not on To.
@@ -30,14 +31,14 @@ type Move struct{ To, Probe, Evidence string }
 type Fault struct {
 	Probe
 	Text string
-	// Repeated is set if the run before the last one has failed too.
-	Repeated bool
+	// Repeated is set if the run before the last one has failed too. Blocks is set if the fault explains why this master's work is not done.
+	Repeated, Blocks bool
 }
 
 // Judge decides when one node runs its probes, and whether it should hand the role over. A move takes three steps:
 //
 //  1. A probe that the work needs fails on the master, which then begins an inquiry.
-//  2. A standby repeats all its probes. It passes that one quickly, and fails none that the master passes.
+//  2. A standby passes that probe. It then repeats all its probes, and fails none that the master passes.
 //  3. The probe fails on the master again. So a server that was down for all nodes, and has just recovered, moves nothing.
 type Judge struct {
 	probes probeTable
@@ -121,7 +122,7 @@ func (j *Judge) Record(name string, r Result) {
 func (j *Judge) Faults() (faults []Fault) {
 	for _, p := range j.probes {
 		if p.Fault != "" {
-			faults = append(faults, Fault{Probe: p.Probe, Text: p.Fault, Repeated: p.failures > 1})
+			faults = append(faults, Fault{Probe: p.Probe, Text: p.Fault, Repeated: p.failures > 1, Blocks: p.blocksSince != 0})
 		}
 	}
 	return faults
@@ -132,9 +133,14 @@ func (j *Judge) Moved(now time.Duration) { j.moves.use(now) }
 
 // Step returns the probes to start, what to publish, and the advice to move, or nil. It is called after each result, and once a second.
 func (j *Judge) Step(v View) (run []string, publish Findings, move *Move) {
+	faults := j.probes.blocking(v)
 	if v.Works {
-		move = j.lead(v)
-		publish.Asks = j.inquiry.id
+		if move = j.lead(v, faults); j.inquiry.id != 0 {
+			publish.Asks = j.inquiry.id
+			for _, p := range faults[:min(len(faults), maxListed)] {
+				publish.Failed = append(publish.Failed, p.key)
+			}
+		}
 	} else {
 		j.inquiry, j.inquired = inquiry{}, nil
 		publish = j.answer(v)
@@ -151,8 +157,16 @@ func (j *Judge) answer(v View) Findings {
 	if id := v.Peers[i].Probes.Asks; id != j.asked.id {
 		j.asked = inquiry{id: id, began: v.Now}
 	}
-	if v.Now < j.moves.until || len(j.probes) == 0 {
-		return Findings{Answers: j.asked.id, Declines: true}
+	declined := Findings{Answers: j.asked.id, Declines: true}
+	if v.Now < j.moves.until {
+		return declined
+	}
+	// The outage of one server must not cause logins to all the others.
+	switch passes, known := j.passesAny(v.Peers[i].Probes.Failed); {
+	case !known:
+		return Findings{}
+	case !passes:
+		return declined
 	}
 	complete := true
 	for _, p := range j.probes {
@@ -166,15 +180,29 @@ func (j *Judge) answer(v View) Findings {
 	return f
 }
 
-func (j *Judge) lead(v View) *Move {
-	needed := slices.DeleteFunc(slices.Clone(j.probes), func(p *probeState) bool { return !p.needed(v.Stalled) })
-	if len(v.Stalled) > 0 && v.Now >= j.stalls.until && j.inquiry.id == 0 {
-		j.stalls.use(v.Now)
-		for _, p := range needed {
-			p.request(v.Now)
+// passesAny reports whether this standby passes one of the given probes. known is false while that depends on a server's answer.
+func (j *Judge) passesAny(keys []uint32) (passes, known bool) {
+	for _, key := range keys {
+		switch p := j.probes.find(key); {
+		case p == nil:
+		case p.Server && !p.request(j.asked.began):
+			return false, false
+		case p.Fault == "":
+			return true, true
 		}
 	}
-	faults := slices.DeleteFunc(needed, func(p *probeState) bool { return p.Fault == "" })
+	return false, true
+}
+
+func (j *Judge) lead(v View, faults probeTable) *Move {
+	if len(v.Stalled) > 0 && v.Now >= j.stalls.until && j.inquiry.id == 0 {
+		j.stalls.use(v.Now)
+		for _, p := range j.probes {
+			if p.needed(v.Stalled) {
+				p.request(v.Now)
+			}
+		}
+	}
 	if j.inquiry.id == 0 {
 		j.inquire(v, faults)
 		return nil
@@ -216,7 +244,7 @@ func (j *Judge) compare(v View, faults probeTable) (move *Move, pending bool) {
 		}
 		// A timeout proves nothing while both nodes are slow at their own disks or folders.
 		overloaded := slices.ContainsFunc(j.probes, func(p *probeState) bool { return !p.Server && v.Now < p.verySlowUntil && !found.passes(p) })
-		gain := slices.IndexFunc(faults, func(p *probeState) bool { return found.passes(p) && (!overloaded || !p.timedOut()) })
+		gain := slices.IndexFunc(faults, func(p *probeState) bool { return found.betters(p) && (!overloaded || !p.timedOut()) })
 		if found.Declines || gain < 0 {
 			continue
 		}
@@ -227,7 +255,7 @@ func (j *Judge) compare(v View, faults probeTable) (move *Move, pending bool) {
 		p := faults[gain]
 		answered := cmp.Or(j.inquiry.answered[p.key], v.Now)
 		j.inquiry.answered[p.key] = answered
-		if p.Began < answered && (!p.Refused || p.failures < maxRefusals) {
+		if p.Began < answered && (!p.Refused || p.failures < maxRefusals || p.Began < p.blocksSince) {
 			p.wanted, pending = max(p.wanted, answered), true
 			continue
 		}

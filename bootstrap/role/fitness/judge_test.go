@@ -45,8 +45,11 @@ type world struct {
 }
 
 type situation struct {
-	probe   func(w *world, node int, name string) outcome
-	stalled bool
+	probe func(w *world, node int, name string) outcome
+	// stalled gives the workflow errors, and busy makes it wait without any.
+	stalled, busy bool
+	// refusals is how many regular tests of the receiver have failed on the master before the onset.
+	refusals int
 	// outOfSync makes the standbys ineligible.
 	outOfSync bool
 	// moves and logins are upper limits. to is the node that must lead within 20 s, or 0.
@@ -66,6 +69,9 @@ func simulate(seed uint64, s situation, length time.Duration) *world {
 			{Name: other, Server: true, Workflow: "invoices", Quick: 2 * time.Second},
 		})
 	}
+	for range s.refusals {
+		judges[0].Record(receiver, fitness.Result{Began: 1, Ended: 1, Fault: "broken", Refused: true})
+	}
 	results := map[time.Duration][]func(){}
 	for w.now = tick; w.now < length; w.now += tick {
 		for _, record := range results[w.now] {
@@ -73,8 +79,11 @@ func simulate(seed uint64, s situation, length time.Duration) *world {
 		}
 		for _, i := range w.random.Perm(len(judges)) {
 			view := fitness.View{Now: w.now, Works: i == w.master}
-			if s.stalled && w.now >= onset+3*time.Second {
+			if (s.stalled || s.busy) && w.now >= onset+3*time.Second {
 				view.Stalled = []string{"orders"}
+			}
+			if s.stalled {
+				view.Failing = view.Stalled
 			}
 			for _, p := range []int{(i + 1) % 3, (i + 2) % 3} {
 				view.Peers = append(view.Peers, fitness.Peer{Node: strconv.Itoa(p), Leads: p == w.master, Eligible: !s.outOfSync, Report: reports[p]})
@@ -130,6 +139,18 @@ func TestSimulateFaults(t *testing.T) {
 		"the standbys lack something else": {probe: broken(receiver, other, disk), stalled: true, logins: 30},
 		"the receiver is down":             {probe: broken(receiver, receiver, receiver), stalled: true, logins: 30},
 		"a message is refused":             {probe: broken("", "", ""), stalled: true, logins: 17},
+		"an old refusal is over":           {probe: broken("", "", ""), stalled: true, refusals: 2, logins: 18},
+		"a call hangs on the master":       {probe: broken(receiver, "", ""), busy: true, moves: 1, to: 1, logins: 20},
+		"an upload uses the only session": {busy: true, logins: 1, probe: func(w *world, node int, name string) outcome {
+			return outcome{fails: node == w.master && name == receiver, refused: node == w.master}
+		}},
+		"only the master is refused": {stalled: true, moves: 1, to: 1, logins: 20, probe: func(_ *world, node int, name string) outcome {
+			return outcome{fails: node == 0 && name == receiver, refused: node == 0}
+		}},
+		"one disk is full, the others are busy": {moves: 1, to: 1, logins: 1, probe: func(_ *world, node int, name string) outcome {
+			return outcome{fails: node == 0 && name == disk, took: time.Duration(node) * 200 * time.Millisecond}
+		}},
+		"all disks are full": {probe: func(_ *world, _ int, name string) outcome { return outcome{fails: name == disk} }},
 		"all nodes lack something else": {moves: 1, to: 1, logins: 1, probe: func(_ *world, node int, name string) outcome {
 			return outcome{fails: name == other || node == 0 && name == disk}
 		}},
@@ -158,6 +179,15 @@ func TestSimulateFaults(t *testing.T) {
 	}
 }
 
+func TestOutageSparesOtherServers(t *testing.T) {
+	simulate(1, situation{stalled: true, probe: func(w *world, node int, name string) outcome {
+		if name == other {
+			t.Fatalf("node %d logs in to an unrelated server at %s", node, w.now)
+		}
+		return hangsIf(name == receiver)
+	}}, 15*time.Minute)
+}
+
 func TestLargestReportFits(t *testing.T) {
 	const most = 1<<64 - 1
 	keys := slices.Repeat([]uint32{1<<32 - 1}, 16)
@@ -174,9 +204,9 @@ func TestLargestReportFits(t *testing.T) {
 
 func TestStalls(t *testing.T) {
 	var stalls fitness.Stalls
-	var got []string
+	var got, failing []string
 	for i := range uint64(6) {
-		got = stalls.Observe(time.Duration(i)*time.Second, []health.Workflow{
+		got, failing = stalls.Observe(time.Duration(i)*time.Second, []health.Workflow{
 			{ID: "idle", State: health.Running},
 			{ID: "busy", State: health.Running, InFlight: 9, Steps: []health.Step{{Done: i, Errors: i}}},
 			{ID: "stopped", State: health.Stopped, InFlight: 1},
@@ -185,7 +215,7 @@ func TestStalls(t *testing.T) {
 			{ID: "disconnected", State: health.Running, Steps: []health.Step{{Disconnected: 1}}},
 		})
 	}
-	if want := []string{"waiting", "failing", "disconnected"}; !slices.Equal(got, want) {
-		t.Errorf("stalled: %v, want %v", got, want)
+	if want := []string{"waiting", "failing", "disconnected"}; !slices.Equal(got, want) || !slices.Equal(failing, want[1:]) {
+		t.Errorf("stalled: %v, failing: %v; want %v and %v", got, failing, want, want[1:])
 	}
 }

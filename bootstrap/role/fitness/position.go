@@ -96,7 +96,8 @@ func (t *Tracker) Learn(now time.Duration, peers []Peer) {
 // Measured records a position. A standby's copy joins the latest timeline if it cannot have diverged from it, or evidently replicates.
 func (t *Tracker) Measured(round, position uint64) {
 	c, latest := &t.own, &t.own.Latest
-	replicates := c.Ready && position != c.Position || position == latest.End
+	// A copy that advances from beyond the end of the timeline is a former master that finishes its own writes.
+	replicates := c.Ready && position != c.Position && min(position, c.Position) <= latest.End || position == latest.End
 	if c.Standby && (replicates || c.On == latest.Parent && position <= latest.Base) {
 		c.On = latest.ID
 	}

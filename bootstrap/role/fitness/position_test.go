@@ -138,6 +138,8 @@ func TestWritesOfAReplacedMasterDoNotCount(t *testing.T) {
 	c.measure()
 	c.crash(b)
 	a.down, b.down = false, false
+	c.measure()
+	a.position++ // it recovers more of its own log
 	if reason := c.elect(a); c.master != b {
 		t.Errorf("master %+v, reason %q", c.master, reason)
 	}

@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"cmp"
 	"hash/crc32"
 	"slices"
 	"time"
@@ -47,15 +48,21 @@ type Findings struct {
 	// Asks identifies the master's current inquiry. Answers is the last inquiry for which a standby has repeated its probes.
 	Asks    uint64 `json:"asks,omitempty"`
 	Answers uint64 `json:"answers,omitempty"`
-	// Failed and Slow are the probes that this node does not pass, and does not pass reliably.
+	// Failed and Slow are the probes that this node does not pass, and does not pass reliably. A master lists those that it asks about.
 	Failed []uint32 `json:"failed,omitempty"`
 	Slow   []uint32 `json:"slow,omitempty"`
-	// Declines is set if the role must not move to this node: it has recently left as unfit, or a list is incomplete.
+	// Declines is set if the role must not move to this node: it has recently left as unfit, it has the master's faults too, or a list is incomplete.
 	Declines bool `json:"declines,omitempty"`
 }
 
 func (f *Findings) passes(p *probeState) bool {
 	return !slices.Contains(f.Failed, p.key) && !slices.Contains(f.Slow, p.key)
+}
+
+// betters reports whether the node does better at a probe that the master fails. Its speed matters only if the master's fault may be
+// slowness too: a busy disk is better than a full one.
+func (f *Findings) betters(p *probeState) bool {
+	return f.passes(p) || p.Ended-p.Began <= p.Quick && !slices.Contains(f.Failed, p.key)
 }
 
 // probeState is a probe with its last result.
@@ -70,6 +77,8 @@ type probeState struct {
 	slowUntil, verySlowUntil time.Duration
 	// wanted asks for a run that begins at this time or later.
 	wanted time.Duration
+	// blocksSince is 0 unless the probe is among the last result of probeTable.blocking.
+	blocksSince time.Duration
 }
 
 // request asks for a current result. A refusal stays current until the regular connection test replaces it.
@@ -108,6 +117,23 @@ func (t probeTable) find(key uint32) *probeState {
 		return t[i]
 	}
 	return nil
+}
+
+// blocking returns the failed probes that explain why a master's work is not done. A refusal explains only errors: a server that limits
+// the sessions of a client refuses the probe just because the workflow is using one.
+func (t probeTable) blocking(v View) (faults probeTable) {
+	for _, p := range t {
+		workflows := v.Stalled
+		if p.Refused && !p.timedOut() {
+			workflows = v.Failing
+		}
+		if v.Works && p.Fault != "" && p.needed(workflows) {
+			p.blocksSince, faults = cmp.Or(p.blocksSince, v.Now), append(faults, p)
+		} else {
+			p.blocksSince = 0
+		}
+	}
+	return faults
 }
 
 // start returns the probes to run now. Servers limit the sessions of an account, so they are probed one at a time, the latest request first.

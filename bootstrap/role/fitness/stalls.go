@@ -23,8 +23,8 @@ type progress struct {
 	at, failingUntil time.Duration
 }
 
-// Observe takes the current measurements, and returns the ids of the stalled workflows.
-func (s *Stalls) Observe(now time.Duration, workflows []health.Workflow) (stalled []string) {
+// Observe takes the current measurements, and returns View.Stalled and View.Failing.
+func (s *Stalls) Observe(now time.Duration, workflows []health.Workflow) (stalled, failing []string) {
 	before := s.byID
 	s.byID = make(map[string]progress, len(workflows))
 	for i := range workflows {
@@ -37,14 +37,17 @@ func (s *Stalls) Observe(now time.Duration, workflows []health.Workflow) (stalle
 		if p.errors > last.errors {
 			p.failingUntil = now + errorMemory
 		}
-		waits := w.InFlight > 0 || now < p.failingUntil || w.State != health.Running ||
-			slices.ContainsFunc(w.Steps, func(step health.Step) bool { return step.Disconnected > 0 })
+		down := w.State != health.Running || slices.ContainsFunc(w.Steps, func(step health.Step) bool { return step.Disconnected > 0 })
+		waits := w.InFlight > 0 || now < p.failingUntil || down
 		if !known || !waits || w.State == health.Stopped || p.produced != last.produced {
 			p.at, p.failingUntil = now, 0
 		}
 		if s.byID[w.ID] = p; now-p.at >= stalledAfter {
 			stalled = append(stalled, w.ID)
+			if down || p.failingUntil != 0 {
+				failing = append(failing, w.ID)
+			}
 		}
 	}
-	return stalled
+	return stalled, failing
 }

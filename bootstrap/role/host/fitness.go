@@ -20,8 +20,8 @@ import (
 type FitnessConfig struct {
 	// Moves is failover.fitness. Without it the findings are only reported.
 	Moves bool
-	// Stalled returns the workflows that make no progress.
-	Stalled func(now time.Duration) []string
+	// Stalled returns the workflows that make no progress, and those of them that have errors.
+	Stalled func(now time.Duration) (stalled, failing []string)
 	// Report receives the probes that fail, and the move that is advisable but has not been made, or nil.
 	Report func([]fitness.Fault, *fitness.Move)
 }
@@ -117,7 +117,9 @@ func (p *Prober) run(ctx context.Context, n *Node) {
 		}
 		view := fitness.View{Peers: p.nodes.reports(ctx), Now: n.opt.Clock()}
 		view.Works, _ = n.working()
-		view.Stalled = p.cfg.Stalled(view.Now)
+		if view.Stalled, view.Failing = p.cfg.Stalled(view.Now); !p.cfg.Moves {
+			view.Stalled = view.Failing // a health reason is not worth a login for each slow message
+		}
 		p.mu.Lock()
 		names, findings, move := p.judge.Step(view)
 		for _, name := range names {
@@ -131,7 +133,7 @@ func (p *Prober) run(ctx context.Context, n *Node) {
 		if move != nil && !p.handOver(ctx, n, move) {
 			advice = move
 		}
-		if advice != nil && (!view.Works || !slices.ContainsFunc(faults, func(f fitness.Fault) bool { return f.Name == advice.Probe })) {
+		if advice != nil && !slices.ContainsFunc(faults, func(f fitness.Fault) bool { return f.Blocks && f.Name == advice.Probe }) {
 			advice = nil
 		}
 		p.cfg.Report(faults, advice)

@@ -91,7 +91,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 	}
 	m := &masterTerm{
 		opt: &n.opt, log: n.log, gate: n.gate, election: n.election, mirror: n.mirror, reports: n.reports, running: &n.running, life: n.life,
-		workload: w, pass: pass, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{}),
+		positions: n.positions, workload: w, pass: pass, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{}),
 	}
 	m.showTo(n.hooks) //nolint:contextcheck // the hooks follow the gate, which is closed before the term ends
 	demote := n.positions.promote(ctx, term)

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -162,6 +163,20 @@ func (p *positions) compare(ctx context.Context, term contract.Term) (successor,
 		}
 	})
 	return successor, reason
+}
+
+// succession is election.succession, but passes over the masters that resign in favour of a fresher copy.
+func (p *positions) succession(ctx context.Context, term contract.Term) (contract.RoleReport, time.Duration, error) {
+	for {
+		role, heard, err := p.nodes.election.succession(ctx, term)
+		promoted := func(peer fitness.Peer) bool { return peer.Node == role.MasterID && !peer.Copy.Standby }
+		if err != nil || role.Role == contract.RoleMaster || slices.ContainsFunc(p.nodes.reports(ctx), promoted) {
+			return role, heard, err
+		}
+		if !wait.Sleep(ctx, answerInterval) {
+			return role, heard, context.Cause(ctx)
+		}
+	}
 }
 
 // promote begins the timeline of a term. The caller calls demote when the term begins to end. p may be nil.

@@ -23,6 +23,8 @@ type masterTerm struct {
 	election *election
 	mirror   *MirrorLink
 	reports  *reporter
+	// positions is nil without a warm program.
+	positions *positions
 	// running and life are the node's, for goroutines that outlast the term.
 	running *sync.WaitGroup
 	life    context.Context
@@ -273,10 +275,13 @@ func (m *masterTerm) reportEnd(resigned time.Duration, d departure, end *EndRepo
 
 // follow waits for the next master after a resignation, then completes the report and replies to the caller.
 func (m *masterTerm) follow(ctx context.Context, resigned time.Duration, d departure, c Change, result HandoverResult) {
-	patience := 2*m.opt.Election.Patience + m.opt.Election.Delay
+	patience, succession := 2*m.opt.Election.Patience+m.opt.Election.Delay, m.election.succession
+	if p := m.positions; p != nil && p.cfg.Measure != nil {
+		patience, succession = patience+2*p.cfg.Timeout+positionInterval, p.succession
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no node has taken over within %s", patience))
 	defer cancel()
-	role, heard, err := m.election.succession(ctx, m.term)
+	role, heard, err := succession(ctx, m.term)
 	result.Takeover = max(0, heard-resigned)
 	switch {
 	case err != nil:
