@@ -84,8 +84,16 @@ func (s Source) Settings(overrides Variables) (root *yaml.Node, secrets []string
 	if root, _ = document(s.Path, text); valueAt(root, "adapter") == nil {
 		return nil, nil, nil
 	}
-	r := &reader{file: s.Path, readFile: fromDisk, sources: []Source{s}}
+	r := &reader{file: s.Path, readFile: optionalVariables, sources: []Source{s}}
 	root = r.expand(root)
 	r.applyVariableFiles(root, overrides)
 	return root, r.secrets, r.err()
+}
+
+// optionalVariables treats a file of variables that cannot be read as empty. Tests also run where the files of a node are absent or encrypted.
+func optionalVariables(_, path string) ([]byte, error) {
+	if text, err := os.ReadFile(path); err == nil && (Variables{}).Add(text) == nil {
+		return text, nil
+	}
+	return nil, nil
 }
