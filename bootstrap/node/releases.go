@@ -34,7 +34,7 @@ func (s *setup) loadAdapter() error {
 		return errors.Join(damaged, err)
 	}
 	if kept != nil {
-		if r.running, err = kept.Load(s.cfg.AdapterFile); err == nil {
+		if r.running, err = kept.Load(s.cfg.AdapterFile, s.cfg.Properties()); err == nil {
 			err = r.store.Unpack(r.running)
 		}
 	}
@@ -103,7 +103,7 @@ func (r *releases) load(digest string) (*release.Loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kept.Load(r.setup.cfg.AdapterFile)
+	return kept.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
 }
 
 // previous returns the release before the one in use.
@@ -128,7 +128,7 @@ func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Lo
 	if request.Previous {
 		next, err = r.previous(request.Force)
 	} else if next, err = r.setup.readOwn(); state.Current.Deployed && state.Overrides(next) && !request.Force {
-		next, err = r.running.Load(r.setup.cfg.AdapterFile)
+		next, err = r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
 	}
 	if next == nil || next.Config.Digest == state.Current.Digest {
 		return next, state.Current, err

@@ -47,11 +47,15 @@ func Load(file string) (*Config, error) {
 func parse(file string, text []byte) (*Config, error) { return LoadGenerated(file, text, nil) }
 
 // LoadGenerated is Load for a text that was generated from file. lines maps its lines to those of the file, which errors then name.
-func LoadGenerated(file string, text []byte, lines map[int]int) (*Config, error) {
-	return parseWith(file, text, lines, compatibility.Base, fromDisk)
+// included are files that are not on disk.
+func LoadGenerated(file string, text []byte, lines map[int]int, included ...Source) (*Config, error) {
+	return parseWith(file, text, lines, compatibility.Base, func(name, path string) ([]byte, error) {
+		if i := slices.IndexFunc(included, func(s Source) bool { return s.Path == name }); i >= 0 {
+			return included[i].Text, nil
+		}
+		return os.ReadFile(path)
+	})
 }
-
-func fromDisk(_, path string) ([]byte, error) { return os.ReadFile(path) }
 
 func renumber(n *yaml.Node, lines map[int]int) {
 	if line, found := lines[n.Line]; found {

@@ -278,10 +278,8 @@ func (p *preprocessor) substitute(e *element, text string) (content, value strin
 // outside returns the text for a variable that no file defines.
 func (p *preprocessor) outside(e *element, name, written string) string {
 	if p.system {
-		for _, key := range []string{name, "sysprop." + name} {
-			if value, found := p.options.Properties[key]; found {
-				return strings.ReplaceAll(value, marker, "")
-			}
+		if value, found := spec.SystemProperties(p.options.Properties).Lookup(name); found {
+			return p.systemProperty(name, strings.ReplaceAll(value, marker, ""))
 		}
 		if name == "user.dir" {
 			return "."
@@ -296,4 +294,16 @@ func (p *preprocessor) outside(e *element, name, written string) string {
 		e.differs("%s stays as text; if it is a variable, define it and check the property preProcessors", written)
 	}
 	return written
+}
+
+// systemProperty returns a reference to a property if the node can resolve one, and otherwise the value.
+func (p *preprocessor) systemProperty(name, value string) string {
+	if !p.options.forNode || value == "" || !fileName.MatchString(name) || interpreted.MatchString(value) {
+		return value
+	}
+	if !slices.Contains(p.files, spec.SystemFile) {
+		p.files = append(p.files, spec.SystemFile)
+	}
+	p.variables[spec.SystemPrefix+name] = value
+	return reference(spec.SystemPrefix + name)
 }

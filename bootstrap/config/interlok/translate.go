@@ -26,6 +26,8 @@ type Options struct {
 	Variables []string
 	// Level is the compatibility level of the result; by default the newest.
 	Level compatibility.Level
+	// forNode is set if a node loads the result, which may then refer to its system properties.
+	forNode bool
 }
 
 // Result is a translated adapter.
@@ -129,7 +131,7 @@ func Load(file string, properties map[string]string) (*spec.Config, error) {
 	if !isXML(file) {
 		return spec.Load(file)
 	}
-	result, err := Translate(file, Options{Level: compatibility.Base, Properties: properties})
+	result, err := Translate(file, Options{Level: compatibility.Base, Properties: properties, forNode: true})
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +149,11 @@ func Load(file string, properties map[string]string) (*spec.Config, error) {
 	if !result.runs {
 		return nil, fmt.Errorf("%s: no channel starts automatically, so there is nothing to run; remove auto-start from one", file)
 	}
-	cfg, err := spec.LoadGenerated(file, result.YAML, result.lines)
+	system, err := spec.SystemProperties(properties).Source(result.YAML)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	cfg, err := spec.LoadGenerated(file, result.YAML, result.lines, system)
 	if cfg != nil {
 		cfg.Warnings, cfg.GeneratedFrom = append(cfg.Warnings, differences...), result.digest
 	}

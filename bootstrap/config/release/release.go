@@ -73,12 +73,16 @@ func ofSources(sources []spec.Source) *Release {
 }
 
 // Load parses the release as if it were the adapter file at this path.
-func (r *Release) Load(path string) (*Loaded, error) {
+func (r *Release) Load(path string, properties spec.SystemProperties) (*Loaded, error) {
+	system, err := properties.Source(r.Sources[0].Text)
+	if err != nil {
+		return nil, fmt.Errorf("release %.12s: %w", r.Digest(), err)
+	}
 	var sources []spec.Source
 	for _, f := range r.Sources {
 		sources = append(sources, spec.Source{Path: f.Name, Text: f.Text})
 	}
-	cfg, err := spec.LoadSources(path, sources)
+	cfg, err := spec.LoadSources(path, append(sources, system))
 	if err != nil {
 		return nil, fmt.Errorf("release %.12s: %w", r.Digest(), err)
 	}

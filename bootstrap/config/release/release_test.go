@@ -13,8 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"gopkg.in/yaml.v3"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
 )
 
@@ -90,7 +93,7 @@ func TestWhatBelongsToARelease(t *testing.T) {
 		site(t, service, nil)
 		received, err := Decode(sent, first.Digest())
 		must(t, err)
-		there, err := received.Load("adapter.yaml")
+		there, err := received.Load("adapter.yaml", nil)
 		must(t, err)
 		must(t, store.Unpack(there))
 		step := &there.Config.Channels[0].Workflows[0].Services[0]
@@ -180,5 +183,41 @@ func TestInvalidReleaseIsRefused(t *testing.T) {
 		if _, err := Decode([]byte(`{"sources": [{}], `+rest+`}`), digestOf()); !errors.Is(err, errDamaged) {
 			t.Errorf("%s: %v", rest, err)
 		}
+	}
+}
+
+func TestSystemPropertiesStayOutside(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "adapter.xml", `<adapter><unique-id>a</unique-id><channel-list><channel><unique-id>c</unique-id><workflow-list><standard-workflow>
+		<unique-id>w</unique-id><consumer class="fs-consumer"><base-directory-url>in</base-directory-url></consumer>
+		<producer class="standard-http-producer"><url>http://127.0.0.1/</url><authenticator class="http-configured-username-password">
+		<username>shop</username><password>${api-pin}</password></authenticator></producer>
+		</standard-workflow></workflow-list></channel></channel-list></adapter>`)
+	expect := func(l *Loaded, want string) {
+		t.Helper()
+		var got any
+		visit(l.Config.Channels[0].Workflows[0].Producer.Node, "", "", func(_, key string, n *yaml.Node) {
+			if key == "password" {
+				must(t, n.Decode(&got))
+			}
+		})
+		if got != want {
+			t.Errorf("the password is %#v, want %q", got, want)
+		}
+	}
+	cfg, err := interlok.Load("adapter.xml", map[string]string{"preProcessors": "systemProperties", "sysprop.api-pin": "XYZ"})
+	must(t, err)
+	here := Capture(cfg)
+	expect(here, "XYZ")
+	if len(here.Sources) != 1 || strings.Contains(string(here.Sources[0].Text), "XYZ") {
+		t.Errorf("the release has the password: %s", here.Sources[0].Text)
+	}
+	for _, password := range []string{"007", " a\\b=#\"ü\n", "=x"} {
+		there, err := here.Load("adapter.xml", spec.SystemProperties{"api-pin": password})
+		must(t, err)
+		expect(there, password)
+	}
+	if _, err := here.Load("adapter.xml", nil); err == nil || !strings.Contains(err.Error(), "sysprop.api-pin") {
+		t.Errorf("a node without the property: %v", err)
 	}
 }
