@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -133,8 +134,11 @@ func (w *releaseWatch) compare(peers []rollout.Peer, leads bool) {
 		}
 	}
 	r.Host().Avoid(releaseCode, objection)
+	unverified := w.follower.Unverified()
+	// In a deployment the standbys are ahead for as long as the master's workflows take to stop.
+	deploying := w.target != nil && w.wanted.After(w.target.Record()) && w.failure == ""
 	for _, p := range peers {
-		if leads && p.Differs {
+		if leads && p.Differs && !deploying && !slices.Contains(unverified, p.ID) {
 			standbys = append(standbys, p.ID)
 		}
 	}
@@ -148,6 +152,14 @@ func (w *releaseWatch) compare(peers []rollout.Peer, leads bool) {
 				Remedy: "Run `bootstrap deploy` on the node that has the right files, or copy them to all nodes and run `bootstrap reload --all`.",
 			})
 		}
+	}
+	for _, id := range unverified {
+		since[id] = cmp.Or(w.differSince[id], time.Now())
+		reasons = append(reasons, health.Reason{
+			Code: releaseCode, Level: health.Degraded, Node: r.nodeID, Since: since[id],
+			Text:   r.nodeID + " may have missed a deployment: " + id + " has another release, and could not be queried",
+			Remedy: "Check that " + id + " runs and that its mirror is reachable, or run `bootstrap deploy` on the node that has the right files.",
+		})
 	}
 	w.differSince = since
 	r.problems.Set(releaseCode, reasons)

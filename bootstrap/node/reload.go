@@ -108,7 +108,8 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 // checkReload returns why a valid file cannot replace the one in use. The caller holds changing.
 func (e *engine) checkReload(ctx context.Context, dryRun bool, old, cfg *spec.Config, fresh *components.Factory) error {
 	if cfg.ID != old.ID {
-		return fmt.Errorf("adapter.id is %q, and was %q: it identifies the adapter in the cluster; restart to change it", cfg.ID, old.ID)
+		return fmt.Errorf("adapter.id is %q, and was %q: it identifies the adapter in the cluster; restart to change it, "+
+			"after copying the files to every node", cfg.ID, old.ID)
 	}
 	if err := e.surveyReload(dryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
 		return err

@@ -17,6 +17,9 @@ type Follower struct {
 	// joined is set once the node has compared its release with the cluster's.
 	joined       bool
 	waitingSince time.Time
+	// unverified are the peers that had another release while the node joined, and have not sent their record. own is the node's record then.
+	unverified []string
+	own        Record
 }
 
 // View is the result of one poll.
@@ -33,6 +36,7 @@ const Comparing = "it has not yet compared its release with those of the other n
 
 // Observe returns the deployment to activate, if any, and why the node may not lead, or "" if it may.
 func (f *Follower) Observe(v View) (activate *Record, obstacle string) {
+	f.verify(v)
 	for _, p := range v.Peers {
 		if p.Record.Deployed && p.Record.After(f.wanted) {
 			f.wanted = p.Record
@@ -53,4 +57,25 @@ func (f *Follower) Observe(v View) (activate *Record, obstacle string) {
 		return nil, Comparing
 	}
 	return nil, ""
+}
+
+// Unverified returns the peers that may have a newer deployment, although the node no longer waits for them. They may be down by now.
+func (f *Follower) Unverified() []string {
+	if !f.joined {
+		return nil
+	}
+	return slices.Clone(f.unverified)
+}
+
+func (f *Follower) verify(v View) {
+	if f.own != v.Own {
+		f.own, f.unverified = v.Own, nil
+	}
+	for _, p := range v.Peers {
+		if !p.Differs || !p.Silent {
+			f.unverified = slices.DeleteFunc(f.unverified, func(id string) bool { return id == p.ID })
+		} else if !f.joined && !slices.Contains(f.unverified, p.ID) {
+			f.unverified = append(f.unverified, p.ID)
+		}
+	}
 }

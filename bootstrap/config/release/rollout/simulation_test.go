@@ -219,3 +219,26 @@ func TestFollowerWaitsForSilentPeer(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerReportsPeerThatItCouldNotQuery(t *testing.T) {
+	start, silent := time.Unix(1, 0), []Peer{{ID: "b", Differs: true, Silent: true}}
+	for name, end := range map[string]View{
+		"the peer answers":     {Peers: []Peer{{ID: "b", Differs: true}}},
+		"the operator deploys": {Own: Record{Serial: 1, Deployed: true}},
+	} {
+		var f Follower
+		for i, step := range []struct {
+			view View
+			want int
+		}{
+			{View{Now: start, Peers: silent, Quorate: true}, 0},
+			{View{Now: start.Add(Patience), Peers: silent, Quorate: true}, 1},
+			{View{}, 1}, // the peer is down
+			{end, 0},
+		} {
+			if f.Observe(step.view); len(f.Unverified()) != step.want {
+				t.Errorf("%s, step %d: unverified are %q, want %d", name, i, f.Unverified(), step.want)
+			}
+		}
+	}
+}
