@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -14,17 +15,21 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // An adapter file without a compatibility level has that of the release from which its cluster was upgraded. An upgraded node recognizes
-// that release by its data folder. A new node takes the level from the first node that reports one. The master writes it into the mirror,
-// and a new master follows the mirror, so a takeover does not change results.
+// that release by the master's version, or else by its data folder. A new node takes the level from the first node that reports one. The
+// master writes it into the mirror, and a new master follows the mirror, so a takeover does not change results.
 
 // levelName names the level's file in the data folder, and its text in the mirror.
 const levelName = "compatibility"
+
+const levelInterval = time.Second / 2
 
 // inheritedLevel is the level for files that set none. It is empty while nothing shows that the cluster was upgraded.
 type inheritedLevel struct {
@@ -33,6 +38,13 @@ type inheritedLevel struct {
 	mu    sync.Mutex
 	level string // guarded by mu
 	saved bool   // guarded by mu
+}
+
+// InheritedLevel returns the level that the node with this data folder gives to a file without one. It is empty if there is none.
+func InheritedLevel(dataDir string) (compatibility.Level, error) {
+	var l inheritedLevel
+	err := l.load(dataDir)
+	return compatibility.Level(l.Get()), err
 }
 
 // load reads the level from a data folder, which it does not change.
@@ -88,6 +100,22 @@ func (l *inheritedLevel) set(level string, replace bool) {
 	}
 }
 
+// oldReleases matches the versions of the releases that cannot report a level. A build without a tag has its commit as its version.
+var oldReleases = map[compatibility.Level]*regexp.Regexp{
+	compatibility.V02: regexp.MustCompile(`^(v?0\.[12]\.0$|b8ea75b|a019062)`),
+	compatibility.V03: regexp.MustCompile(`^v?0\.3\.0`),
+}
+
+// followMaster takes the level of a master that runs an old release. That master produces the cluster's results, whereas the data folder
+// may be from a release that only this node has tried, or has skipped.
+func (l *inheritedLevel) followMaster(version string) {
+	for level, release := range oldReleases {
+		if release.MatchString(version) {
+			l.set(string(level), true)
+		}
+	}
+}
+
 // apply takes the results of loading a file, and returns those at the level.
 func (l *inheritedLevel) apply(cfg *spec.Config, err error) (*spec.Config, error) {
 	if level := l.Get(); level != "" && err == nil {
@@ -121,8 +149,23 @@ func (e *engine) followLevel(ctx context.Context) error {
 	}
 	cfg.Compatibility.Level.UseForMethods()
 	e.config.Store(cfg)
-	e.log.Info("the adapter file sets no compatibility level, so it gets that of the cluster", "level", cfg.Compatibility.Level)
+	e.log.Info("the adapter file sets no compatibility level, so it gets that of the cluster", "compatibility", cfg.Compatibility.Level)
 	return nil
+}
+
+// watchOldMasters queries the version of each new master until ctx ends, while the cluster has a node of an old release.
+func (e *engine) watchOldMasters(ctx context.Context, commands *control.Service) {
+	var queried contract.Term
+	for e.Config() != nil && wait.Sleep(ctx, levelInterval) {
+		role := e.host().Role()
+		if role.Role != contract.RoleStandby || role.MasterID == "" || role.MasterTerm == queried || role.Forms >= uint32(component.FormatKeys) {
+			continue
+		}
+		if version, err := commands.VersionOf(ctx, role.MasterID); err == nil {
+			queried = role.MasterTerm
+			e.setup.level.followMaster(version)
+		}
+	}
 }
 
 // followMirror is called before the workflows of a term start.
@@ -143,14 +186,18 @@ func (e *engine) mirrorLevel(ctx context.Context) {
 }
 
 // watchLevel applies, saves and mirrors the level until stop is called.
-func (e *engine) watchLevel(ctx context.Context) (stop func()) {
+func (e *engine) watchLevel(ctx context.Context, commands *control.Service) (stop func()) {
+	if cfg := e.Config(); cfg != nil && !cfg.Compatibility.Declared {
+		e.log.Info("the adapter file sets no compatibility level", "compatibility", cfg.Compatibility.Level)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
+	watching.Go(func() { e.watchOldMasters(ctx, commands) })
 	watching.Go(func() {
 		for pause := time.Duration(0); e.Config() != nil && wait.Sleep(ctx, pause); e.mirrorLevel(ctx) {
-			pause = time.Second / 2
+			pause = levelInterval
 			if err := errors.Join(e.followLevel(ctx), e.setup.level.save()); err != nil && ctx.Err() == nil {
-				e.log.Error("this node cannot keep the compatibility level of its cluster; set adapter.compatibility", "level", e.setup.level.Get(), "error", err)
+				e.log.Error("this node cannot keep the compatibility level of its cluster; set adapter.compatibility", "compatibility", e.setup.level.Get(), "error", err)
 				pause = time.Minute
 			}
 		}

@@ -8,6 +8,18 @@ import (
 	"testing"
 )
 
+func TestLevelOfAnOldMasterOverridesTheDataFolder(t *testing.T) {
+	for _, c := range []struct{ own, master, want string }{
+		{"0.3", "0.2.0", "0.2"}, {"0.3", "a019062", "0.2"}, {"", "v0.1.0", "0.2"}, {"0.2", "0.3.0", "0.3"}, {"0.3", "0.4.0", "0.3"}, {"", "unknown", ""},
+	} {
+		level := inheritedLevel{level: c.own}
+		level.followMaster(c.master)
+		if level.Get() != c.want {
+			t.Errorf("%+v: got %q", c, level.Get())
+		}
+	}
+}
+
 func TestLevelOfADataFolderSurvivesRestarts(t *testing.T) {
 	for _, c := range []struct{ found, offered, want string }{
 		{"", "", ""}, {"", "0.2", "0.2"}, {"", "other", ""},

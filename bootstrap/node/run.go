@@ -233,7 +233,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	}
 	defer func() { err = errors.Join(err, closeHTTP()) }()
 	defer r.engine.reloadAt(ctx, hangups)()
-	defer r.engine.watchLevel(ctx)()
+	defer r.engine.watchLevel(ctx, r.commands)()
 	defer r.watchReleases(ctx)()
 	defer r.watchConnections(ctx)()
 	supervised, over := context.WithCancel(ctx)
