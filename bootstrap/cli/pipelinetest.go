@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/pipelinetest"
+	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -21,8 +22,8 @@ They have the form of Benthos's unit tests. Without a file it takes the adapter 
 
 Only the tested processors are started. Their side effects are real, so mock those that call other systems.`
 
-// newTestCommand tests pipelines; it asks no node. adapterFile is that of the configuration.
-func newTestCommand(adapterFile func() (string, error), withComponents pluginComponents) *cobra.Command {
+// newTestCommand tests pipelines; it asks no node. adapterFile and dataDir are those of the configuration.
+func newTestCommand(adapterFile, dataDir func() (string, error), withComponents pluginComponents) *cobra.Command {
 	var output outputFlag
 	var resources []string
 	var level string
@@ -57,6 +58,11 @@ func newTestCommand(adapterFile func() (string, error), withComponents pluginCom
 			}
 			if len(targets) == 0 {
 				return fmt.Errorf("there are no tests in %s", strings.Join(paths, ", "))
+			}
+			if dir, err := dataDir(); err == nil { // files can be tested without a node
+				if options.Level, err = node.InheritedLevel(dir); err != nil {
+					return err
+				}
 			}
 			var results []pipelinetest.Result
 			err = withComponents(cmd.Context(), func(registry *component.Registry) error {

@@ -75,11 +75,11 @@ func readPipeline(file string, environment map[string]string) (*pipeline, error)
 	return p, nil
 }
 
-// level returns the compatibility level of the file.
-func (p *pipeline) level() (compatibility.Level, error) {
+// level returns the compatibility level of the file, or inherited if it sets none.
+func (p *pipeline) level(inherited compatibility.Level) (compatibility.Level, error) {
 	node := valueOf(valueOf(p.root, "adapter"), "compatibility")
 	if node == nil {
-		return compatibility.Base, nil
+		return inherited, nil
 	}
 	level, _ := adapterfile.ReplaceVariables(node.Value, os.LookupEnv) // an unset variable gives no level
 	if !slices.Contains(compatibility.Levels(), level) {

@@ -4,6 +4,7 @@
 package pipelinetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Registry has the components of plugins. It may be nil.
 	Registry *component.Registry
+	// Level is for files that set no compatibility level. Default: compatibility.Base.
+	Level compatibility.Level
 }
 
 // Result is the outcome of a test.
@@ -226,7 +229,7 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	if err != nil {
 		return nil, err
 	}
-	level, err := p.level()
+	level, err := p.level(cmp.Or(options.Level, compatibility.Base))
 	if err != nil {
 		return nil, err
 	}
