@@ -72,6 +72,7 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 				out.Forecast = append(out.Forecast, control.Text(line))
 			}
 		}
+		out.Forecast = append(out.Forecast, cfg.Compatibility.ChangesFrom(old.Compatibility)...)
 		for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(releases.running, next))) {
 			out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
 		}
