@@ -1,12 +1,14 @@
 package message_test
 
 import (
+	"net/url"
 	"testing"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -32,5 +34,24 @@ func TestUnmarshalOfTruncatedPayloads(t *testing.T) {
 				t.Errorf("%d bytes: batch %d has %d parts, want %d", end, i, batch.Parts(), parts)
 			}
 		}
+	}
+}
+
+// Versions up to 0.3.0 have stored a message without even the names of its credentials.
+func TestCredentialsOfAnOldStoredMessage(t *testing.T) {
+	var codec message.Codec
+	part := service.NewMessage([]byte("order"))
+	encode := func() []byte {
+		payload, err := codec.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, component.FormatRows)
+		must(t, err)
+		return payload
+	}
+	stored := encode()
+	part.MetaSetMut("token", "c4711")
+	part.MetaSetMut(credential.MetaKey, url.Values{"token": {credential.Checksum("c4711")}}.Encode())
+	batches, err := codec.Unmarshal(codec.WithCredentials(stored, encode))
+	must(t, err)
+	if batches[0].Meta("token") != "c4711" || !message.HasCredential(batches[0], "token") {
+		t.Error(batches[0].Metadata())
 	}
 }

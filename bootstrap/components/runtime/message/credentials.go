@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func setMarks(part *service.Message, marks url.Values) {
@@ -78,6 +79,9 @@ func (c Codec) WithCredentials(payload []byte, other func() []byte) []byte {
 		})
 		return values
 	})
+	if c.Format(payload) < component.FormatKeys && !bytes.Contains(payload, []byte(credential.MetaKey)) {
+		payload = c.markRemoved(payload, known())
+	}
 	complete, err := c.editCredentials(payload, func(part *service.Message, marks url.Values, name string) {
 		if values := known()[name]; len(values) == 1 && MetaText(part, name) == "" {
 			part.MetaSetMut(name, values[0])
@@ -90,11 +94,38 @@ func (c Codec) WithCredentials(payload []byte, other func() []byte) []byte {
 	return complete
 }
 
+// markRemoved marks the credentials that a payload lacks. Versions up to 0.3.0 have stored it without their names.
+func (c Codec) markRemoved(payload []byte, credentials url.Values) []byte {
+	if len(credentials) == 0 {
+		return payload
+	}
+	marked, err := c.editMarks(payload, func(part *service.Message, marks url.Values) {
+		for name := range credentials {
+			if MetaText(part, name) == "" {
+				marks.Set(name, "")
+			}
+		}
+	})
+	if err != nil {
+		return payload
+	}
+	return marked
+}
+
 // editCredentials calls edit for each marked name of each part, and returns the changed payload.
 func (c Codec) editCredentials(payload []byte, edit func(part *service.Message, marks url.Values, name string)) ([]byte, error) {
 	if !bytes.Contains(payload, []byte(credential.MetaKey)) {
 		return payload, nil
 	}
+	return c.editMarks(payload, func(part *service.Message, marks url.Values) {
+		for name := range marks {
+			edit(part, marks, name)
+		}
+	})
+}
+
+// editMarks calls edit for each part, and returns the changed payload.
+func (c Codec) editMarks(payload []byte, edit func(part *service.Message, marks url.Values)) ([]byte, error) {
 	batches, err := c.Unmarshal(payload)
 	if err != nil {
 		return nil, err
@@ -102,9 +133,7 @@ func (c Codec) editCredentials(payload []byte, edit func(part *service.Message, 
 	for _, batch := range batches {
 		for _, part := range batch.(*Batch).messages {
 			marks, _ := url.ParseQuery(MetaText(part, credential.MetaKey))
-			for name := range marks {
-				edit(part, marks, name)
-			}
+			edit(part, marks)
 			setMarks(part, marks)
 		}
 	}
