@@ -1,6 +1,8 @@
 package adapter_test
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -50,5 +52,29 @@ func TestFormsThatAllNodesUnderstand(t *testing.T) {
 			}
 		}
 		stop(t, a)
+	})
+}
+
+// The last node is upgraded while a message is back at its source. A service may have written it under its old keys.
+func TestReturnedMessageKeepsItsFormat(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		var calls atomic.Uint32
+		w.format = func() ports.FormatVersion { return component.FormatRows + ports.FormatVersion(min(calls.Load(), 1)) }
+		source := w.source()
+		w.factory.services = map[string]serviceFunc{"book": func(ctx context.Context, _ *batch) ([]ports.Batch, error) {
+			calls.Add(1)
+			if call := ports.CallOf(ctx); (call.Format() == component.FormatRows) != (call.Attempt.MessageID == "old") {
+				t.Errorf("%s has the format %d", call.Attempt.MessageID, call.Format())
+			}
+			return nil, errors.New("no answer")
+		}}
+		a := w.start(t, workflowText("on-error: source", "retry: {max: 0}", "services: [{id: book, do: x}]"))
+		for _, id := range []string{"old", "old", "new"} {
+			source.put(id)
+			time.Sleep(time.Minute)
+		}
+		if stop(t, a); calls.Load() != 3 {
+			t.Errorf("%d calls", calls.Load())
+		}
 	})
 }

@@ -57,15 +57,17 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	return &workflow{Workflow: w, node: n}
 }
 
-// mayVary matches the settings of a service that reads the clock, a counter or a random source.
-var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|random_int|counter|count|hostname)\(`)
+// mayVary matches the settings or files of a service that reads the clock, a counter or a random source.
+var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|random_int|counter|hostname)\(|\bcount\(\s*(\\?"|name:)|` +
+	`current-dateTime\(|Math\.random\(|new Date\(\)`)
 
 // describeService returns what the configuration of a service shows.
 func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
-	settings, affects := spec.Canonical(s.Node), !b.factory.Inspect(s.Spec).SelfContained
+	settings, found := spec.Canonical(s.Node), b.factory.Inspect(s.Spec)
 	return flow.Service{
 		ID: s.ID, Type: s.Type, Digest: ports.DigestOf(settings).String(), Target: b.traits(s.Spec).Target,
-		Checkpoint: s.Checkpoint, Affects: affects, Varies: !affects && mayVary.MatchString(settings),
+		Checkpoint: s.Checkpoint, Logic: ports.DigestOf(found.Logic).String(),
+		Affects: !found.SelfContained, Varies: found.SelfContained && mayVary.MatchString(settings+found.Logic),
 	}
 }
 

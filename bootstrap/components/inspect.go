@@ -27,6 +27,9 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 		configurations = f.runtime.WithResources(s.Node)
 	}
 	for _, configuration := range configurations {
+		if spec.Kind == profiler.KindService {
+			found.Logic += f.analyzer.files.logic(configuration, found.SelfContained)
+		}
 		readers := []*yaml.Node{configuration}
 		if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message
 			readers = benthos.OptionsOf("sync_response", configuration)

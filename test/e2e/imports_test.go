@@ -364,7 +364,8 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/adapter/failedstore"},
 		ours: []string{
-			"bootstrap/adapter/ports", "bootstrap/components/files/filename", "bootstrap/components/formats/charset", "internal/durable", "proto/gen/...",
+			"bootstrap/adapter/flow", "bootstrap/adapter/ports", "bootstrap/components/files/filename", "bootstrap/components/formats/charset",
+			"internal/durable", "proto/gen/...",
 		},
 		third: []string{"github.com/magiconair/properties", "google.golang.org/protobuf/..."},
 		why:   "the store implements one port of the engine on disk",

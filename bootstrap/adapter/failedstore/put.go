@@ -11,9 +11,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/osfile"
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
 // Put implements ports.FailedStore. A new message is written without the lock, so that its flushes delay neither lists nor other messages.
@@ -135,7 +139,7 @@ func (s *Store) updateLocked(name string, f ports.Failed) error {
 	}
 	r := newRecord(f)
 	r.Step, r.Batches, r.Parts, r.Received, r.Source, r.Forms = old.Step, old.Batches, old.Parts, old.Received, old.Source, old.Forms
-	r.Envelope = old.Envelope
+	r.Envelope = withPastOf(old.Envelope, f.Payload)
 	r.Receipt = cmp.Or(r.Receipt, old.Receipt)
 	r.PossibleDuplicate = r.PossibleDuplicate || old.PossibleDuplicate
 	r.Checksums = old.Checksums
@@ -143,6 +147,18 @@ func (s *Store) updateLocked(name string, f ports.Failed) error {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	return nil
+}
+
+// withPastOf adds the flow.Past in the payload of a later attempt to a stored envelope.
+func withPastOf(stored string, payload []byte) string {
+	var attempt mirrorv1.Payload
+	e, err := flow.ParseEnvelope([]byte(stored))
+	if stored == "" || err != nil || proto.Unmarshal(payload, &attempt) != nil {
+		return stored
+	}
+	later, _ := flow.ParseEnvelope(attempt.GetEnvelope()) // a damaged one adds nothing
+	e.Past = e.With(later.Past)
+	return string(e.Encode())
 }
 
 // rewriteLocked replaces the record of a message, unless that would hide damage. The file keeps its time, see editedAt.

@@ -120,7 +120,7 @@ func (a *alignment) route(done, next int, services []Service) Route {
 		}
 	}
 	for ; done < len(a.to) && a.to[done] == next; done, next = done+1, next+1 {
-		if next < len(services) && a.old.Stations[done].Digest != services[next].Digest && !services[next].writes() { // it may make other parts
+		if next < len(services) && a.old.Stations[done].mayMakeOtherParts(&services[next]) {
 			break
 		}
 	}

@@ -1,8 +1,10 @@
 package flow
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -16,9 +18,37 @@ type Envelope struct {
 	// Occurrence and Edit are those of ports.KeyScope.
 	Occurrence string `json:"occurrence,omitempty"`
 	Edit       string `json:"edit,omitempty"`
-	// FailedAt is the step at which the message was stored, and Stored has the digests that its parts had then. They reveal an edit.
-	FailedAt string         `json:"failedAt,omitempty"`
-	Stored   []ports.Digest `json:"stored,omitempty"`
+	// Stored has the digests that the parts had when the message was stored. They reveal an edit.
+	Stored []ports.Digest `json:"stored,omitempty"`
+	Past
+}
+
+// Past is what the earlier attempts of a message have done. A retry that begins before those steps needs it to find the same keys.
+type Past struct {
+	// Passed has the Edit with which the message first passed a service, by Station.Key. The service has had its effect, so no later edit
+	// changes its key.
+	Passed map[string]string `json:"passed,omitempty"`
+	// SplitAt is the Station.Key of the service that has split the undivided message.
+	SplitAt string `json:"splitAt,omitempty"`
+}
+
+// With adds what only a later attempt has done.
+func (p Past) With(later Past) Past {
+	passed := map[string]string{}
+	maps.Copy(passed, later.Passed)
+	maps.Copy(passed, p.Passed)
+	return Past{Passed: passed, SplitAt: cmp.Or(p.SplitAt, later.SplitAt)}
+}
+
+// PastAfter returns the Past of the message if its attempt ends after this service of its route.
+func (e Envelope) PastAfter(step string) Past {
+	route, _ := parseRoute(e.Route) // a retry reports both errors
+	done, _ := route.after(step)
+	passed := map[string]string{}
+	for _, s := range route.Stations[:done] {
+		passed[s.Key] = e.Edit
+	}
+	return e.With(Past{Passed: passed})
 }
 
 // ParseEnvelope is the inverse of Envelope.Encode. Versions up to 0.3.0 record none.
@@ -47,6 +77,8 @@ type Identity struct {
 type Naming struct {
 	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
 	ByContent bool
+	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
+	Splits bool
 	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
 	// everything that decides the numbers.
 	Basis string
@@ -57,13 +89,11 @@ type keys struct {
 	format ports.FormatVersion
 	scope  ports.KeyScope
 	exact  bool
-	// failedAt is the index of the step at which the message was stored. A retry repeats the steps before it under their old keys, whatever
-	// has been edited: they have had their effect.
-	failedAt int
+	past   Past
 }
 
 func newKeys(id string, c *Content) keys {
-	k := keys{format: c.Format, exact: c.Exact}
+	k := keys{format: c.Format, exact: c.Exact, past: c.Envelope.Past}
 	for part, is := ParsePartID(id); is; part, is = ParsePartID(id) {
 		id = part.Parent
 	}
@@ -79,21 +109,21 @@ func (k keys) identity(route Route, index int) Identity {
 	if index < len(route.Stations) {
 		id.Scope.Step = route.Stations[index].Key
 	}
-	if index < k.failedAt {
-		id.Scope.Edit, id.Exact = "", false
+	if edit, passed := k.past.Passed[id.Scope.Step]; passed {
+		id.Scope.Edit, id.Exact = edit, false
 	}
 	return id
 }
 
 // naming returns the Naming of the last of these services.
-func (k keys) naming(services []Service) Naming {
+func (k keys) naming(route Route, services []Service) Naming {
 	if k.scope.IsZero() || !slices.ContainsFunc(services, varies) {
-		return Naming{ByContent: !k.scope.IsZero()}
+		return Naming{ByContent: !k.scope.IsZero(), Splits: route.Stations[len(services)-1].Key == k.past.SplitAt}
 	}
 	basis := []string{k.scope.Edit}
 	for _, s := range services {
 		if !s.writes() { // the address of a server may be corrected
-			basis = append(basis, s.Digest)
+			basis = append(basis, s.Digest, s.Logic)
 		}
 	}
 	return Naming{Basis: ports.DigestOf(basis...).String()}

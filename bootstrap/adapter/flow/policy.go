@@ -43,6 +43,8 @@ type Service struct {
 	Affects bool
 	// Varies says that any other service may make another result of the same message, as a mapping with now() does.
 	Varies bool
+	// Logic is the digest of ports.Inspection.Logic. Unlike Digest it changes with a mapping file, so it does not identify the service.
+	Logic string
 	// Checkpoint says that the standbys get its result before the next step begins.
 	Checkpoint bool
 	// Pure says that it has no effect but its result, Merges that it may put several parts into one.

@@ -21,8 +21,8 @@ type Route struct {
 
 // Station is one service of a Route.
 type Station struct {
-	// ID and Type are those of the adapter file, and Digest is that of the service's settings.
-	ID, Type, Digest string
+	// ID and Type are those of the adapter file, and Digest and Logic those of the Service.
+	ID, Type, Digest, Logic string
 	// Number is in the ids of the parts that the step splits off, beside their positions. It changes when those may mean other parts.
 	Number int
 	// Name is in file names, and Key in keys. They never change for a message.
@@ -35,7 +35,7 @@ const defaultIDPrefix = "service-"
 func NewRoute(services []Service) Route {
 	r, equal := Route{Producer: len(services) + 1}, map[string]int{}
 	for i, s := range services {
-		at := Station{ID: s.ID, Type: s.Type, Digest: s.Digest, Number: i + 1, Name: s.ID, Key: s.ID}
+		at := Station{ID: s.ID, Type: s.Type, Digest: s.Digest, Logic: s.Logic, Number: i + 1, Name: s.ID, Key: s.ID}
 		if !at.isNamed(i) { // a message that starts over without a record has to find the same keys after a deployment
 			target := ports.DigestOf(s.Type, s.Target).String()[:8]
 			equal[target]++
@@ -50,13 +50,19 @@ func NewRoute(services []Service) Route {
 // isNamed reports whether the station with this index has an id other than its default.
 func (s Station) isNamed(index int) bool { return s.ID != defaultIDPrefix+strconv.Itoa(index+1) }
 
+// mayMakeOtherParts reports whether the service has changed since in a way that can move its parts.
+func (s Station) mayMakeOtherParts(now *Service) bool {
+	return (s.Digest != now.Digest || s.Logic != now.Logic) && !now.writes()
+}
+
 // String returns the route as it is recorded.
 func (r Route) String() string { return r.text }
 
 func (r Route) encode() string {
 	lines := []string{strconv.Itoa(r.Producer)}
 	for _, s := range r.Stations {
-		lines = append(lines, strings.Join([]string{strconv.Itoa(s.Number), s.ID, s.Digest, s.Name, s.Key, s.Type}, " "))
+		digests := strings.TrimSuffix(s.Digest+"/"+s.Logic, "/")
+		lines = append(lines, strings.Join([]string{strconv.Itoa(s.Number), s.ID, digests, s.Name, s.Key, s.Type}, " "))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -74,7 +80,8 @@ func parseRoute(text string) (r Route, err error) {
 		if err != nil || len(f) != 6 {
 			return r, errDamagedRoute
 		}
-		r.Stations = append(r.Stations, Station{Number: number, ID: f[1], Digest: f[2], Name: f[3], Key: f[4], Type: f[5]})
+		digest, logic, _ := strings.Cut(f[2], "/")
+		r.Stations = append(r.Stations, Station{Number: number, ID: f[1], Digest: digest, Logic: logic, Name: f[3], Key: f[4], Type: f[5]})
 	}
 	return r, nil
 }

@@ -78,3 +78,15 @@ func TestServicesKeepTheirKeysThroughDeployments(t *testing.T) {
 		}
 	}
 }
+
+// A part that the producer has split off is left out by its position, which another filter gives to another part.
+func TestChangedMappingFileRenumbersTheSteps(t *testing.T) {
+	before, after := policyOf("log map:a"), policyOf("log map:a")
+	after.Services[1].Logic = "changed"
+	after.Route = NewRoute(after.Services)
+	route, _, err := after.Locate(Bookmark{Route: before.Route.String()})
+	again, _, _ := after.Locate(Bookmark{Route: route.String()})
+	if err != nil || route.Stations[0].Number != 1 || route.Producer == before.Route.Producer || again.String() != route.String() {
+		t.Errorf("%q, then %q, %v", route, again, err)
+	}
+}

@@ -137,8 +137,8 @@ func (s *scenario) set(words string) {
 		case "without":
 			part, _ := ParsePartID(value)
 			s.known.Splits.Add(part, FailedStep{})
-		case "edited-at":
-			s.envelope.Edit, s.envelope.FailedAt = "edit", value
+		case "edited-after":
+			s.envelope.Edit, s.envelope.Passed = "edit", map[string]string{value: ""}
 		default:
 			s.t.Fatalf("unknown word: %s", word)
 		}

@@ -22,7 +22,8 @@ func (s serving) serve() Serve {
 	if s.repeatsAt(a.Step) {
 		a.MessageID, a.Before = s.cursor.first.MessageID, s.cursor.first.Index
 	}
-	return Serve{Service: s.at.next, Attempt: a, Identity: s.keys.identity(s.at.route, s.at.next), Naming: s.keys.naming(s.policy.Services[:s.at.next+1])}
+	naming := s.keys.naming(s.at.route, s.policy.Services[:s.at.next+1])
+	return Serve{Service: s.at.next, Attempt: a, Identity: s.keys.identity(s.at.route, s.at.next), Naming: naming}
 }
 
 // run calls the service.

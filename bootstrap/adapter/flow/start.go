@@ -113,12 +113,11 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		return err
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
+	if failed && c.Envelope.Edit != "" && len(m.children.known) > 0 { // the edit may have moved other parts to their positions
+		m.at.route = m.at.route.renumber(m.at.next, m.at.route.unusedNumber(c.Envelope.Edit))
+	}
 	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
-	m.keys.failedAt = slices.IndexFunc(m.at.route.Stations, func(s Station) bool { return s.Name == c.Envelope.FailedAt })
-	if c.Envelope.FailedAt == p.Producer {
-		m.keys.failedAt = len(p.Services)
-	}
 	return nil
 }
 

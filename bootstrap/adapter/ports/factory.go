@@ -90,6 +90,9 @@ type Inspection struct {
 	SelfContained bool
 	// Names has, in lower case, every name by which the component may read metadata. For a consumer they are those that its answer reads.
 	Names map[string]bool
+	// Logic is the text that determines what a service makes of a message, including its files, resources and variables. It has no paths,
+	// which differ between nodes. Of a service that uses a server it has only the imported mappings: addresses and passwords may change.
+	Logic string
 }
 
 // Weaver selects the agents' hooks for a component, at construction; a nil result means that no agent wants the hook. path is

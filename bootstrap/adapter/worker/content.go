@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // content is the payload of a message, and the states that it can go back to.
@@ -86,8 +87,11 @@ func (t *task) loadDelivery() (exact bool, err error) {
 	t.findParent(batch) // before the id of the sender is replaced
 	batch.SetMeta(ports.MetaMessageID, t.id)
 	t.loop.Workflow.Credentials.dropUnread(0, batch)
-	format := c.term.Understood()
-	c.envelope, exact = t.newEnvelope(format)
+	format, earlier := c.term.Understood(), c.term.returned.take(t.id)
+	if earlier != nil && earlier.format < component.FormatKeys && !flow.Differ(earlier.digest, t.digest) {
+		format = min(format, earlier.format) // the last node may have been upgraded since a receiver got the old keys
+	}
+	c.envelope, exact = t.newEnvelope(format, earlier)
 	NameReceived([]ports.Batch{batch}, format)
 	if err := c.begin(batch, format); err != nil {
 		return false, fmt.Errorf("encode for the mirror: %w", err)

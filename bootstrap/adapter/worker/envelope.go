@@ -13,14 +13,14 @@ import (
 
 // This file writes and reads the flow.Envelope of a message.
 
-// newEnvelope returns the envelope of a delivery, and its flow.Content.Exact.
-func (t *task) newEnvelope(format ports.FormatVersion) (e flow.Envelope, exact bool) {
+// newEnvelope returns the envelope of a delivery, and its flow.Content.Exact. earlier is nil unless the message was returned before.
+func (t *task) newEnvelope(format ports.FormatVersion, earlier *returnedMessage) (e flow.Envelope, exact bool) {
 	w, term := t.loop.Workflow, t.loop.term
 	e.Route = w.Policy.Route.String()
-	if format < component.FormatKeys || len(t.id) == 36 && uuid.Validate(t.id) == nil {
+	if format < component.FormatKeys || isGenerated(t.id) {
 		return e, false
 	}
-	earlier, returned := term.returned.take(t.id)
+	returned := earlier != nil
 	// With AnyContent a repeat may have other content, and only a mirror can tell it from a reused id.
 	content := t.digest
 	if content == "" || content == ports.AnyContent && !term.Unmirrored {
@@ -29,14 +29,16 @@ func (t *task) newEnvelope(format ports.FormatVersion) (e flow.Envelope, exact b
 	if e.Occurrence = ports.DigestOf(term.Cluster(), content).String(); returned && (t.digest == "" || t.digest == ports.AnyContent) {
 		e.Occurrence = earlier.Occurrence
 	}
-	if earlier.Occurrence == e.Occurrence && earlier.Route != "" {
+	if returned && earlier.Occurrence == e.Occurrence && earlier.Route != "" {
 		route, _, _ := w.Policy.Locate(flow.Bookmark{Route: earlier.Route, Failed: true}) // any route can be begun
-		e.Route = route.String()
+		e.Route, e.SplitAt = route.String(), earlier.SplitAt
 	} else if splits, _ := term.Table.HasSplits(t.id); splits {
 		e.Route = w.Policy.Route.Unrelated(e.Occurrence).String()
 	}
 	return e, (t.digest != "" || w.Config.Consumer.MessageID != nil) && !returned && !term.Unmirrored && !t.delivery.Redelivered
 }
+
+func isGenerated(id string) bool { return len(id) == 36 && uuid.Validate(id) == nil }
 
 // rememberReturned is called when the mirror releases a message.
 func (t *task) rememberReturned() {
@@ -44,36 +46,43 @@ func (t *task) rememberReturned() {
 	if t.record != nil { // it may have passed its first services in another version of the file
 		e.Route = ""
 	}
-	if e.Occurrence != "" {
-		t.loop.term.returned.add(t.id, e)
+	if loaded := t.content.batches != nil; loaded && !isGenerated(t.id) {
+		t.loop.term.returned.add(t.id, &returnedMessage{e, t.content.format, t.digest})
 	}
 }
 
 // maxReturned bounds returnedMessages: not every sender tries again.
 const maxReturned = 10_000
 
-// returnedMessages has the envelopes of the messages that went back to their sources, by their ids. The next delivery is the same
+// returnedMessage is what the keys of a message were made of.
+type returnedMessage struct {
+	flow.Envelope
+	format ports.FormatVersion
+	digest string
+}
+
+// returnedMessages has the messages that went back to their sources, by their ids. The next delivery is the same
 // occurrence, even if its sender has put a new time into it.
 type returnedMessages struct {
 	mu   sync.Mutex
-	byID map[string]flow.Envelope
+	byID map[string]*returnedMessage
 }
 
-func (r *returnedMessages) add(id string, e flow.Envelope) {
+func (r *returnedMessages) add(id string, e *returnedMessage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byID == nil || len(r.byID) >= maxReturned {
-		r.byID = map[string]flow.Envelope{}
+		r.byID = map[string]*returnedMessage{}
 	}
 	r.byID[id] = e
 }
 
-func (r *returnedMessages) take(id string) (e flow.Envelope, found bool) {
+func (r *returnedMessages) take(id string) *returnedMessage {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e, found = r.byID[id]
+	e := r.byID[id]
 	delete(r.byID, id)
-	return e, found
+	return e
 }
 
 // RouteOf returns the flow.Bookmark.Route of a payload. A damaged envelope is reported when the message is loaded.
@@ -92,8 +101,18 @@ func Seal(codec ports.Codec, f *ports.Failed) []byte {
 	if err != nil { // a retry reports that
 		return f.Payload
 	}
-	e.FailedAt, e.Stored = f.ErrorStep, digestsOf(batches...)
+	e.Past, e.Stored = e.PastAfter(f.Step), digestsOf(batches...)
 	return codec.WithEnvelope(slices.Clip(f.Payload), e.Encode())
+}
+
+// withPast adds what this attempt has done to a payload of the message, which may be from before that.
+func (c *content) withPast(payload []byte) []byte {
+	e, err := flow.ParseEnvelope(c.term.Codec.Envelope(payload))
+	if err != nil || c.format < component.FormatKeys {
+		return payload
+	}
+	e.Past = c.envelope.PastAfter(c.step)
+	return c.term.Codec.WithEnvelope(slices.Clip(payload), e.Encode())
 }
 
 // applyEdit gives new keys to whatever differs from the message as it was stored, and reports whether anything does.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -55,7 +56,8 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flo
 	}
 	names := namesOf(made...)
 	merged := merges && len(names) < len(given)
-	if !merged && isSubsequence(names, given) {
+	splits := rule.Splits && slices.Equal(given, []ports.PartName{0})
+	if !merged && !splits && isSubsequence(names, given) {
 		return
 	}
 	heirs, all := map[ports.PartName]int{}, combine(given)
@@ -66,12 +68,12 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flo
 		heirs[names[i]]++
 	}
 	var contents []ports.Digest
-	if rule.ByContent && len(heirs) < len(names) {
+	if rule.ByContent && (splits || len(heirs) < len(names)) {
 		contents = digestsOf(made...)
 	}
 	equal := map[[2]ports.Digest]int{} // equal parts are no duplicates, so they are numbered
 	for i, parent := range names {
-		if heirs[parent] == 1 {
+		if heirs[parent] == 1 && !splits {
 			continue
 		}
 		kind := [2]ports.Digest{parent, ports.Digest(heirs[parent])}

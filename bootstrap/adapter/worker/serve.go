@@ -28,7 +28,11 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	}
 	t.progress.setStep(&s.ID)
 	start := t.watch.Start(&s.Probe)
+	undivided := r.Naming.ByContent && c.batches[0].Name(0) == 0
 	made, err := t.process(r, c.batches, c.shared)
+	if undivided && made.Parts > 1 {
+		c.envelope.SplitAt = r.Identity.Scope.Step
+	}
 	if w.Policy.Errors.Pass {
 		made.Failed = nil // failed parts continue with their errors on them
 	}

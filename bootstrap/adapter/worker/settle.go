@@ -30,6 +30,7 @@ func (t *task) store(r *flow.Store) flow.Event {
 	if f.Payload, err = c.encode(from); err != nil || f.Payload == nil {
 		return failed(fmt.Errorf("the failed-message store cannot have it: %w", cmp.Or(err, errors.New("it is not known any more what it was"))))
 	}
+	f.Payload = c.withPast(f.Payload)
 	l.term.BeforeStore(t.id)
 	if err = l.term.StoreFailed(l.ctx, f); f.Replace {
 		t.retry.StoreBehind = err != nil

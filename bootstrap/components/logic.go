@@ -1,0 +1,74 @@
+package components
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// logic returns the ports.Inspection.Logic of a configuration.
+func (f *fileDigests) logic(node *yaml.Node, selfContained bool) string {
+	l := logicReader{dir: f.dir, selfContained: selfContained, files: fileNames(node), seen: map[string]bool{}}
+	l.addNode(node)
+	slices.Sort(l.texts) // the order of options means nothing
+	return strings.Join(l.texts, "\x00")
+}
+
+// logicReader collects the values of a configuration and the contents of its files.
+type logicReader struct {
+	dir           string
+	selfContained bool
+	// files are the names of files in the configuration, and seen the paths that have been read.
+	files, texts []string
+	seen         map[string]bool
+}
+
+func (l *logicReader) addNode(node *yaml.Node) {
+	for _, child := range node.Content {
+		l.addNode(child)
+	}
+	switch name := strings.TrimPrefix(node.Value, "file://"); {
+	case node.Kind != yaml.ScalarNode:
+	case !l.selfContained:
+		l.addReferences(l.dir, node.Value)
+	case slices.Contains(l.files, name):
+		l.addFile(l.dir, name)
+	default:
+		l.addText(l.dir, node.Value)
+	}
+}
+
+func (l *logicReader) addText(dir, text string) {
+	l.texts = append(l.texts, mapped.ReplaceAllString(text, ""))
+	l.addReferences(dir, text)
+}
+
+// addReferences adds the files that a mapping in dir names.
+func (l *logicReader) addReferences(dir, text string) {
+	for _, match := range mapped.FindAllStringSubmatch(text, -1) {
+		switch how, _, _ := strings.Cut(match[0], `"`); {
+		case !strings.Contains(how, "file"):
+			l.addFile(dir, match[1])
+		case !l.selfContained: // it may be a password
+		case strings.Contains(how, "file_rel"):
+			l.addFile(dir, match[1])
+		default:
+			l.addFile(l.dir, match[1])
+		}
+	}
+}
+
+func (l *logicReader) addFile(dir, name string) {
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(dir, name)
+	}
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() > maxFile || l.seen[name] {
+		return
+	}
+	l.seen[name] = true
+	text, _ := os.ReadFile(name) // the component reports an error
+	l.addText(filepath.Dir(name), string(text))
+}

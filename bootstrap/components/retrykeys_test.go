@@ -1,0 +1,86 @@
+package components_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// editAndRetry retries a failed message, with new content unless that is empty.
+func (w *work) editAndRetry(t *testing.T, id, content string, want adapter.RetryState) {
+	t.Helper()
+	if content != "" {
+		must(t, w.store.Edit(t.Context(), id, 0, []byte(content)))
+	}
+	if outcome, err := w.RetryFailed(within(t), id); err != nil || outcome.State != want {
+		t.Fatalf("retry: %+v, %v; want %s", outcome, err, want)
+	}
+}
+
+// service returns a step that sends each part to the receiver.
+func (r *keyedReceiver) service() string {
+	return fmt.Sprintf("{http: {url: %q, retries: 0}}", r.url)
+}
+
+func TestRetryKeysAfterASecondFailure(t *testing.T) {
+	for _, first := range []string{"bad", "bad, edited"} {
+		books, ships := newKeyedReceiver(t, http.StatusUnprocessableEntity), newKeyedReceiver(t, http.StatusUnprocessableEntity)
+		w := run(t, workflow(fromFolder, "services: ["+books.service()+", "+ships.service()+"]", "producer: {drop: {}}"))
+		w.drop(t, "order", "bad")
+		id := w.awaitStored(t).MessageID
+		books.status.Store(0)
+		w.editAndRetry(t, id, first, adapter.RetryFailedAgain)
+		w.editAndRetry(t, id, "good", adapter.RetryDone)
+		key := func(r *keyedReceiver, body string) string { return path.Dir(r.keysOf(body)[0]) } // without the hash of the request
+		if key(books, "good") != key(books, first) || key(ships, "good") == key(ships, first) {
+			t.Errorf("the edit must change only the key of the second step: %v, %v", books.keys, ships.keys)
+		}
+	}
+}
+
+func TestRetryKeysOfTheOnlyLineLeft(t *testing.T) {
+	receiver := newKeyedReceiver(t, http.StatusGatewayTimeout)
+	w := run(t, workflow("retry: {max: 0}", fromFolder, "services: [{unarchive: {format: lines}}, "+receiver.service()+"]", "producer: {drop: {}}"))
+	w.drop(t, "order", "bad1\nbad2")
+	id := w.awaitStored(t).MessageID
+	receiver.status.Store(0)
+	w.editAndRetry(t, id, "bad1", adapter.RetryDone)
+	if keys := receiver.keysOf("bad1"); len(keys) != 2 || keys[0] != keys[1] {
+		t.Error(receiver.keys)
+	}
+}
+
+func TestRetryKeysWithAMappingFileThatVaries(t *testing.T) {
+	receiver, mapping := newKeyedReceiver(t, http.StatusGatewayTimeout), filepath.Join(t.TempDir(), "stamp.blobl")
+	must(t, os.WriteFile(mapping, []byte(`root = content().string().replace_all("ID", uuid_v4())`), 0o600))
+	w := run(t, workflow("retry: {max: 0}", fromFolder, "producer: {drop: {}}", fmt.Sprintf(
+		"services: [{mapping: 'from %q'}, {unarchive: {format: lines}}, {mapping: 'root = content().slice(0, 4)'}, %s]", mapping, receiver.service())))
+	w.drop(t, "order", "bad1 ID\nbad2 ID")
+	id := w.awaitStored(t).MessageID
+	receiver.status.Store(0)
+	w.editAndRetry(t, id, "", adapter.RetryDone)
+	if keys := receiver.keysOf("bad1"); len(keys) != 2 || keys[0] != keys[1] {
+		t.Error(receiver.keys)
+	}
+}
+
+func TestLogicHasTheContentsOfFilesAndNoPaths(t *testing.T) {
+	logic := func(imported string) string {
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, "a.blobl"), []byte("import \"b.blobl\"\nroot = this.apply(\"b\")"), 0o600))
+		must(t, os.WriteFile(filepath.Join(dir, "b.blobl"), []byte(imported), 0o600))
+		_, made, err := configure(t, dir, workflow(fromFolder, "producer: {drop: {}}"), components.Options{})
+		must(t, err)
+		return made.Inspect(spec(t, profiler.KindService, fmt.Sprintf("mapping: 'from %q'", filepath.Join(dir, "a.blobl")))).Logic
+	}
+	if first := logic("map b { root = 1 }"); first != logic("map b { root = 1 }") || first == logic("map b { root = 2 }") {
+		t.Errorf("%q", first)
+	}
+}
