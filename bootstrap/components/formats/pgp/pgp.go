@@ -89,6 +89,8 @@ func readKeys(options *component.Config, option string, private bool) openpgp.En
 	}
 	if len(keys) == 0 || err != nil {
 		options.Errorf(option, "%s has no usable OpenPGP key (%v); export one with gpg --export or --export-secret-keys", file, cmp.Or(err, io.EOF))
+	} else if count := countKeys(packets); count > len(keys) {
+		options.Errorf(option, "%s has %d keys, but only %d can be read; remove or replace the others", file, count, len(keys))
 	}
 	for _, key := range keys {
 		if private && key.PrivateKey == nil {
@@ -98,6 +100,20 @@ func readKeys(options *component.Config, option string, private bool) openpgp.En
 		}
 	}
 	return keys
+}
+
+// countKeys also counts the damaged and unsupported keys, which the library skips without an error.
+func countKeys(packets []byte) (count int) {
+	const secretKeyTag, publicKeyTag = 5, 6
+	for reader := packet.NewOpaqueReader(bytes.NewReader(packets)); ; {
+		next, err := reader.Next()
+		if err != nil {
+			return count
+		}
+		if next.Tag == secretKeyTag || next.Tag == publicKeyTag {
+			count++
+		}
+	}
 }
 
 func fingerprint(key *openpgp.Entity) string { return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint) }

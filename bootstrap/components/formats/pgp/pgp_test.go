@@ -140,7 +140,11 @@ func TestRefused(t *testing.T) {
 			t.Errorf("case %d: want unchanged content and a failure with %q, got %v", i, c.want, err)
 		}
 	}
+	unknown := g.run(nil, "--export shop")
+	unknown[7] = 99 // the algorithm
+	g.write("two.pub", append(unknown, g.run(nil, "--export bank")...))
 	for options, want := range map[string]string{
+		"key-file: two.pub":     "only 1 can be read",
 		"key-file: expired.pub": "has expired", "key-file: gpg-agent.conf": "no usable OpenPGP key", "key-file: bank.pub, sign-key-file: ''": "is empty",
 		"key-file: bank.pub, sign-key-file: shop.pub": "only the public part", "key-file: bank.pub, sign-key-file: shop.key": "missing or wrong",
 	} {
