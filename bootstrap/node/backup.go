@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/backup"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -25,7 +26,11 @@ func (r *runner) WriteBackup(ctx context.Context, to io.Writer) error {
 	}
 	w, data := backup.NewWriter(to, r.setup.cluster(), r.nodeID, r.Host().Role().Term.Number), os.DirFS(r.setup.cfg.DataDir)
 	for _, path := range []string{release.Folder, levelName, identityFile, positionsFolder, tokensFolder} {
-		if err := w.AddTree(data, path); err != nil {
+		var except []string
+		if path == positionsFolder {
+			except = []string{files.CopySuffix}
+		}
+		if err := w.AddTree(data, path, except...); err != nil {
 			return err
 		}
 	}

@@ -119,6 +119,16 @@ type Verifier interface {
 	Exact() bool
 }
 
+// Noter is implemented by the Host of a producer that runs in the node's process. It serves a receiver that cannot detect a repeat.
+type Noter interface {
+	// Note returns what was noted under a key for the message in Produce, on any node, or "".
+	Note(key string) string
+	// SetNote keeps a short text until the message is finished, and returns when the standbys have it. An empty text removes the note.
+	SetNote(key, text string) error
+	// RetryID identifies the operator's retry or release that has led to this call. It is "" if there is none.
+	RetryID() string
+}
+
 // Reservation is a share of the memory budget.
 type Reservation interface {
 	// Grow waits until the budget has room for so many bytes more.

@@ -44,6 +44,9 @@ var table = []Default{
 	// Better defaults for new files.
 	{V04, Producer, "amqp", "rabbitmq-text", "data", nil},
 	{V04, Producer, "amqp", "if-exchange-rejects", "fail", nil},
+	{V04, Producer, "sftp ftp s3", "track-uploads", "true", nil},
+	{V04, Consumer | Producer, "sftp ftp", "connections-per", "account", nil},
+	{V04, Consumer, "ftp", "server-time", "unknown", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
 }
 

@@ -41,6 +41,8 @@ type Call struct {
 	Gathering Gathering
 	// Notes is set for a producer.
 	Notes Notes
+	// RetryID is component.Noter.RetryID.
+	RetryID string
 	// Retrying reports that the step repeats a failed attempt itself. Operators see the failure and the pause in the status of the message.
 	Retrying func(failure error, pause time.Duration)
 	// Answer records a receiver's answer in the history: a short text such as a status or a file name.

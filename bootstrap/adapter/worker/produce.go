@@ -40,7 +40,7 @@ func (p produceCall) produce() flow.Event {
 // describe sets what a producer may ask of the engine.
 func (p produceCall) describe(c *ports.Call) {
 	identify(c, p.order.Identity)
-	c.Notes = messageNotes{p.task}
+	c.Notes, c.RetryID = messageNotes{p.task}, p.retryID
 	if p.order.MayLeave {
 		c.Stopping = p.loop.waiting
 	}

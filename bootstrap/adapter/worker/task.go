@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"crypto/rand"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
@@ -27,6 +28,8 @@ type task struct {
 	digest   string
 	// cameFrom is the id of the message that this one came from, for log lines.
 	cameFrom string
+	// retryID is ports.Call.RetryID.
+	retryID string
 
 	message *flow.Message
 	// request is what the message waits for.
@@ -118,7 +121,7 @@ func (t *task) begin() bool {
 	policy, table := &t.loop.Workflow.Policy, t.loop.term.Table
 	switch {
 	case t.retry != nil:
-		t.source.settle = table.Unpark(t.id)
+		t.source.settle, t.retryID = table.Unpark(t.id), rand.Text()
 		t.start(flow.Retried(policy, t.record, table.Splits(t.id), t.retry.Order, t.source.settle != nil))
 	case t.delivery == nil:
 		t.start(flow.Replayed(policy, t.record, table.Splits(t.id)))

@@ -26,6 +26,8 @@ type Backend struct {
 	ForProducer     func(*component.Config, Storage)
 	// Unfenced is set if no server of this kind has Features.Rename and Features.Fence.
 	Unfenced bool
+	// LocalTimes is set if a server of this kind may have Entry.LocalTime.
+	LocalTimes bool
 	// New reads the connection options. The rules of [component.Definition.New] apply: it does not connect.
 	New func(options *component.Config, env component.Env) (Location, error)
 }
@@ -54,10 +56,14 @@ func (l Location) address(name string) string {
 
 // Components returns the definitions of the consumer and the producer.
 func (b Backend) Components() []component.Definition {
+	consumerOptions := ConsumerOptions("5s")
+	if b.LocalTimes {
+		consumerOptions = append(consumerOptions, serverTimeOption)
+	}
 	consumer := component.DefineConsumer(component.Spec{
 		Name: b.Name, Summary: "Reads the files of " + b.Noun + ".", QualifiedIDs: true,
 		Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
-		Options:      slices.Concat(b.Options, ConsumerOptions("5s")),
+		Options:      slices.Concat(b.Options, consumerOptions),
 	}, b.newConsumer)
 	if !b.Unfenced {
 		b.ProducerOptions = append(slices.Clip(b.ProducerOptions), temporaryNameOption)
@@ -65,7 +71,7 @@ func (b Backend) Components() []component.Definition {
 	producer := component.DefineProducer(component.Spec{
 		Name: b.Name, Summary: "Writes messages as files to " + b.Noun + ".",
 		Capabilities: component.Capabilities{RemovesDuplicates: true, Fences: !b.Unfenced},
-		Options:      slices.Concat(b.Options, b.ProducerOptions, ProducerOptions(false)),
+		Options:      slices.Concat(b.Options, b.ProducerOptions, []component.Option{trackOption}, ProducerOptions(false)),
 	}, b.newProducer)
 	consumer.Traits, producer.Traits = ConsumerTraits, ProducerTraits
 	return []component.Definition{consumer, producer}
@@ -80,6 +86,7 @@ func (b Backend) locate(options *component.Config, env component.Env) (Location,
 func (b Backend) newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
 	at, err := b.locate(options, env)
 	config := ReadConsumerConfig(options, env)
+	config.UnknownZone = b.LocalTimes && options.String(serverTimeOption.Name) == "unknown"
 	if config.Archive.Directory != "" {
 		config.Archive.Directory = path.Clean(config.Archive.Directory)
 		config.CheckArchive(options, at.Directory)
@@ -96,6 +103,7 @@ func (b Backend) newProducer(options *component.Config, env component.Env) (*Pro
 	if at.Storage == nil {
 		return nil, err
 	}
+	config.Track = options.Bool(trackOption.Name)
 	features := at.Storage.Features()
 	if config.Collect != nil && !features.Rename && !features.AtomicWrite {
 		options.Errorf("collect", "needs a server that can rename files, or a file could not appear complete")

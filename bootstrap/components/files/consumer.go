@@ -62,7 +62,7 @@ func NewLocalConsumer(at Location, config ConsumerConfig, open func(component.Ho
 	return c
 }
 
-// Open lists a local folder. It does not connect to a server: Receive does.
+// Open lists a local folder, unless that would delay the start of other workflows. It does not connect to a server: Receive does.
 func (c *Consumer) Open(ctx context.Context) (err error) {
 	if c.opened.Load() != nil {
 		return errors.New("already open")
@@ -72,12 +72,12 @@ func (c *Consumer) Open(ctx context.Context) (err error) {
 		site: &c.site, storage: storage, folder: plainFolder{c.at, config}, config: config, host: component.HostFrom(ctx),
 		claims: storage.Features().Rename && !config.Keep, local: c.openLocal != nil,
 	}
-	if config.Keep || config.Records != nil || config.Schedule != nil {
+	if config.Keep || config.Records != nil || config.Schedule != nil || c.at.isRemote() {
 		if s.memory, err = OpenMemory(ctx, config.StateDir, config.Path, config.Logger); err != nil {
 			return err
 		}
 	}
-	if s.downloads, err = openDownloads(ctx, c.at, config); err != nil {
+	if s.downloads, err = openDownloads(ctx, c.at, config, s.memory); err != nil {
 		s.memory.Close(ctx)
 		return err
 	}
@@ -93,7 +93,7 @@ func (c *Consumer) Open(ctx context.Context) (err error) {
 	if config.Records != nil {
 		now.records = StartRecords(ctx, &config.Handling, s.memory, config.Logger, in.next, in.rescanned)
 	}
-	if c.opened.Store(now); s.local {
+	if c.opened.Store(now); s.local && !s.isHuge(ctx) {
 		if err := in.refresh(ctx); err != nil {
 			return errors.Join(err, c.Close(ctx))
 		}

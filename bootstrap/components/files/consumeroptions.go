@@ -32,6 +32,8 @@ type ConsumerConfig struct {
 	Quiet time.Duration
 	// MinAge is how old the modification time of a file must be; 0 for any.
 	MinAge time.Duration
+	// UnknownZone is set if MinAge must not take a time with Entry.LocalTime for UTC.
+	UnknownZone bool
 	// MaxSize in bytes is the largest file that is read into memory.
 	MaxSize int64
 	// StreamLarger streams the files that are larger than MaxSize, instead of refusing them.
@@ -249,11 +251,17 @@ func checkSuffix(options *component.Config, option, suffix string) {
 // maxBehindUTC is the offset of the westernmost time zone.
 const maxBehindUTC = 12 * time.Hour
 
+var serverTimeOption = component.Option{
+	Name: "server-time", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "unknown"},
+	Doc: "The time zone of a server without `MLSD`. With `unknown`, the default at compatibility level 0.4, `min-age` waits until a file is old enough " +
+		"in every zone, or has been seen unchanged for that long.",
+}
+
 // tooYoung reports whether a file may not have reached min-age. It is at least as old as it has been seen unchanged, whatever the server's
 // clock shows.
 func (c *ConsumerConfig) tooYoung(file Entry, unchanged time.Duration) bool {
 	age := time.Since(file.ModTime)
-	if file.LocalTime {
+	if file.LocalTime && c.UnknownZone {
 		age -= maxBehindUTC
 	}
 	return max(age, unchanged) < c.MinAge

@@ -27,6 +27,8 @@ import (
 const (
 	// maxCopy is the largest file that is copied to the node's disk. A larger one is read from the server as it is needed.
 	maxCopy = 1 << 30
+	// CopySuffix ends the name of such a copy while the server has the file too. A backup does not need it.
+	CopySuffix = ".copy"
 	// closeGrace is how long a stop waits for a download, because some mailboxes also remove a file whose download was aborted.
 	closeGrace = time.Second
 )
@@ -40,6 +42,7 @@ const (
 type downloads struct {
 	at     Location
 	config *ConsumerConfig
+	memory *Memory
 	// dir is "" if nothing is saved on the disk.
 	dir string
 	// mailbox is set once the server has removed a file after its download.
@@ -72,14 +75,16 @@ type download struct {
 	content
 	size int64
 	err  error
+	// path is where the copy is, or would be.
+	path string
 	// onDisk is set if there is a copy. removed is set if the server no longer has the file.
 	onDisk, removed bool
 	// verified is set while the server is known to have the same file. Guarded by downloads.mu.
 	verified bool
 }
 
-func openDownloads(ctx context.Context, at Location, config *ConsumerConfig) (*downloads, error) {
-	s := &downloads{at: at, config: config, files: map[string]*download{}}
+func openDownloads(ctx context.Context, at Location, config *ConsumerConfig, memory *Memory) (*downloads, error) {
+	s := &downloads{at: at, config: config, memory: memory, files: map[string]*download{}}
 	if config.StateDir != "" && at.isRemote() {
 		s.dir = filepath.Join(config.StateDir, "files", digest(config.Path)+"-downloads")
 		if err := s.load(); err != nil {
@@ -95,7 +100,7 @@ func (s *downloads) load() error {
 	entries, err := os.ReadDir(s.dir)
 	for _, entry := range entries {
 		name := filepath.Join(s.dir, entry.Name())
-		if filepath.Ext(name) != ".data" {
+		if filepath.Ext(name) != ".data" && filepath.Ext(name) != CopySuffix {
 			continue
 		}
 		text, err := os.ReadFile(name + ".json")
@@ -110,15 +115,13 @@ func (s *downloads) load() error {
 		}
 		d := &download{
 			file:  Entry{Name: join(s.at.Directory, string(note.Name)), Size: note.Size, ModTime: note.ModTime, Version: note.Version},
-			ended: make(chan struct{}), content: content{recovered: true}, size: info.Size(), onDisk: true, removed: true,
+			ended: make(chan struct{}), content: content{recovered: true}, size: info.Size(), path: name, onDisk: true, removed: true,
 		}
 		close(d.ended)
 		s.files[string(note.Name)] = d
 	}
 	return unless(err, fs.ErrNotExist)
 }
-
-func (s *downloads) copyOf(name string) string { return filepath.Join(s.dir, digest(name)+".data") }
 
 func (s *downloads) get(name string) *download {
 	s.mu.Lock()
@@ -149,12 +152,12 @@ func (s *downloads) fetch(ctx context.Context, name string, file Entry) (content
 		return content{stream: streamOfFile(s.at.Storage, file)}.load(ctx, byReference)
 	}
 	if d == nil {
-		d = &download{file: file, ended: make(chan struct{}), onDisk: byReference}
+		d = &download{file: file, ended: make(chan struct{}), path: filepath.Join(s.dir, digest(name)+CopySuffix), onDisk: byReference}
 		s.mu.Lock()
 		s.files[name] = d
 		s.running.Go(func() {
 			defer close(d.ended)
-			d.err = s.transfer(s.life, name, d)
+			d.err = s.transfer(s.life, d)
 		})
 		s.mu.Unlock()
 	}
@@ -172,7 +175,7 @@ func (s *downloads) fetch(ctx context.Context, name string, file Entry) (content
 	}
 	if found.bytes == nil && d.onDisk {
 		found.stream = newStream(file.Name, d.size,
-			func(_ context.Context, offset int64) (io.ReadCloser, error) { return OpenAt(s.copyOf(name), offset) },
+			func(_ context.Context, offset int64) (io.ReadCloser, error) { return OpenAt(d.path, offset) },
 			func(context.Context) error { return nil })
 	}
 	return found.load(ctx, byReference)
@@ -197,10 +200,10 @@ func (s *downloads) hasRoom(size int64) bool {
 }
 
 // transfer reads a file to its end. It continues after a broken connection as long as it makes progress.
-func (s *downloads) transfer(ctx context.Context, name string, d *download) (err error) {
+func (s *downloads) transfer(ctx context.Context, d *download) (err error) {
 	var target io.Writer
 	if d.onDisk {
-		file, failed := os.OpenFile(s.copyOf(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+		file, failed := os.OpenFile(d.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 		if failed != nil {
 			return failed
 		}
@@ -269,21 +272,26 @@ func (s *downloads) rescue(name string, d *download) {
 	if d.removed = true; !s.mailbox.Swap(true) {
 		s.config.Logger.Info("the server has removed a file after its download; this node keeps such files until they are done", "path", d.file.Name)
 	}
-	if s.dir == "" {
+	if s.register(name, d); s.dir == "" {
 		return
 	}
 	note, err := json.Marshal(receipt{Name: []byte(name), Size: d.file.Size, ModTime: d.file.ModTime, Version: d.file.Version})
 	if err = errors.Join(err, os.MkdirAll(s.dir, 0o700)); err == nil && d.onDisk {
 		var file *os.File
-		if file, err = os.OpenFile(s.copyOf(name), os.O_WRONLY, 0); err == nil {
+		if file, err = os.OpenFile(d.path, os.O_WRONLY, 0); err == nil {
 			err = errors.Join(file.Sync(), file.Close())
 		}
 	} else if err == nil {
-		err = durable.WriteFile(s.copyOf(name), d.bytes)
+		err = durable.WriteFile(d.path, d.bytes)
 		d.onDisk = err == nil
 	}
+	saved := filepath.Join(s.dir, digest(name)+".data")
 	if err == nil {
-		err = durable.WriteFile(s.copyOf(name)+".json", note)
+		err = osfile.Rename(d.path, saved)
+	}
+	if err == nil {
+		d.path = saved
+		err = durable.WriteFile(saved+".json", note)
 	}
 	if err != nil {
 		s.config.Logger.Error("a download that the server no longer has could not be saved, and may be lost if this node stops", "path", d.file.Name, "error", err)
@@ -301,16 +309,20 @@ func (s *downloads) release(name string) {
 func (s *downloads) setAside(name string) {
 	if d := s.get(name); d != nil && d.removed && d.onDisk {
 		to := filepath.Join(s.dir, RandomName()+unreadableSuffix)
-		if osfile.Rename(s.copyOf(name), to) != nil {
-			to, d.onDisk = s.copyOf(name), false
+		if osfile.Rename(d.path, to) != nil {
+			to, d.onDisk = d.path, false
 		}
 		s.config.Logger.Error("file could not be read to its end, and was set aside on this node", "path", d.file.Name, "to", to)
 	}
 }
 
 func (s *downloads) discard(name string) {
-	if d := s.get(name); d != nil && d.onDisk {
-		_, _ = os.Remove(s.copyOf(name)+".json"), os.Remove(s.copyOf(name)) // what stays is delivered again under its id
+	d := s.get(name)
+	if d != nil && d.removed {
+		s.unregister(s.idOf(name, d))
+	}
+	if d != nil && d.onDisk {
+		_, _ = os.Remove(d.path+".json"), os.Remove(d.path) // what stays is delivered again under its id
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -332,7 +344,7 @@ func (s *downloads) close() {
 		}
 		if s.release(name); d.removed {
 			s.config.Logger.Warn("a file that the server no longer has is not finished; what the mirror lacks is delivered when this node runs the workflow again",
-				"path", d.file.Name, "copy", s.copyOf(name))
+				"path", d.file.Name, "copy", d.path)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -41,6 +42,8 @@ var ErrFenced = fmt.Errorf("%w, which has written to this folder", component.Err
 type fence struct {
 	storage      Storage
 	folder, root string
+	// taken has the base names of the files that were removed from the folders of older terms, and so have never been published.
+	taken sync.Map
 
 	lock    lock
 	current component.Term // guarded by lock
@@ -148,13 +151,24 @@ func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) 
 		fenced := join(f.root, fencedPrefix+RandomName())
 		if err := f.storage.Rename(ctx, path, fenced, false); err != nil {
 			// Some servers cannot rename folders. A removal has the same effect, but fails while the old master adds files.
-			return unless(removeAll(ctx, f.storage, Entry{Name: path, Dir: true}), fs.ErrNotExist)
+			return unless(f.clear(ctx, path), fs.ErrNotExist)
 		}
 		path = fenced
 	} else if !strings.HasPrefix(name, fencedPrefix) {
 		return nil
 	}
 	// The next term removes what remains, such as a file that the old master still has open.
-	_ = removeAll(ctx, f.storage, Entry{Name: path, Dir: true})
+	_ = f.clear(ctx, path)
 	return nil
+}
+
+// clear removes the folder of an older term, and records its files in taken.
+func (f *fence) clear(ctx context.Context, dir string) error {
+	entries, _ := list(ctx, f.storage, dir) // the removal of the folder reports what stays
+	for _, entry := range entries {
+		if removeAll(ctx, f.storage, Entry{Name: join(dir, entry.Name), Dir: entry.Dir}) == nil {
+			f.taken.Store(entry.Name, nil)
+		}
+	}
+	return f.storage.Remove(ctx, Entry{Name: dir, Dir: true})
 }

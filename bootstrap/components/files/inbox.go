@@ -47,7 +47,7 @@ type source struct {
 	config  *ConsumerConfig
 	host    component.Host
 	files   *candidates
-	// memory is nil unless files are kept, read as records or polled on a schedule.
+	// memory is nil unless files are remote, kept, read as records or polled on a schedule.
 	memory    *Memory
 	downloads *downloads
 	// claims is set if files are renamed before they are read. local is set if listings have only names, and Stat is cheap.
@@ -60,6 +60,13 @@ func (s *source) path(name string) string { return join(s.at.Directory, name) }
 func (s *source) wants(name string) bool {
 	original, claimed := s.folder.Original(name)
 	return original != "" && (s.claims || !claimed) && s.config.Filter.Matches(original)
+}
+
+// isHuge reports whether the folder has more files than one chunk.
+func (s *source) isHuge(ctx context.Context) bool {
+	count := 0
+	_, _ = Walk(ctx, s.at, s.config, nil, func(Entry) bool { count++; return count <= ChunkSize }) // the listing reports an error
+	return count > ChunkSize
 }
 
 // begun reports whether an earlier master has the message of a file in flight.
@@ -174,6 +181,9 @@ func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error)
 		}
 	}
 	in.files.update(func() { clear(in.files.justDone) })
+	if in.at.isRemote() {
+		in.downloads.reconcile(ctx, in.host, in.listings == 0)
+	}
 	rescued := in.downloads.rescued()
 	found, names, room := slices.Collect(maps.Values(rescued)), map[uint64]uint64{}, ChunkSize
 	in.markers = map[string]Entry{}

@@ -35,7 +35,7 @@ func onEach(t *testing.T, test func(*testing.T, *server), only ...string) {
 }
 
 func build(storage files.Storage, kind component.Kind, stateDir, options string) (component.Component, error) {
-	definitions := files.Backend{Name: "memory", Noun: "memory", New: func(*component.Config, component.Env) (files.Location, error) {
+	definitions := files.Backend{Name: "memory", Noun: "memory", LocalTimes: true, New: func(*component.Config, component.Env) (files.Location, error) {
 		return files.Location{Storage: storage, Server: "memory:", Directory: map[bool]string{true: "in", false: "out"}[kind == component.KindConsumer]}, nil
 	}}.Components()
 	node, err := component.ParseYAML("{" + options + "}")

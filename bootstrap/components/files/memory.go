@@ -47,10 +47,11 @@ type Memory struct {
 	saving sync.WaitGroup
 
 	mu       sync.Mutex
-	progress map[string]progress // guarded by mu; by the id of the file
-	kept     map[uint64]keptFile // guarded by mu; by the hash of the id
-	round    time.Time           // guarded by mu; see rounds
-	dirty    bool                // guarded by mu
+	progress map[string]progress    // guarded by mu; by the id of the file
+	kept     map[uint64]keptFile    // guarded by mu; by the hash of the id
+	round    time.Time              // guarded by mu; see rounds
+	rescued  map[string]rescuedFile // guarded by mu; by the id of the message
+	dirty    bool                   // guarded by mu
 }
 
 // keptFile is a version of a file that is done.
@@ -70,6 +71,8 @@ type savedMemory struct {
 	// Sums is empty, or has 8 bytes for each file in Kept.
 	Sums  []byte    `json:"sums,omitempty"`
 	Round time.Time `json:"round,omitzero"`
+	// Rescued does not stay true, so it is read only from the mirror.
+	Rescued map[string]rescuedFile `json:"rescued,omitempty"`
 }
 
 const keptSize = 8 + 8 + 2
@@ -85,6 +88,7 @@ func today() uint16 { return uint16(time.Now().Unix() / (24 * 60 * 60)) }
 func OpenMemory(ctx context.Context, stateDir, consumer string, log *slog.Logger) (*Memory, error) {
 	m := &Memory{
 		host: component.HostFrom(ctx), log: log, wake: make(chan struct{}, 1), progress: map[string]progress{}, kept: map[uint64]keptFile{},
+		rescued: map[string]rescuedFile{},
 	}
 	if stateDir != "" {
 		m.file = filepath.Join(stateDir, "files", digest(consumer)+".json")
@@ -96,6 +100,7 @@ func OpenMemory(ctx context.Context, stateDir, consumer string, log *slog.Logger
 			return nil, fmt.Errorf("the record of finished files, %s, cannot be read; without it they may be read again: %w", m.file, err)
 		}
 	}
+	clear(m.rescued)
 	text, err := m.host.LoadState(ctx)
 	if err == nil && text != "" {
 		err = m.merge([]byte(text))
@@ -131,6 +136,7 @@ func (m *Memory) merge(text []byte) error {
 		}
 		m.kept[binary.BigEndian.Uint64(entry)] = file
 	}
+	maps.Copy(m.rescued, saved.Rescued)
 	if saved.Round.After(m.round) {
 		m.round = saved.Round
 	}
@@ -170,7 +176,7 @@ func (m *Memory) save(ctx context.Context) (int, error) {
 		m.mu.Unlock()
 		return 0, nil
 	}
-	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round}
+	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round, Rescued: maps.Clone(m.rescued)}
 	for id, file := range m.kept {
 		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)
 		saved.Sums = binary.BigEndian.AppendUint64(saved.Sums, file.sum)

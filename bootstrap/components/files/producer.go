@@ -33,7 +33,7 @@ type output struct {
 	owners *owners
 	// waiting has the keys of the parts that have found another message's file under their name, and wait for it.
 	waiting sync.Map
-	// uploads has the *uploadError of each part whose last attempt has ended in one, by its key.
+	// uploads has the upload of each part whose last attempt has an unknown result; see track.
 	uploads sync.Map
 	// collector is nil if each part gets a file.
 	collector *collector
@@ -171,8 +171,8 @@ func (o *output) complete(ctx context.Context, part *component.Message, name str
 
 // write writes the file of a part.
 func (o *output) write(ctx context.Context, part *component.Message, name string, replace bool) error {
-	content := contentOf(part)
-	if !replace && content.Size >= largeFile {
+	// The next master must not find a tracked upload's name on an earlier file with the same content.
+	if !replace && (contentOf(part).Size >= largeFile || o.config.Track && !o.config.Idempotent) {
 		if o.fence != nil { // an old master must not conclude anything from the folder
 			if _, err := o.fence.enter(ctx, part.Term); err != nil {
 				return err
@@ -182,7 +182,7 @@ func (o *output) write(ctx context.Context, part *component.Message, name string
 			return fs.ErrExist
 		}
 	}
-	err := o.put(ctx, part.Term, name, content, replace)
+	err := o.putPart(ctx, part, name, replace)
 	if err == nil && o.config.Written != nil {
 		o.config.Written(part, name)
 	}

@@ -27,6 +27,8 @@ type ProducerConfig struct {
 	Marker string
 	// Temporary is "" unless the option temporary-name is set.
 	Temporary TemporaryName
+	// Track is the option track-uploads.
+	Track bool
 	// Collect is nil if each part gets a file.
 	Collect *CollectConfig
 	Logger  *slog.Logger

@@ -25,6 +25,8 @@ type publisher struct {
 	names     *nameLocks
 	// remote is set if another party may collect any file; see uploadError.
 	remote bool
+	// announce, if not nil, is called before the step that completes a file under its name: the rename, or else the last bytes.
+	announce func(temporary string) error
 }
 
 // newPublisher returns that of a producer. root is the folder for its staging folders.
@@ -51,8 +53,11 @@ func (p *publisher) put(ctx context.Context, term component.Term, name string, c
 		if err := component.HostFrom(ctx).Leads(); err != nil {
 			return err
 		}
+		if p.announce != nil {
+			content = beforeEnd(content, func() error { return p.announce("") })
+		}
 		err := p.below(ctx, name, func() error { return write(ctx, p.storage, name, content, replace) })
-		if errors.Is(err, ErrUnconfirmed) {
+		if errors.Is(err, ErrUnconfirmed) && (p.inPlace() || p.announce != nil) {
 			return &uploadError{name: name, err: err}
 		}
 		return err
@@ -111,6 +116,11 @@ func (p *publisher) stage(ctx context.Context, term component.Term, temporary, n
 	}
 	if err == nil && (p.fence == nil || p.remote) { // a gateway may recreate a staging folder that has been taken away
 		err = component.HostFrom(ctx).Leads()
+	}
+	if err == nil && p.announce != nil {
+		if err := cmp.Or(p.announce(temporary), component.HostFrom(ctx).Leads()); err != nil {
+			return &uploadError{temporary: temporary, name: name, err: err} // the file stays, as proof that it was not renamed
+		}
 	}
 	if err == nil {
 		err = p.below(ctx, name, func() error { return rename(ctx, p.storage, temporary, name, replace) })

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,59 +37,112 @@ func (e *uploadError) Is(target error) bool {
 	return target != fs.ErrNotExist && errors.Is(e.err, target)
 }
 
-// notRepeated adds what the operator has to do about an upload that has disappeared.
-func notRepeated(err error) error {
-	return fmt.Errorf("%s. The partner may have the file, so it is not sent again: ask the partner, and then drop the message, or restart the workflow and retry it", err.Error())
-}
-
-// produceOnce is produce, unless an earlier attempt of this producer may have delivered the part.
+// produceOnce is produce, unless an earlier attempt may have delivered the part.
 func (o *output) produceOnce(ctx context.Context, part *component.Message) error {
-	err := o.resume(ctx, part)
-	if upload, is := errors.AsType[*uploadError](err); is && part.Key != "" {
-		if o.uploads.Store(part.Key, upload); upload.vanished {
-			return component.Content(notRepeated(upload))
-		}
-	} else if err == nil {
-		o.uploads.Delete(part.Key)
+	if !o.remote || part.Key == "" {
+		return o.produce(ctx, part)
+	}
+	track := o.trackOf(ctx, part)
+	err := o.resume(ctx, part, track)
+	switch failure, is := errors.AsType[*uploadError](err); {
+	case err == nil:
+		track.confirm(part.Answer)
+	case is && failure.vanished:
+		return track.report(upload{Name: []byte(failure.name)}, failure.Error())
+	case is:
+		track.remember(upload{Name: []byte(failure.name), Temporary: []byte(failure.temporary)})
 	}
 	return err
 }
 
-// resume sends a part again only if the file of its earlier attempt is still on the server, and is not complete under its name.
-func (o *output) resume(ctx context.Context, part *component.Message) error {
-	noted, _ := o.uploads.Load(part.Key)
-	earlier, is := noted.(*uploadError)
+// resume sends a part again only if its earlier upload has certainly not arrived, or an operator has decided so.
+func (o *output) resume(ctx context.Context, part *component.Message, track track) error {
+	earlier, err := track.load()
 	switch {
-	case !is:
+	case err != nil:
+		return err
+	case earlier.Answer != "":
+		part.Answer = earlier.Answer
+		return nil
+	case len(earlier.Name) == 0:
 		return o.produce(ctx, part)
-	case earlier.vanished:
-		return earlier
-	case earlier.temporary != "":
-		if found, err := exists(ctx, o.storage, earlier.temporary); found {
-			o.uploads.Delete(part.Key)
-			o.discard(ctx, earlier.temporary)
-			return o.produce(ctx, part)
-		} else if unless(err, fs.ErrPermission) != nil {
+	}
+	name := string(earlier.Name)
+	switch result, err := o.investigate(ctx, part, string(earlier.Temporary), name); {
+	case err != nil:
+		return err
+	case result == arrived:
+		part.Answer = "file " + name + ", written before"
+		return o.complete(ctx, part, name)
+	case result == notArrived && earlier.Reported == "", track.isOverruled(earlier):
+		if err := track.forget(); err != nil {
 			return err
 		}
-	}
-	switch found, err := exists(ctx, o.storage, earlier.name); {
-	case unless(err, fs.ErrPermission) != nil:
-		return err
-	case found:
-		same, err := holds(ctx, o.storage, earlier.name, contentOf(part), false)
-		if same {
-			part.Answer = "file " + earlier.name
-			return o.complete(ctx, part, earlier.name)
-		}
-		if !isGone(err) && !errors.Is(err, fs.ErrNotExist) { // the partner may forbid downloads
-			return o.produce(ctx, part)
-		}
+		return o.produce(ctx, part)
 	}
 	if err := o.checkTerm(ctx, part.Term); err != nil {
 		return err
 	}
-	return component.Content(notRepeated(fmt.Errorf("%s was uploaded completely before a failure (%w), and is not on the server now", earlier.name, earlier)))
+	return track.report(earlier, "the upload of "+name+" was interrupted at its last step, and cannot be found on the server now")
+}
+
+// arrival is what the server shows about an upload that was not confirmed.
+type arrival int
+
+const (
+	mayHaveArrived arrival = iota
+	arrived
+	notArrived
+)
+
+// investigate looks for an upload under its temporary name, if it had one, and then under its name.
+func (o *output) investigate(ctx context.Context, part *component.Message, temporary, name string) (arrival, error) {
+	content := contentOf(part)
+	if temporary != "" {
+		if withdrawn, err := o.withdraw(ctx, part.Term, temporary, content); withdrawn || unlessHidden(err) != nil {
+			return notArrived, err
+		}
+	}
+	file, err := o.storage.Stat(ctx, name)
+	if err != nil {
+		return mayHaveArrived, unlessHidden(err)
+	}
+	partial := o.inPlace() && file.Size < content.Size
+	if o.config.Idempotent && !partial {
+		return arrived, o.verify(ctx, part, name)
+	}
+	switch same, err := holds(ctx, o.storage, name, content, partial); {
+	case same && !partial:
+		return arrived, nil
+	case isGone(err), errors.Is(err, fs.ErrNotExist):
+		return mayHaveArrived, nil
+	case same, o.config.Idempotent, o.config.IfExists == ExistsReplace, !o.config.Track:
+		return notArrived, nil
+	default: // the partner may have collected the upload before another file got its name
+		return mayHaveArrived, unlessHidden(err)
+	}
+}
+
+// unlessHidden returns nil for the error about a file that is missing, or that the account may not look at.
+func unlessHidden(err error) error { return unless(unless(err, fs.ErrNotExist), fs.ErrPermission) }
+
+// withdraw reports whether a temporary file has not been renamed, and removes it so that an old master cannot rename it later.
+func (p *publisher) withdraw(ctx context.Context, term component.Term, temporary string, content *component.Stream) (bool, error) {
+	if p.fence != nil {
+		if _, err := p.fence.enter(ctx, term); err != nil {
+			return false, err
+		}
+		if _, taken := p.fence.taken.Load(path.Base(temporary)); taken {
+			return true, nil
+		}
+	}
+	if !cmp.Or(p.temporary, hiddenName).isUnique() { // it may be another message's; put removes it
+		return holds(ctx, p.storage, temporary, content, true)
+	}
+	if found, err := exists(ctx, p.storage, temporary); !found {
+		return false, err
+	}
+	return !errors.Is(p.storage.Remove(ctx, Entry{Name: temporary}), fs.ErrNotExist), nil // a partner may forbid removals
 }
 
 // TemporaryName is a pattern for the name that a file has during its upload.

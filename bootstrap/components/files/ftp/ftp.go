@@ -16,7 +16,7 @@ const exampleURL = "ftp://orders@ftp.example.com"
 func Components() []component.Definition { return backend().Components() }
 
 func backend() files.Backend {
-	return files.Backend{Name: "ftp", Noun: "a folder on an FTP or FTPS server", New: newLocation, Options: slices.Concat([]component.Option{
+	return files.Backend{Name: "ftp", LocalTimes: true, Noun: "a folder on an FTP or FTPS server", New: newLocation, Options: slices.Concat([]component.Option{
 		{Name: "url", Type: component.TypeString, Required: true, Example: exampleURL, Doc: "`ftp://USER@HOST:PORT` starts TLS with `AUTH TLS`, by default on port 21. " +
 			"`ftps://` is implicit TLS, by default on port 990."},
 		{Name: "user", Type: component.TypeString, Doc: "The user, if `url` has none."},

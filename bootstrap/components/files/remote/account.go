@@ -50,7 +50,7 @@ func (all *accounts[S]) get(name string) *account[S] {
 	return all.byName[name]
 }
 
-// account has the sessions of one user at one server. Their number is limited by the largest Limits.Connections of its pools, and by the
+// account has the sessions of one user at one server. Their number is limited by the largest Limits.Connections with PerAccount, and by the
 // number at which the server has refused a login.
 //
 // A file that is copied within the account needs two sessions at once. So if all sessions wait for this process rather than for the server,
@@ -92,7 +92,9 @@ func (l *lease[S]) close() {
 
 func (a *account[S]) limitLocked() (limit int) {
 	for pool := range a.pools {
-		limit = max(limit, pool.limits.Connections)
+		if pool.limits.PerAccount {
+			limit = max(limit, pool.limits.Connections)
+		}
 	}
 	if limit = cmp.Or(limit, math.MaxInt); a.learned > 0 && time.Since(a.learnedAt) < learnedFor {
 		return min(limit, a.learned)

@@ -28,8 +28,10 @@ func FolderOptions() []component.Option {
 		{Name: "rename", Type: component.TypeBool, Default: "true", Doc: "`false` for a server that forbids renaming. Files are then read and written in place."},
 		{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "The producer stages files in a hidden subfolder, which a new master takes away to stop the old one. " +
 			"`false` for a server that forbids subfolders."},
-		{Name: "connections", Type: component.TypeInt, Min: "1", Max: "64", Doc: "The most [connections of this account](partners.md#connections), for all workflows of a node together. " +
-			"By default each component makes four calls at a time, as far as the server allows."},
+		{Name: "connections", Type: component.TypeInt, Min: "1", Max: "64", Doc: "How many calls run at a time, each on its own [connection](partners.md#connections). " +
+			"By default four, as far as the server allows."},
+		{Name: "connections-per", Type: component.TypeString, Default: "component", Choices: []string{"component", "account"},
+			Doc: "With `account`, the default at compatibility level 0.4, an explicit `connections` limits all workflows of a node together."},
 		TimeoutOption(),
 	}
 }
@@ -39,14 +41,16 @@ type Limits struct {
 	Timeout time.Duration
 	// Connections is 0 if the option is not set.
 	Connections int
+	// PerAccount is set if Connections limits the whole account.
+	PerAccount bool
 }
 
 // defaultCalls is how many calls a component makes at a time without the option connections.
 const defaultCalls = 4
 
-// ReadLimits reads the options timeout and connections.
+// ReadLimits reads the options timeout, connections and connections-per.
 func ReadLimits(options *component.Config) Limits {
-	return Limits{Timeout: options.Duration("timeout"), Connections: options.Int("connections")}
+	return Limits{Timeout: options.Duration("timeout"), Connections: options.Int("connections"), PerAccount: options.String("connections-per") == "account"}
 }
 
 // Directory reads the option directory.

@@ -72,7 +72,7 @@ func (s *fakeSession) Ping() error {
 
 func newFakePool(sessions *[]*fakeSession) *Pool[*fakeSession] {
 	var mu sync.Mutex
-	return NewPool(nil, Limits{Timeout: time.Minute, Connections: 2}, Login[*fakeSession]{Open: func(_ context.Context, wire *Wire) (*fakeSession, error) {
+	return NewPool(nil, Limits{Timeout: time.Minute, Connections: 2, PerAccount: true}, Login[*fakeSession]{Open: func(_ context.Context, wire *Wire) (*fakeSession, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		*sessions = append(*sessions, &fakeSession{wire: wire})
@@ -154,7 +154,8 @@ func TestAccountLimit(t *testing.T) {
 	for _, c := range []struct {
 		connections, refusals int
 		settings              string
-	}{{1, 0, ""}, {1, 0, "other"}, {0, 1, ""}, {0, 1, "other"}} {
+		perAccount            bool
+	}{{1, 0, "", true}, {1, 0, "other", true}, {0, 1, "", true}, {0, 1, "other", true}, {1, 1, "", false}} {
 		synctest.Test(t, func(t *testing.T) {
 			var last *Wire
 			process, refusals := &component.Scope{}, 0
@@ -168,7 +169,7 @@ func TestAccountLimit(t *testing.T) {
 			}
 			var calls sync.WaitGroup
 			for _, settings := range []string{"", c.settings} {
-				pool := NewPool(process, Limits{time.Minute, c.connections}, Login[*fakeSession]{Settings: settings, Open: open})
+				pool := NewPool(process, Limits{time.Minute, c.connections, c.perAccount}, Login[*fakeSession]{Settings: settings, Open: open})
 				for range 5 {
 					calls.Go(func() {
 						if err := pool.Do(t.Context(), func(*fakeSession) error { time.Sleep(5 * time.Second); return nil }); err != nil {

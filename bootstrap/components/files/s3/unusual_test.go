@@ -61,6 +61,25 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestUnconfirmedUpload(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[int]bool{0: true, http.StatusGatewayTimeout: true, http.StatusServiceUnavailable: false, http.StatusForbidden: false} {
+		at := mock(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodHead:
+				w.WriteHeader(http.StatusNotFound)
+			case status == 0:
+				panic(http.ErrAbortHandler)
+			default:
+				w.WriteHeader(status)
+			}
+		})
+		if err := remotetest.Write(t.Context(), at, "order", remotetest.Random(10)); err == nil || errors.Is(err, files.ErrUnconfirmed) != want {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
 func TestOddStore(t *testing.T) {
 	t.Parallel()
 	at := mock(t, func(w http.ResponseWriter, r *http.Request) {

@@ -11,7 +11,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
+	"net/http/httptrace"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -54,6 +57,8 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	}
 	attributes := minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption}
 	source := &parts{upload: remote.NewUpload(content, size, nil), left: size, size: max(s.partSize, size/maxParts+1)}
+	var sent atomic.Bool // a request has begun since the content was read to its end
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(source.ended.Load()) }})
 	if size <= source.size {
 		var whole part
 		if whole, err = source.next(); err == nil {
@@ -77,8 +82,17 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 		return remote.Failed("write", name, source.upload.Err())
 	case isPreconditionFailed(err):
 		err = fs.ErrExist
+	case err != nil && sent.Load() && !isRefusal(err):
+		return fmt.Errorf("%w: %w", files.ErrUnconfirmed, s.failed("write", name, err))
 	}
 	return s.failed("write", name, err)
+}
+
+// isRefusal reports whether a failed request has certainly had no effect.
+func isRefusal(err error) bool {
+	status := responseOf(err).StatusCode
+	return status >= http.StatusMultipleChoices &&
+		status != http.StatusInternalServerError && status != http.StatusBadGateway && status != http.StatusGatewayTimeout
 }
 
 // prepare returns the options of the request that creates an object. Unless the condition in them is trusted, it first checks that the
@@ -135,6 +149,8 @@ type parts struct {
 	upload     *remote.Upload
 	left, size int64
 	buffer     []byte
+	// ended is set once the last part has been read.
+	ended atomic.Bool
 }
 
 type part struct {
@@ -156,6 +172,7 @@ func (p *parts) next() (part, error) {
 	if err != nil {
 		return part{}, err
 	}
+	p.ended.Store(p.left == 0)
 	weak, strong := md5.Sum(data), sha256.Sum256(data)
 	return part{data: data, md5: base64.StdEncoding.EncodeToString(weak[:]), sha256: hex.EncodeToString(strong[:])}, nil
 }

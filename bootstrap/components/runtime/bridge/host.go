@@ -137,3 +137,21 @@ func (h *host) SaveState(ctx context.Context, state string) error {
 
 // Exact implements component.Verifier.
 func (h *host) Exact() bool { return ports.CallOf(h.ctx).Exact }
+
+var _ component.Noter = (*host)(nil)
+
+func (h *host) Note(key string) string {
+	if notes := ports.CallOf(h.ctx).Notes; notes != nil {
+		return notes.Get(key)
+	}
+	return ""
+}
+
+func (h *host) SetNote(key, text string) error {
+	if notes := ports.CallOf(h.ctx).Notes; notes != nil {
+		return notes.Set(key, text)
+	}
+	return nil
+}
+
+func (h *host) RetryID() string { return ports.CallOf(h.ctx).RetryID }
