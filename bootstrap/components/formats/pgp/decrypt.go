@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -24,8 +25,8 @@ const (
 
 type decrypter struct {
 	service
-	// senders is nil if signatures are not checked.
-	own, senders openpgp.EntityList
+	// senders has no keys if signatures are not checked.
+	own, senders *keyFile
 	maxSize      int64
 }
 
@@ -41,6 +42,12 @@ func newDecrypter(options *component.Config, _ component.Env) (*decrypter, error
 
 // Process implements component.Service. A part that fails keeps its encrypted content.
 func (d *decrypter) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	d.mu.Lock()
+	err := refresh(d.own, d.senders)
+	d.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
 	for _, part := range parts {
 		content, signer, err := d.decrypt(part.Content)
 		if delete(part.Metadata, metaSigner); err != nil {
@@ -68,13 +75,13 @@ func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err err
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	source := bytes.NewReader(packets)
-	message, err := openpgp.ReadMessage(source, slices.Concat(d.senders, d.own), nil, d.config)
+	message, err := openpgp.ReadMessage(source, slices.Concat(d.senders.keys, d.own.keys), nil, d.config)
 	if err == nil {
 		content, err = io.ReadAll(io.LimitReader(message.UnverifiedBody, d.maxSize+1))
 	}
 	switch {
 	case errors.Is(err, pgperrors.ErrKeyIncorrect):
-		err = errors.New("it is not encrypted for a key in key-file")
+		err = fmt.Errorf("it is not encrypted for a key in key-file; its recipients are %016X", recipientsOf(packets))
 	case err != nil:
 		err = fmt.Errorf("it is damaged, incomplete or of an unsupported kind: %s", err.Error())
 	case !message.IsEncrypted:
@@ -83,10 +90,22 @@ func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err err
 		err = fmt.Errorf("its content has more than %d bytes, which is max-size", d.maxSize)
 	case source.Len() > 0:
 		err = errors.New("other data follows its end")
-	case d.senders != nil:
+	case d.senders.keys != nil:
 		signer, err = d.signerOf(message)
 	}
 	return content, signer, err
+}
+
+// recipientsOf returns the ids of the keys for which a message is encrypted. That of a hidden recipient is 0.
+func recipientsOf(packets []byte) (ids []uint64) {
+	for reader := packet.NewReader(bytes.NewReader(packets)); ; {
+		next, err := reader.Next()
+		key, is := next.(*packet.EncryptedKey)
+		if err != nil || !is {
+			return ids
+		}
+		ids = append(ids, key.KeyId)
+	}
 }
 
 // signerOf returns the sender who has signed a message. The library would also accept one of the service's own keys.
@@ -94,8 +113,11 @@ func (d *decrypter) signerOf(message *openpgp.MessageDetails) (string, error) {
 	failure := errors.New("it is not signed")
 	for _, signature := range message.SignatureCandidates {
 		switch key := signature.SignedByEntity; {
-		case !slices.Contains(d.senders, key):
+		case !slices.Contains(d.senders.keys, key):
 			failure = fmt.Errorf("it is signed with the key %016X, which is not in verify-key-file", signature.IssuerKeyId)
+		case signature.CorrespondingSig != nil && signature.CorrespondingSig.CreationTime.After(d.config.Now()):
+			failure = fmt.Errorf("its signature is dated %s, in the future: check the sender's clock and this node's, or retry after that time",
+				signature.CorrespondingSig.CreationTime.UTC().Format(time.RFC3339))
 		case !message.IsVerified || signature.SignatureError != nil || signature.SignedBy == nil:
 			failure = fmt.Errorf("the signature of the key %s is not valid: %w", fingerprint(key), signature.SignatureError)
 		case key.Revoked(time.Now()):

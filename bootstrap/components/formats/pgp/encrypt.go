@@ -2,51 +2,93 @@ package pgp
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp/armor"
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// expiryNotice is how long before its expiry a key is reported.
-const expiryNotice = 30 * 24 * time.Hour
+const (
+	day = 24 * time.Hour
+	// expiryNotice is how long before its expiry a key is reported.
+	expiryNotice = 30 * day
+)
 
 type encrypter struct {
 	service
-	recipients, signers openpgp.EntityList
+	recipients, signers *keyFile
 	armor               bool
+	logger              *slog.Logger
+	// surveyed is when Process last looked for keys that expire soon.
+	surveyed time.Time // guarded by mu
 }
 
-func newEncrypter(options *component.Config, _ component.Env) (*encrypter, error) {
+func newEncrypter(options *component.Config, env component.Env) (*encrypter, error) {
 	if options.Has("key-passphrase") && !options.Has("sign-key-file") {
 		options.Errorf("key-passphrase", "has no effect without sign-key-file")
 	}
 	return &encrypter{
-		service: service{config: readConfig(options)}, armor: options.Bool("armor"),
+		service: service{config: readConfig(options)}, armor: options.Bool("armor"), logger: env.Logger.With("component", env.Path),
 		recipients: readKeys(options, "key-file", false), signers: readKeys(options, "sign-key-file", true),
 	}, nil
 }
 
-// checkKeys returns why a key cannot be used at a time.
-func (e *encrypter) checkKeys(at time.Time) error {
-	const remedy = "replace a key that has expired or was revoked, and for an old kind of key set legacy-algorithms: true"
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, key := range e.recipients {
-		if _, usable := key.EncryptionKey(at, e.config); !usable {
-			return fmt.Errorf("the key %s in key-file cannot encrypt on %s: %s", fingerprint(key), at.Format(time.DateOnly), remedy)
+// keySet has the keys for one message.
+type keySet struct{ recipients, signers openpgp.EntityList }
+
+// keysAt returns the keys to use at a time. The caller holds mu.
+func (e *encrypter) keysAt(at time.Time) (keys keySet, err error) {
+	if err = refresh(e.recipients, e.signers); err == nil {
+		keys.recipients, err = e.usable(e.recipients, at, (*openpgp.Entity).EncryptionKey)
+	}
+	if err == nil {
+		keys.signers, err = e.usable(e.signers, at, (*openpgp.Entity).SigningKey)
+	}
+	return keys, err
+}
+
+// usable leaves out an unusable key only if its owner has another. Otherwise a message might be encrypted for everyone but the partner.
+func (e *encrypter) usable(file *keyFile, at time.Time, subkey func(*openpgp.Entity, time.Time, *packet.Config) (openpgp.Key, bool)) (openpgp.EntityList, error) {
+	keys := slices.DeleteFunc(slices.Clone(file.keys), func(key *openpgp.Entity) bool {
+		_, found := subkey(key, at, e.config)
+		return !found
+	})
+	for _, key := range file.keys {
+		if !slices.ContainsFunc(keys, func(other *openpgp.Entity) bool { return key == other || sameOwner(key, other) }) {
+			return nil, fmt.Errorf("the key %s in %s cannot be used: remove or replace a key that has expired or was revoked, "+
+				"and for an old kind of key set legacy-algorithms: true", fingerprint(key), file.path)
 		}
 	}
-	for _, key := range e.signers {
-		if _, usable := key.SigningKey(at, e.config); !usable {
-			return fmt.Errorf("the key %s in sign-key-file cannot sign on %s: %s", fingerprint(key), at.Format(time.DateOnly), remedy)
+	return keys, nil
+}
+
+// sameOwner reports whether two keys share a user id or an email address.
+func sameOwner(a, b *openpgp.Entity) bool {
+	for _, x := range a.Identities {
+		for _, y := range b.Identities {
+			if x.Name == y.Name || x.UserId.Email != "" && strings.EqualFold(x.UserId.Email, y.UserId.Email) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkExpiry returns an error with the day on which the keys stop working, if that is soon. The caller holds mu.
+func (e *encrypter) checkExpiry(now time.Time) error {
+	for ahead, midnight := time.Duration(0), now.UTC().Truncate(day); ahead <= expiryNotice; ahead += day {
+		if _, err := e.keysAt(midnight.Add(ahead + day)); err != nil {
+			return fmt.Errorf("from %s, %w", midnight.Add(ahead).Format(time.DateOnly), err)
 		}
 	}
 	return nil
@@ -54,19 +96,37 @@ func (e *encrypter) checkKeys(at time.Time) error {
 
 // Survey implements component.Surveyor. It only warns, because the expiry of one key must not keep a node from starting.
 func (e *encrypter) Survey() []component.Finding {
-	if err := cmp.Or(e.checkKeys(time.Now()), e.checkKeys(time.Now().Add(expiryNotice))); err != nil {
-		return []component.Finding{{Option: "key-file", Message: err.Error(), Warning: true}}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.checkExpiry(time.Now()); err != nil {
+		return []component.Finding{{Option: "keys", Message: err.Error(), Warning: true}}
 	}
 	return nil
 }
 
+// currentKeys returns the keys to use now, and warns once a day of one that expires soon.
+func (e *encrypter) currentKeys() (keySet, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := time.Now()
+	keys, err := e.keysAt(now)
+	if err == nil && now.Sub(e.surveyed) >= day {
+		e.surveyed = now
+		if err := e.checkExpiry(now); err != nil {
+			e.logger.Warn("a PGP key expires soon", "error", err)
+		}
+	}
+	return keys, err
+}
+
 // Process implements component.Service. A key that cannot be used is no failure of the content.
 func (e *encrypter) Process(_ context.Context, parts []*component.Message) ([]*component.Message, error) {
-	if err := e.checkKeys(time.Now()); err != nil {
+	keys, err := e.currentKeys()
+	if err != nil {
 		return nil, err
 	}
 	for _, part := range parts {
-		if content, err := e.encrypt(part); err != nil {
+		if content, err := e.encrypt(part, keys); err != nil {
 			part.Err = fmt.Errorf("encrypt: %w", err)
 		} else {
 			part.Content = content
@@ -75,10 +135,10 @@ func (e *encrypter) Process(_ context.Context, parts []*component.Message) ([]*c
 	return parts, nil
 }
 
-func (e *encrypter) encrypt(part *component.Message) ([]byte, error) {
+func (e *encrypter) encrypt(part *component.Message, keys keySet) ([]byte, error) {
 	var packets, text bytes.Buffer
 	e.mu.Lock()
-	plain, err := openpgp.Encrypt(&packets, e.recipients, nil, e.signers, &openpgp.FileHints{FileName: part.Meta("fs_name")}, e.config)
+	plain, err := openpgp.Encrypt(&packets, keys.recipients, nil, keys.signers, &openpgp.FileHints{FileName: part.Meta("fs_name")}, e.config)
 	e.mu.Unlock()
 	if err == nil {
 		err = writeAndClose(plain, part.Content)

@@ -68,19 +68,45 @@ func readConfig(options *component.Config) *packet.Config {
 	return config
 }
 
-// readKeys returns the keys in the file of an option, or nil if that is not set. Private keys are unlocked.
-func readKeys(options *component.Config, option string, private bool) openpgp.EntityList {
-	file := options.Path(option)
-	if file == "" {
-		if options.Has(option) { // an empty variable must not turn a signature off
-			options.Errorf(option, "is empty; want the name of a file")
+// keyFile is the file of an option. It is read for each use, so that a standby does not take over with keys that have been replaced.
+type keyFile struct {
+	option, path string
+	// private keys are unlocked with passphrase.
+	private    bool
+	passphrase string
+	// keys were parsed from text. They are nil if the option is not set.
+	keys openpgp.EntityList
+	text []byte
+}
+
+func readKeys(options *component.Config, option string, private bool) *keyFile {
+	f := &keyFile{option: option, path: options.Path(option), private: private, passphrase: options.String("key-passphrase")}
+	if f.path == "" && options.Has(option) { // an empty variable must not turn a signature off
+		options.Errorf(option, "is empty; want the name of a file")
+	} else if err := f.read(); err != nil {
+		options.Errorf(option, "%v", err)
+	}
+	return f
+}
+
+// refresh reads key files again. The caller holds service.mu.
+func refresh(files ...*keyFile) error {
+	for _, f := range files {
+		if err := f.read(); err != nil {
+			return fmt.Errorf("%s: %w", f.option, err)
 		}
+	}
+	return nil
+}
+
+// read parses the file only if it has changed, because unlocking a key is slow by design.
+func (f *keyFile) read() error {
+	if f.path == "" {
 		return nil
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		options.Errorf(option, "%v", err)
-		return nil
+	text, err := os.ReadFile(f.path)
+	if err != nil || f.keys != nil && bytes.Equal(text, f.text) {
+		return err
 	}
 	var keys openpgp.EntityList
 	packets, err := unarmor(text)
@@ -88,18 +114,21 @@ func readKeys(options *component.Config, option string, private bool) openpgp.En
 		keys, err = openpgp.ReadKeyRing(bytes.NewReader(packets))
 	}
 	if len(keys) == 0 || err != nil {
-		options.Errorf(option, "%s has no usable OpenPGP key (%v); export one with gpg --export or --export-secret-keys", file, cmp.Or(err, io.EOF))
-	} else if count := countKeys(packets); count > len(keys) {
-		options.Errorf(option, "%s has %d keys, but only %d can be read; remove or replace the others", file, count, len(keys))
+		return fmt.Errorf("%s has no usable OpenPGP key (%w); export one with gpg --export or --export-secret-keys", f.path, cmp.Or(err, io.EOF))
+	}
+	if count := countKeys(packets); count > len(keys) {
+		return fmt.Errorf("%s has %d keys, but only %d can be read; remove or replace the others", f.path, count, len(keys))
 	}
 	for _, key := range keys {
-		if private && key.PrivateKey == nil {
-			options.Errorf(option, "%s has only the public part of the key %s; export it with gpg --export-secret-keys", file, fingerprint(key))
-		} else if private && key.DecryptPrivateKeys([]byte(options.String("key-passphrase"))) != nil {
-			options.Errorf("key-passphrase", "is missing or wrong for the key %s in %s", fingerprint(key), file)
+		if f.private && key.PrivateKey == nil {
+			return fmt.Errorf("%s has only the public part of the key %s; export it with gpg --export-secret-keys", f.path, fingerprint(key))
+		}
+		if f.private && key.DecryptPrivateKeys([]byte(f.passphrase)) != nil {
+			return fmt.Errorf("key-passphrase is missing or wrong for the key %s in %s", fingerprint(key), f.path)
 		}
 	}
-	return keys
+	f.keys, f.text = keys, text
+	return nil
 }
 
 // countKeys also counts the damaged and unsupported keys, which the library skips without an error.

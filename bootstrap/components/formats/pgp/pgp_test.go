@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/component/componenttest"
@@ -78,18 +80,65 @@ func (g gnupg) newKey(name, parameters string) {
 
 const encrypt, decrypt = 0, 1
 
-// process returns the part after a service, and any error.
-func (g gnupg) process(which int, options string, content []byte) (*component.Message, error) {
-	part := component.NewMessage(content)
+func (g gnupg) build(which int, options string, logger *slog.Logger) (component.Component, error) {
 	node, err := component.ParseYAML("{" + strings.ReplaceAll(options, ".key,", ".key, key-passphrase: "+passphrase+",") + "}")
 	if err != nil {
 		g.Fatal(err)
 	}
-	made, err := Components()[which].Build(node, component.Env{Dir: g.dir})
-	if err == nil {
-		_, err = made.(component.Service).Process(g.Context(), []*component.Message{part})
+	return Components()[which].Build(node, component.Env{Dir: g.dir, Logger: logger})
+}
+
+// process returns the part after a service, and any error.
+func (g gnupg) process(which int, options string, content []byte) (*component.Message, error) {
+	made, err := g.build(which, options, nil)
+	if err != nil {
+		return component.NewMessage(content), err
 	}
+	return g.apply(made, content)
+}
+
+func (g gnupg) apply(made component.Component, content []byte) (*component.Message, error) {
+	part := component.NewMessage(content)
+	_, err := made.(component.Service).Process(g.Context(), []*component.Message{part})
 	return part, cmp.Or(err, part.Err)
+}
+
+func TestReplacedKeys(t *testing.T) {
+	g, order := newGnuPG(t), []byte("pay 100")
+	g.newKey("shop", curve)
+	g.newKey("retired", curve+"Name-Email: bank@example.com\nCreation-Date: 2020-01-01\nExpire-Date: 1y\n")
+	expiry := time.Now().UTC().Truncate(day).Add(10*day + 12*time.Hour)
+	g.newKey("successor", curve+"Name-Email: bank@example.com\nExpire-Date: "+expiry.Format("20060102T150405")+"\n")
+	g.write("bank.pub", g.run(nil, "--export retired shop"))
+	var log strings.Builder
+	sender, err := g.build(encrypt, "key-file: bank.pub", slog.New(slog.NewTextHandler(&log, nil)))
+	receiver, other := g.build(decrypt, "key-file: shop.key, verify-key-file: bank.pub", nil)
+	if err != nil || other != nil {
+		t.Fatal(err, other)
+	}
+	if _, err := g.apply(sender, order); err == nil {
+		t.Error("the message was encrypted, but not for the bank")
+	}
+
+	g.write("bank.pub", g.run(nil, "--export retired successor"))
+	sent, err := g.apply(sender, order)
+	if got, other := g.process(decrypt, "key-file: successor.key,", sent.Content); err != nil || other != nil || !bytes.Equal(got.Content, order) {
+		t.Errorf("for the new key: got %q, %v, %v", got.Content, err, other)
+	}
+	if want := "from " + expiry.Format(time.DateOnly); !strings.Contains(log.String(), want) {
+		t.Errorf("want a warning with %q, got %q", want, &log)
+	}
+	statement := g.run(order, "-se -r shop -u successor")
+	if _, err := g.apply(receiver, statement); err != nil {
+		t.Errorf("from the new key: %v", err)
+	}
+
+	g.write("bank.pub", nil)
+	for _, made := range []component.Component{sender, receiver} {
+		if _, err := g.apply(made, statement); err == nil || component.IsContent(err) {
+			t.Errorf("with an empty key file: want a temporary failure, got %v", err)
+		}
+	}
 }
 
 func TestWithGnuPG(t *testing.T) {
@@ -131,6 +180,7 @@ func TestRefused(t *testing.T) {
 	}{
 		{order, "not OpenPGP"}, {nil, "not OpenPGP"}, {changed, "damaged"}, {good[:len(good)-10], "incomplete"}, {armored[:len(armored)/2], "damaged"},
 		{slices.Concat(good, good), ""}, {slices.Concat(armored, armored), ""},
+		{g.run(order, "--faked-system-time 21000101T000000 -se -r shop -u bank"), "in the future"},
 		{g.run(order, "-e -r shop"), "not signed"}, {g.run(order, "-s -u bank"), "not encrypted"},
 		{g.run(order, "-se -r shop -u shop"), "not in verify-key-file"}, {g.run(order, "-se -r bank -u bank"), "for a key in key-file"},
 		{g.run(order, "--rfc2440 --cipher-algo 3des -se -r shop -u bank"), "integrity"}, {g.run(make([]byte, 1<<20), "-se -r shop -u bank"), "max-size"},
