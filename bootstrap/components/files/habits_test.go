@@ -300,6 +300,15 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
+func TestRehearsalWithoutTheTemporaryFolder(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		_, err := newGateway(s, habits{}).producer(t, "temporary-name: '../missing/{name}'").TestWrite(t.Context())
+		if !strings.Contains(fmt.Sprint(err), "the folder missing of temporary-name") {
+			t.Errorf("got %v", err)
+		}
+	}, "sftp")
+}
+
 func TestFileRemovedUnreadIsReported(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
 		var log strings.Builder

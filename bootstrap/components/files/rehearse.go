@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -31,12 +32,18 @@ func (p *Producer) TestWrite(ctx context.Context) (notes []string, err error) {
 	if failure == nil || !p.at.isRemote() || !features.Rename {
 		return r.notes, failure
 	}
+	if folder := parent(p.config.Temporary.of(p.at.Directory, "test")); strings.Contains(string(p.config.Temporary), "/") && errors.Is(failure, fs.ErrNotExist) {
+		return r.notes, fmt.Errorf("the folder %s of temporary-name is missing; create it, or correct the option: %w", folder, failure)
+	}
 	for _, other := range []struct {
 		options   string
 		rename    bool
 		temporary TemporaryName
 	}{{"fence: false", true, ""}, {"temporary-name: '{name}.part'", true, "{name}.part"}, {"rename: false", false, ""}} {
 		if features.Fence, features.Rename = false, other.rename; r.run(ctx, features, other.temporary) == nil {
+			if p.config.Temporary != "" && other.temporary == "" {
+				other.options += " in place of temporary-name"
+			}
 			return r.notes, fmt.Errorf("this server needs %s (with the present options: %w)", other.options, failure)
 		}
 	}
