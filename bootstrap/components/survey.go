@@ -45,6 +45,8 @@ type survey struct {
 	endpoints                loopFinder
 	// consumer is that of the current workflow, up to its producer; later producers are on-errors.
 	consumer *steptree.Step
+	// previous is the step that was visited last.
+	previous *steptree.Step
 	// failing is set if messages may come with a failure, which only processors inside of their consumer leave on them.
 	failing bool
 }
@@ -59,6 +61,11 @@ func (v *survey) visit(s *steptree.Step) {
 	why := v.inVain(s.Spec, node)
 	warn(why != "" && !v.failing && !s.Marked, why)
 	warn(v.runtime.Has(node, "dedupe"), adviceOnDedupe)
+	if before := v.previous; before != nil {
+		warn(s.Type == "pgp_decrypt" && before == v.consumer && hasOption(before, "records", "charset"), adviceOnDecrypting)
+		warn(before.Type == "pgp_encrypt" && hasOption(s, "collect"), adviceOnEncrypting)
+	}
+	v.previous = s
 	if s.Kind == profiler.KindConsumer {
 		v.consumer, v.warnings = s, append(v.warnings, v.sizes(s)...)
 	}
@@ -80,6 +87,22 @@ func (v *survey) visit(s *steptree.Step) {
 		name := v.runtime.Rereads(node)
 		warn(name != "", name+" begins at the top whenever its workflow starts, "+again(s.Spec))
 	}
+}
+
+const adviceOnDecrypting = "the consumer applies records and charset before pgp_decrypt, which destroys an encrypted file; " +
+	"remove them, and split or convert the content with services after pgp_decrypt"
+
+const adviceOnEncrypting = "collect joins messages that pgp_encrypt has encrypted separately, and the recipient cannot decrypt such a file; " +
+	"collect into a local folder, and encrypt its files in a second workflow"
+
+// hasOption reports whether a step sets one of these options.
+func hasOption(s *steptree.Step, names ...string) bool {
+	for key := range document.Pairs(s.Options) {
+		if slices.Contains(names, key.Value) {
+			return true
+		}
+	}
+	return false
 }
 
 const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +
