@@ -82,7 +82,7 @@ func (c *Client) request(
 			request.Header[strings.ToLower(name)] = values
 		}
 	}
-	if request.Header.Get("Accept-Encoding") == "" && request.Header.Get("Range") == "" && verb != http.MethodHead {
+	if !c.gzipOnly && request.Header.Get("Accept-Encoding") == "" && request.Header.Get("Range") == "" && verb != http.MethodHead {
 		request.Header.Set("Accept-Encoding", "gzip") // net/http would do so, too, but then decode only a single gzip
 	}
 	if d.repeated && !c.polls {

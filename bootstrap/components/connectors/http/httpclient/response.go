@@ -52,7 +52,7 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 	body, length, err := io.Reader(response.Body), response.ContentLength, error(nil)
 	if response.Body == http.NoBody { // the headers of an answer to HEAD describe a body that is not there
 		length = 0
-	} else if !c.gzipOnly || httpbody.IsGzip(response.Header) {
+	} else if !c.gzipOnly { // else net/http has decoded the gzip that it asked for
 		body, length, err = httpbody.Decode(response.Body, response.ContentLength, response.Header, limit)
 	}
 	if err == nil && used && c.streams {
