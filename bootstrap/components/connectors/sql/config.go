@@ -82,7 +82,10 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 		caFile: options.Path("ca-file"), certFile: options.Path("cert-file"), keyFile: options.Path("key-file"),
 		connections: options.Int("connections"),
 		timeout:     options.Duration("timeout"),
-		style:       style{binaryAsText: options.String("binary") == "text", localTimes: options.String("times") == "local"},
+		style: style{
+			binaryAsText: options.String("binary") == "text", localTimes: options.String("times") == "local",
+			goSpecials: options.String("special-values") == "go",
+		},
 	}
 	if (c.certFile == "") != (c.keyFile == "") {
 		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")

@@ -32,7 +32,7 @@ func mysqlDialer(c connectionConfig) (dialFunc, error) {
 	return func(ctx context.Context, _ bool) (session, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
-		s := &mysqlSession{prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{}}
+		s := &mysqlSession{style: c.style, prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{}}
 		conn, err := connector.Connect(ctx)
 		if err != nil {
 			return nil, s.classify(err)
@@ -123,6 +123,7 @@ type mysqlSession struct {
 	// blocks is set if the server runs compound statements outside stored programs. readOnly is set if the last transaction was read-only.
 	mariaDB, blocks, readOnly bool
 	zones                     mysqlZones
+	style                     style
 	rowsAffected              int64
 	// prepared are statements on the server, and statements are those that were analysed, both by their text.
 	prepared   map[string]mysqlStmt

@@ -42,7 +42,7 @@ func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp
 			c.form = func(cell []byte) (any, error) { return json.Number(number(cell)), nil }
 			c.parameter = func(cell []byte) any { return integer(number(cell)) }
 		case typ == "DECIMAL":
-			c.form = numberForm
+			c.form, c.special = numberForm, zeroFilled
 		case typ == "FLOAT", typ == "DOUBLE":
 			c.form, c.parameter = floatForm, func(cell []byte) any {
 				value, _ := strconv.ParseFloat(string(cell), map[string]int{"FLOAT": 32, "DOUBLE": 64}[typ])
@@ -50,10 +50,12 @@ func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp
 			}
 		case typ == "JSON":
 			c.form = jsonForm
+		case typ == "DATE":
+			c.special = zeroDate(time.DateOnly)
 		case typ == "DATETIME":
-			c.form = s.timeForm
+			c.form, c.special = s.timeForm, zeroDate(time.RFC3339)
 		case typ == "TIMESTAMP":
-			c.form, hasTimestamp = s.timestampForm, true
+			c.form, c.special, hasTimestamp = s.timestampForm, zeroDate(time.RFC3339), true
 		case strings.HasSuffix(typ, "BLOB"), strings.HasSuffix(typ, "BINARY"), typ == "GEOMETRY", typ == "VECTOR":
 			c.form = func(cell []byte) (any, error) { return cell, nil }
 		}
@@ -174,7 +176,7 @@ func (s *mysqlSession) argument(value any, typ string) (driver.Value, error) {
 			return nil, contentFault("a BIT column takes a whole number, a boolean or bytes")
 		case isInteger && hasFraction(value):
 			return nil, errFraction
-		case typ == "datetime", typ == "timestamp":
+		case typ == "datetime" && !s.style.localTimes, typ == "timestamp":
 			if at, zoned := parseZoned(value); zoned {
 				return s.argument(at, typ)
 			}

@@ -32,7 +32,9 @@ var connectionOptions = []component.Option{
 	{Name: "binary", Type: component.TypeString, Default: "bytes", Choices: []string{"bytes", "text"},
 		Doc: "`text` reads a binary or `BIT` column as text if it is UTF-8, and lets PostgreSQL interpret escapes in a string for `bytea`."},
 	{Name: "times", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "local"},
-		Doc: "For PostgreSQL. `local` reads `timestamptz` in the node's zone, and drops the offset of a time for `timestamp`."},
+		Doc: "`local` reads `timestamptz` in the node's zone, and leaves the offset of a text for a column without a zone to the server."},
+	{Name: "special-values", Type: component.TypeString, Default: "sql", Choices: []string{"sql", "go"},
+		Doc: "`go` reads an infinite float as `+Inf` or `-Inf`, the zero date as `0001-01-01`, and a `DECIMAL` that `ZEROFILL` pads as text."},
 }
 
 var writerOptions = []component.Option{

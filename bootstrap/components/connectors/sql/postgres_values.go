@@ -19,6 +19,9 @@ func postgresColumns(fields []pgconn.FieldDescription) []column {
 	columns := make([]column, len(fields))
 	for i, field := range fields {
 		columns[i] = column{name: field.Name, form: postgresForm(field.DataTypeOID), parameter: func(cell []byte) any { return literal(cell) }}
+		if field.DataTypeOID == pgtype.Float4OID || field.DataTypeOID == pgtype.Float8OID {
+			columns[i].special = infinity
+		}
 	}
 	return columns
 }

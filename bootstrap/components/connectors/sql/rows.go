@@ -19,6 +19,8 @@ import (
 type column struct {
 	name string
 	form form
+	// special is nil for most types.
+	special special
 	// bits is set for BIT in MySQL.
 	bits bool
 	// parameter returns a value that the server compares as equal to the cell.
