@@ -33,6 +33,9 @@ func TestCSVInWorkflows(t *testing.T) {
 		"scanner":   {consumer: "consumer: {file: {paths: ['FILE'], scanner: {csv: {}}}}", content: twice, want: []string{renamed}},
 		"unarchive": {consumer: whole, services: "{unarchive: {format: csv}}", content: twice, want: []string{renamed}},
 		"codec":     {consumer: "consumer: {file: {paths: ['FILE'], codec: csv}}", content: twice, want: []string{renamed}},
+		"line breaks of a codec": {
+			consumer: "consumer: {file: {paths: ['FILE'], codec: csv, scanner: {csv: {line_breaks: lf}}}}", content: "a\n\"x\r\ny\"\n", want: []string{`{"a":"x\ny"}`},
+		},
 		"bad row of the input": {
 			consumer: "consumer: {csv: {paths: ['FILE']}}", content: "a\n1,2\n3\n", want: []string{`{"a":"3"}`}, failure: "line 2 has the wrong number",
 		},

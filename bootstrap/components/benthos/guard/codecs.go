@@ -48,7 +48,13 @@ func withScanner(options *yaml.Node) *yaml.Node {
 		if limit == nil || limit.Value == "0" {
 			limit = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: "1000000"} // the default of max_buffer
 		}
-		scanner = scannerOf(codec.Value, limit)
+		lineBreaks := options
+		for _, key := range []string{"scanner", "csv", "line_breaks"} {
+			if lineBreaks != nil {
+				lineBreaks = document.Value(lineBreaks, key)
+			}
+		}
+		scanner = scannerOf(codec.Value, limit, lineBreaks)
 	} else if document.Value(options, "scanner") != nil {
 		return options
 	}
@@ -60,13 +66,14 @@ func withScanner(options *yaml.Node) *yaml.Node {
 	return out
 }
 
-// scannerOf returns the scanner for a codec, or nil. limit is the size of the largest message.
-func scannerOf(codec string, limit *yaml.Node) *yaml.Node {
+// scannerOf returns the scanner for a codec, or nil. limit is the size of the largest message. lineBreaks, if not nil, is the
+// option of the scanner csv, which a codec cannot express.
+func scannerOf(codec string, limit, lineBreaks *yaml.Node) *yaml.Node {
 	if codec == "csv-gzip" || codec == "tar-gzip" {
 		codec = "gzip/" + strings.TrimSuffix(codec, "-gzip")
 	}
 	if first, rest, chained := strings.Cut(codec, "/"); chained {
-		inner := scannerOf(rest, limit)
+		inner := scannerOf(rest, limit, lineBreaks)
 		switch {
 		case inner == nil:
 		case first == "gzip", first == "pgzip":
@@ -96,6 +103,9 @@ func scannerOf(codec string, limit *yaml.Node) *yaml.Node {
 		}
 		if name == "csv-safe" {
 			options.Content = append(options.Content, scalar("continue_on_error"), &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: "true"})
+		}
+		if lineBreaks != nil {
+			options.Content = append(options.Content, scalar("line_breaks"), lineBreaks)
 		}
 		return mapping("csv", options)
 	}

@@ -27,7 +27,7 @@ func Register(environment *service.Environment) error {
 	return errors.Join(
 		environment.RegisterBatchProcessor("parallel", parallel, newParallel),
 		environment.RegisterBatchProcessor("decompress", service.NewConfigSpec().Field(service.NewStringField("algorithm")), newDecompress),
-		environment.RegisterBatchProcessor("unarchive", service.NewConfigSpec().Field(service.NewStringField("format")), newUnarchive),
+		environment.RegisterBatchProcessor("unarchive", unarchiveSpec(), newUnarchive),
 		registerScanners(environment),
 		environment.RegisterBatchProcessor("log", logSpec(), newLogging))
 }

@@ -24,6 +24,10 @@ const (
 	metaKey      = "archive_key"
 )
 
+func unarchiveSpec() *service.ConfigSpec {
+	return service.NewConfigSpec().Fields(service.NewStringField("format"), csv.LineBreaksField())
+}
+
 // newUnarchive makes the processor that stands in for Benthos's unarchive, which has no limits, keeps a parsed copy of each JSON
 // element, rounds the numbers of json_documents, and garbles text that is not UTF-8.
 func newUnarchive(parsed *service.ParsedConfig, _ *service.Resources) (service.BatchProcessor, error) {
@@ -37,7 +41,11 @@ func newUnarchive(parsed *service.ParsedConfig, _ *service.Resources) (service.B
 	}[format]; found {
 		return expand, nil
 	}
-	rows, err := csv.Unarchiver(format)
+	lineBreaks, err := parsed.FieldString("line_breaks")
+	if err != nil {
+		return nil, err
+	}
+	rows, err := csv.Unarchiver(format, lineBreaks)
 	if err != nil {
 		return nil, err
 	}

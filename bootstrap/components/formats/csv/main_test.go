@@ -86,7 +86,7 @@ func query(expression, content string) string {
 
 func unarchive(t *testing.T, format, content string) string {
 	t.Helper()
-	split, err := Unarchiver(format)
+	split, err := Unarchiver(format, breaksKeep)
 	if err != nil {
 		return outcome(nil, err)
 	}

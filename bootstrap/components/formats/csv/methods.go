@@ -1,6 +1,7 @@
 package csv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -19,7 +21,8 @@ func init() {
 		Param(flag("parse_header_row").Default(true)).
 		Param(text("delimiter").Default(",")).
 		Param(flag("lazy_quotes").Default(false)).
-		Param(flag("short_rows").Default(false))
+		Param(flag("short_rows").Default(false)).
+		Param(text("line_breaks").Default(""))
 	format := bloblang.NewPluginSpec().
 		Param(bloblang.NewAnyParam("columns").Default([]any{})).
 		Param(text("separator").Default(",")).
@@ -50,9 +53,14 @@ func newParseMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		lazyQuotes: argument(&errs, args.GetBool, "lazy_quotes"),
 		shortRows:  argument(&errs, args.GetBool, "short_rows"),
 	}
+	lineBreaks := argument(&errs, args.GetString, "line_breaks")
+	if lineBreaks != "" && lineBreaks != breaksKeep && lineBreaks != breaksLF {
+		errs.add(fmt.Errorf("line_breaks: unknown value %q; use %s or %s", lineBreaks, breaksKeep, breaksLF))
+	}
 	errs.add(checkSeparator("delimiter", format.delimiter))
 	return bloblang.BytesMethod(func(content []byte) (any, error) {
-		rows := []any{}
+		rows, format := []any{}, format
+		format.lineBreaks = cmp.Or(lineBreaks, compatibility.Argument("parse_csv", "line_breaks", breaksKeep))
 		empty, err := format.each(context.Background(), content, admitMaps, func(r *records, next row) error {
 			rows = append(rows, r.value(next))
 			return nil

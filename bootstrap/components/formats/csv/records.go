@@ -23,6 +23,16 @@ type recordFormat struct {
 	header, lazyQuotes bool
 	// shortRows allows rows with fewer cells than the header, and any number of cells if there is no header.
 	shortRows bool
+	// lineBreaks is breaksLF if CR LF in a cell becomes LF.
+	lineBreaks string
+}
+
+// The values of the option line_breaks.
+const breaksKeep, breaksLF = "keep", "lf"
+
+// LineBreaksField returns the option line_breaks.
+func LineBreaksField() *service.ConfigField {
+	return service.NewStringEnumField("line_breaks", breaksKeep, breaksLF).Default(breaksKeep)
 }
 
 // records reads rows in a recordFormat.
@@ -94,6 +104,11 @@ func (r *records) nonEmpty() (row, error) {
 			reason := charset.Describe(bytes.TrimPrefix(r.raw, []byte(charset.BOM)))
 			return row{}, rowErrorf(next.line, "cannot be read: %s; %s", cmp.Or(reason, "it is not UTF-8"), streamRemedy)
 		case !next.emptyLine():
+			for i, c := range next.cells {
+				if c.quoted && r.lineBreaks == breaksLF {
+					next.cells[i].text = bytes.ReplaceAll(c.text, []byte("\r\n"), []byte("\n"))
+				}
+			}
 			return next, nil
 		}
 	}
@@ -145,7 +160,7 @@ func (f recordFormat) each(ctx context.Context, content []byte, admit func(rows,
 
 // Unarchiver returns the function that splits a message for the formats csv and csv:x of the processor unarchive. For any other format
 // it returns nil.
-func Unarchiver(format string) (func(context.Context, *service.Message) (service.MessageBatch, error), error) {
+func Unarchiver(format, lineBreaks string) (func(context.Context, *service.Message) (service.MessageBatch, error), error) {
 	delimiter, custom := strings.CutPrefix(format, "csv:")
 	if !custom {
 		if delimiter = ","; format != "csv" {
@@ -155,7 +170,7 @@ func Unarchiver(format string) (func(context.Context, *service.Message) (service
 	if err := checkSeparator("the delimiter of format", delimiter); err != nil {
 		return nil, err
 	}
-	return recordFormat{delimiter: delimiter, header: true}.unarchive, nil
+	return recordFormat{delimiter: delimiter, header: true, lineBreaks: lineBreaks}.unarchive, nil
 }
 
 func (f recordFormat) unarchive(ctx context.Context, m *service.Message) (parts service.MessageBatch, err error) {

@@ -24,6 +24,7 @@ func scannerSpec() *service.ConfigSpec {
 		service.NewStringField("custom_delimiter").Default(""),
 		service.NewBoolField("parse_header_row").Default(true),
 		service.NewBoolField("lazy_quotes").Default(false),
+		LineBreaksField(),
 		service.NewBoolField("continue_on_error").Default(false),
 	)
 }
@@ -35,6 +36,7 @@ func newScannerCreator(parsed *service.ParsedConfig, _ *service.Resources) (serv
 			delimiter:  cmp.Or(get(&errs, parsed.FieldString, "custom_delimiter"), ","),
 			header:     get(&errs, parsed.FieldBool, "parse_header_row"),
 			lazyQuotes: get(&errs, parsed.FieldBool, "lazy_quotes"),
+			lineBreaks: get(&errs, parsed.FieldString, "line_breaks"),
 		},
 		continueOnError: get(&errs, parsed.FieldBool, "continue_on_error"),
 	}

@@ -24,18 +24,19 @@ import (
 func init() {
 	text, spec := bloblang.NewStringParam, bloblang.NewPluginSpec
 	namespaces := bloblang.NewAnyParam("namespaces").Default(map[string]any{})
+	numbers, ifAmbiguous := text("numbers").Optional(), text("if_ambiguous").Optional()
 	for name, method := range map[string]struct {
 		spec *bloblang.PluginSpec
 		make bloblang.MethodConstructorV2
 	}{
 		"parse_xml": {
 			spec().Param(bloblang.NewBoolParam("cast").Default(false)).Param(bloblang.NewAnyParam("lists").Default([]any{})).
-				Param(text("form").Optional()).Param(text("numbers").Optional()),
+				Param(text("form").Optional()).Param(numbers).Param(ifAmbiguous),
 			newParseXML,
 		},
 		"format_xml": {spec().Param(text("indent").Default("")), newFormatXML},
-		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(text("numbers").Optional()), newXPath(false)},
-		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(text("numbers").Optional()), newXPath(true)},
+		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(numbers).Param(ifAmbiguous), newXPath(false)},
+		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(numbers).Param(ifAmbiguous), newXPath(true)},
 		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
 		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
 	} {
@@ -77,6 +78,7 @@ func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	cast, castErr := args.GetBool("cast")
 	form, formErr := choice(args, "parse_xml", "form", xmljson.Auto, xmljson.Simple, xmljson.Ordered, xmljson.Lossy)
 	numbers, numbersErr := choice(args, "parse_xml", "numbers", numbersExact, numbersAll)
+	ifAmbiguous, ambiguousErr := choice(args, "parse_xml", "if_ambiguous", choiceFail, choiceGuess)
 	lists, listsErr := args.Get("lists")
 	options := xmljson.Options{Form: form(), Cast: cast}
 	names, valid := lists.([]any)
@@ -88,11 +90,11 @@ func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	if !valid {
 		return nil, errors.New(`lists must be a list of element names, such as ["item"]`)
 	}
-	if err := errors.Join(castErr, formErr, numbersErr, listsErr, options.Check()); err != nil {
+	if err := errors.Join(castErr, formErr, numbersErr, ambiguousErr, listsErr, options.Check()); err != nil {
 		return nil, err
 	}
 	return func(value any) (any, error) {
-		doc, err := parseValue(value, dom.ParseTolerant)
+		doc, err := parseValue(guessUTF8(value, ifAmbiguous()), dom.ParseTolerant)
 		if err != nil {
 			return nil, err
 		}
@@ -124,11 +126,12 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		path, pathErr := compileArguments(args)
 		numbers, numbersErr := choice(args, "xpath", "numbers", numbersExact, numbersAll)
-		if err := errors.Join(pathErr, numbersErr); err != nil {
+		ifAmbiguous, ambiguousErr := choice(args, "xpath", "if_ambiguous", choiceFail, choiceGuess)
+		if err := errors.Join(pathErr, numbersErr, ambiguousErr); err != nil {
 			return nil, err
 		}
 		return func(value any) (any, error) {
-			doc, err := parseValue(value, parseForXPath)
+			doc, err := parseValue(guessUTF8(value, ifAmbiguous()), parseForXPath)
 			if err != nil {
 				return nil, err
 			}

@@ -32,7 +32,7 @@ var xmlSpec = component.Spec{
 			Doc: "What the service does."},
 		{Name: "form", Type: component.TypeString, Default: string(xmljson.Auto),
 			Choices: []string{string(xmljson.Auto), string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)},
-			Doc:     "For `to_json`. See [XML in JSON](#xml-in-json)."},
+			Doc:     "For `to_json`. See [XML in JSON](#xml-in-json). With `lossy`, `split` respells the markup: `<a/>` becomes `<a></a>`."},
 		{Name: "cast", Type: component.TypeBool, Default: "false", Doc: "For `to_json`. Convert numbers, `true` and `false` from text."},
 		{Name: "numbers", Type: component.TypeString, Default: numbersExact, Choices: []string{numbersExact, numbersAll},
 			Doc: "With `all`, `cast` also converts `1.5E3`, `-0` and numbers that do not fit 64 bits, and `path` reads `+5` as a number."},
@@ -44,6 +44,9 @@ var xmlSpec = component.Spec{
 		{Name: "if-none", Type: component.TypeString, Default: choiceAuto, Choices: []string{choiceAuto, choiceFail, choiceFilter, choiceWarn},
 			Doc: "For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message. " +
 				"`auto` drops an empty list such as `<orders/>`, and else fails. `warn` drops the message with a warning where `auto` fails."},
+		{Name: "if-ambiguous", Type: component.TypeString, Default: choiceFail, Choices: []string{choiceFail, choiceGuess},
+			Doc: "`guess` reads a document as UTF-8 if both that and its declared encoding are plausible. " +
+				"`parse_xml`, `xpath` and `xpath_all` have the argument `if_ambiguous`."},
 		{Name: "indent", Type: component.TypeString,
 			Doc: "For `from_json`. White space for each level, such as two spaces. Elements that contain text are not indented inside."},
 	},
@@ -75,12 +78,12 @@ func newXML(config *component.Config, env component.Env) (native.Each, error) {
 func newToJSON(config *component.Config) (native.Each, error) {
 	options := xmljson.Options{Form: xmljson.Form(config.String("form")), Cast: config.Bool("cast"), Lists: config.Strings("lists")}
 	options.CastAll = config.String("numbers") == numbersAll
-	sorted := config.String("key-order") == "sorted"
+	sorted, ifAmbiguous := config.String("key-order") == "sorted", config.String("if-ambiguous")
 	if err := options.Check(); err != nil {
 		return nil, err
 	}
 	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
-		doc, err := parseMessage(m, dom.ParseTolerant)
+		doc, err := parseInput(m, ifAmbiguous, dom.ParseTolerant)
 		if err != nil {
 			return nil, err
 		}

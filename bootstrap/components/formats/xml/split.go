@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -24,9 +25,10 @@ import (
 type splitter struct {
 	path *xpath.Expression
 	// list selects the elements in which path looks for its last step. It is nil unless that step is a name.
-	list   *xpath.Expression
-	ifNone string
-	log    *slog.Logger
+	list                *xpath.Expression
+	extract             func(*dom.Document, dom.Node) []byte
+	ifNone, ifAmbiguous string
+	log                 *slog.Logger
 	// byPrefix is set if the names in the path match by how an element is written, because no namespaces are given.
 	byPrefix bool
 }
@@ -47,6 +49,10 @@ func newSplit(config *component.Config, log *slog.Logger) (native.Each, error) {
 		path = path.WithPlusSign()
 	}
 	s := splitter{path: path, ifNone: config.String("if-none"), log: log, byPrefix: len(namespaces) == 0}
+	s.extract, s.ifAmbiguous = (*dom.Document).Extract, config.String("if-ambiguous")
+	if config.String("form") == string(xmljson.Lossy) {
+		s.extract = (*dom.Document).Rewrite
+	}
 	if m := lastStep.FindStringSubmatch(source); m != nil {
 		// For //order the list is a root element such as <orders>, but not <o:order id="7"/>. A text that is no path leaves list nil.
 		root := fmt.Sprintf("/*[local-name() = '%ss' or contains(local-name(), '%[1]s') and not(@*)]", m[2])
@@ -94,7 +100,7 @@ func (s splitter) noMatch(ctx context.Context, doc *dom.Document) error {
 }
 
 func (s splitter) split(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
-	doc, err := parseMessage(m, parseForXPath)
+	doc, err := parseInput(m, s.ifAmbiguous, parseForXPath)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +126,7 @@ func (s splitter) split(ctx context.Context, m *service.Message) (service.Messag
 		if !is {
 			return nil, fmt.Errorf("the path %s matches a node that is not an element, and cannot become a document", s.path)
 		}
-		content := doc.Extract(element)
+		content := s.extract(doc, element)
 		size += int64(len(content))
 		if err := errors.Join(ctx.Err(), budget.CheckSize(size)); err != nil {
 			return nil, err

@@ -17,15 +17,24 @@ func Components() []component.Definition {
 
 // parseMessage decodes the content of a message and parses it.
 func parseMessage(m *service.Message, parse func(string) (*dom.Document, error)) (*dom.Document, error) {
+	return parseInput(m, choiceFail, parse)
+}
+
+// parseInput is parseMessage with the option if-ambiguous.
+func parseInput(m *service.Message, ifAmbiguous string, parse func(string) (*dom.Document, error)) (*dom.Document, error) {
 	content, err := m.AsBytes()
 	if err != nil {
 		return nil, err
 	}
-	text, err := dom.Decode(content)
-	if err != nil {
-		return nil, err
+	return parseValue(guessUTF8(content, ifAmbiguous), parse)
+}
+
+// guessUTF8 applies the option if-ambiguous: parseValue ignores the declared encoding of a string that is valid UTF-8.
+func guessUTF8(value any, ifAmbiguous string) any {
+	if content, is := value.([]byte); is && ifAmbiguous == choiceGuess {
+		return string(content)
 	}
-	return parse(text)
+	return value
 }
 
 // parseForXPath parses a text whose names must be resolved.
@@ -43,6 +52,7 @@ const (
 	choiceFilter = "filter"
 	choiceAuto   = "auto"
 	choiceWarn   = "warn"
+	choiceGuess  = "guess"
 )
 
 func noResultOption(name, doc string) component.Option {

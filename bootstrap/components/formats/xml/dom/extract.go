@@ -10,18 +10,22 @@ const Declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 
 // Extract returns an element as a document. It is the source text of the element, with the namespace declarations that it inherits.
 func (d *Document) Extract(element Node) []byte {
-	r := d.nodes[element]
-	var inherited []byte
-	for _, declaration := range d.Namespaces(element) {
-		if d.Parent(declaration) != element && d.Value(declaration) != "" {
-			inherited = d.appendAttribute(inherited, declaration)
-		}
-	}
+	r, inherited := d.nodes[element], d.inherited(element)
 	out := make([]byte, 0, len(Declaration)+len(inherited)+int(r.stop-r.start))
 	out = append(out, Declaration...)
 	out = append(out, d.text[r.start:d.afterName(element)]...)
 	out = append(out, inherited...)
 	return d.appendSource(out, element, span{d.afterName(element), r.stop})
+}
+
+// inherited returns the namespace declarations that an element inherits, as attributes.
+func (d *Document) inherited(element Node) (out []byte) {
+	for _, declaration := range d.Namespaces(element) {
+		if d.Parent(declaration) != element && d.Value(declaration) != "" {
+			out = d.appendAttribute(out, declaration)
+		}
+	}
+	return out
 }
 
 // WithoutDTD returns the document in UTF-8, without its XML and document type declarations, so that another parser finds nothing to load
