@@ -59,8 +59,8 @@ func TestValuesKeepTheirOldMeaning(t *testing.T) {
 		"output: {fs: {name: a, if-exists: fail}}":                    "fs if-exists: wait",
 		"output: {fs: {name: a, if-exists: replace}}":                 "",
 		"input: {http_server: {path: /a/*}}":                          "http_server path: /a/{star:[*]}",
-		"input: {file: {scanner: {csv: {custom_delimiter: '; '}}}}":   "csv custom_delimiter: ;",
-		"input: {file: {scanner: {csv: {custom_delimiter: '${D}'}}}}": "",
+		"input: {file: {scanner: {csv: {custom_delimiter: '; '}}}}":   "csv custom_delimiter: ;, csv line_breaks: lf",
+		"input: {file: {scanner: {csv: {custom_delimiter: '${D}'}}}}": "csv line_breaks: lf",
 	} {
 		var document yaml.Node
 		if err := yaml.Unmarshal([]byte(text), &document); err != nil {

@@ -6,6 +6,13 @@ read-numbers:
         url: $DATABASE
         statement: select 9007199254740993 as c, 10.50 as b, 0.1::float8 as a
         result: row
+read-infinity:
+  input: 'x'
+  services:
+    - sql:
+        url: $DATABASE
+        statement: select 'inf'::float8 as a, '-inf'::real as b, 'Infinity' as c
+        result: row
 read-others:
   input: 'x'
   services:

@@ -65,6 +65,8 @@ csv-customer-total: {since: 0.3.0, corrected: data was left out, fails: true, in
 csv-no-header: {since: 0.3.0, corrected: data was left out, fails: true, input: "Corner Store,10,20\nAcme,5,3\n", services: *csv}
 csv-no-number: {fails: true, input: "name,qty\nBolt,2\nNut,many\n", services: [csv: {numbers: [qty]}]}
 csv-method: {input: "name,qty\n Bolt,2\n", services: [mapping: root = content().parse_csv()]}
+csv-method-crlf: {input: &crlf "id,note\r\n1,\"a\r\nb\"\r\n", services: [mapping: root = content().parse_csv()]}
+csv-unarchived-crlf: {input: *crlf, services: [unarchive: {format: csv}]}
 csv-unarchived: {input: "name,qty\nBolt,2\nNut,3\n", services: [unarchive: {format: csv}]}
 csv-written: {since: 0.3.0, input: '[{"name": "a,b", "id": 1.50, "note": null}, {"name": "=1"}]', services: [format_csv: {}]}
 
@@ -85,6 +87,11 @@ xml-method: {input: *xml, services: [mapping: root = content().parse_xml().forma
 xml-written: {input: '{"order": {"-id": 7, "line": ["A & B", 1.50], "note": null}}', services: [xml: {operator: from_json, indent: '  '}]}
 xml-element-order: {input: '{"order": {"name": "Bolt", "amount": 2}}', services: [xml: {operator: from_json}]}
 xml-split: {input: '<r><a n="1">x</a><a n="2">y</a></r>', services: [xml: {operator: split, path: /r/a}]}
+xml-split-spelling:
+  input: "<r xmlns='urn:r'><a  n='\"1' xmlns:p='urn:p'>\r\n<p:b/>O'Neil &#246; &quot;><![CDATA[<&\r\n]]>x<!-- c\r\n --><?p  q ?></a ></r>"
+  services: [xml: {operator: split, path: /r/a}]
+xml-ambiguous-encoding: {input: &ambiguous '<?xml version="1.0" encoding="ISO-8859-1"?><block>5Б</block>', services: *to_json}
+xml-ambiguous-methods: {input: *ambiguous, services: [mapping: 'root = [content().parse_xml(), content().xpath("/block")]']}
 xml-split-empty: {input: '<orders/>', services: [xml: {operator: split, path: /orders/order}]}
 xml-split-careless: {input: '<r><a x="1"y="2">z</a></r>', services: [xml: {operator: split, path: /r/a}]}
 xml-split-missed: {since: 0.3.0, corrected: the order was dropped, fails: true, input: '<o:order xmlns:o="urn:o" id="7"/>', services: [xml: {operator: split, path: //order}]}
@@ -125,6 +132,8 @@ http-url-folders: {file: 2024/a.csv, input: x, producer: {http: {url: '$SINK/${!
 http-url-escaped: {input: A&B, services: [mapping: meta name = content().string().escape_url_query()], producer: {http: {url: '$SINK/find?name=${! @name }'}}}
 http-service: {input: x, services: [http: {url: $SINK}, mapping: 'root = [this, @http_status_code]']}
 http-unknown-coding: {only: 0.2.0, input: x, services: [http: {url: '$SINK?claim-coding=UTF-8'}]}
+http-own-gzip: {only: 0.2.0, input: x, services: [http: {url: '$SINK?claim-coding=gzip', headers: {Accept-Encoding: gzip}}]}
+http-propagated-coding: {only: 0.2.0, input: x, producer: {http: {url: '$SINK?claim-coding=UTF-8', propagate_response: true}}}
 http-metadata: {input: x, services: [mapping: 'root = [@shop, meta("X-Order"), @http_server_verb, @http_server_request_path]']}
 http-response: {input: *order, services: [mapping: root.id = this.id], producer: {sync_response: {}}}
 http-propagated: {input: x, producer: {http: {url: $SINK, propagate_response: true}}}
