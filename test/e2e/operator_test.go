@@ -155,8 +155,8 @@ func TestSettingsAreCompared(t *testing.T) {
 	stop(t, c)
 }
 
-// A step that is renamed on one node only: the status of both says that the files differ, before it costs anything; and a
-// message that was last at that step is held by the next master, with the reason, and finished when the file is mended.
+// A step is renamed and edited on one node only, so it cannot be identified there. The status reports that the files differ. The next
+// master holds a message that has just passed the step, with the reason, and finishes it when the file is corrected.
 func TestStepRenamedOnOneNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -164,7 +164,8 @@ func TestStepRenamedOnOneNode(t *testing.T) {
 	pace("slow")
 	c := newCluster(t, cluster.Options{Nodes: 2, Dir: dir, Adapter: file})
 	first, second := c.Nodes[0], c.Nodes[1]
-	if err := os.WriteFile(second.ConfigFile("adapter.yaml"), []byte(strings.Replace(file, "id: first", "id: erste", 1)), 0o644); err != nil {
+	edited := strings.NewReplacer("id: first", "id: erste", "content()", "content().uppercase()").Replace(file)
+	if err := os.WriteFile(second.ConfigFile("adapter.yaml"), []byte(edited), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := first.Start(); err != nil {
@@ -188,7 +189,7 @@ func TestStepRenamedOnOneNode(t *testing.T) {
 	settled(t, c)
 	held := waiting(t, second, 1)
 	out, err := second.Command(within(t), "failed", "list")
-	if err != nil || !held[0].Held || !strings.Contains(out, `the workflow has no service "first", which was the last to finish`) {
+	if err != nil || !held[0].Held || !strings.Contains(out, "the workflow no longer has the service first") {
 		t.Errorf("%+v\n%s, %v", held, out, err)
 	}
 	if err := os.WriteFile(second.ConfigFile("adapter.yaml"), []byte(file), 0o644); err != nil {
