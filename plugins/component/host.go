@@ -129,6 +129,13 @@ type Noter interface {
 	RetryID() string
 }
 
+// Clustered is implemented by the Host of a step that runs in the node's process. It serves a receiver that several clusters write to,
+// whose terms cannot be compared.
+type Clustered interface {
+	// Cluster returns the identity of the cluster in Process and Produce, or "". A key rotation or a restore does not change it.
+	Cluster() string
+}
+
 // Reservation is a share of the memory budget.
 type Reservation interface {
 	// Grow waits until the budget has room for so many bytes more.

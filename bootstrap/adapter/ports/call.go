@@ -30,6 +30,8 @@ type Call struct {
 
 	// Attempt is set for a service with side effects.
 	Attempt Attempt
+	// Cluster is component.Clustered.Cluster. It is nil outside of a worker.
+	Cluster func() string
 	// Exact is component.Verifier.Exact.
 	Exact bool
 	// RetriesServices is set in a workflow with retry: {steps: all}. A service that cannot classify a failure treats it as temporary there.

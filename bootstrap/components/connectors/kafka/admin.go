@@ -100,6 +100,20 @@ func (a admin) describe(ctx context.Context, name string) (topicInfo, error) {
 	return info, nil
 }
 
+// topicNames returns all topics that the user may describe.
+func (a admin) topicNames(ctx context.Context) (all []string, _ error) {
+	response, err := ask[*kmsg.MetadataResponse](ctx, a.timeout, a, kmsg.NewPtrMetadataRequest())
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range response.Topics {
+		if t.Topic != nil {
+			all = append(all, *t.Topic)
+		}
+	}
+	return all, nil
+}
+
 // reach checks the connection, and ensures the topic unless it is computed.
 func (a admin) reach(ctx context.Context, spec topicSpec) (err error) {
 	if spec.computed() {

@@ -109,3 +109,20 @@ func testTransactionalLostAnswer(t *testing.T, b *broker) {
 	out.expect("1", "2")
 	in.awaitCommits(2)
 }
+
+// testChangedParts: a redelivery has other parts at the same positions, for example after a filter was changed.
+func testChangedParts(t *testing.T, b *broker) {
+	in, out := b.newTopic(t, 1), b.newTopic(t, 1)
+	in.put(0, "order")
+	lines := numbered("line ", 1000)
+	for i, contents := range [][]string{{"old"}, {"old"}, {"a", "b"}, {"c", "d"}, {"e", "b", "a"}, lines, lines} {
+		n := newNode(t, true)
+		source, sink := n.consumer(in, in.direct()), n.producer(out, 0, out.direct())
+		sink.host.mixed = i == 0
+		d := source.next("order")
+		must(t, sink.try(partsOf(sink, d, "", contents...)...))
+		must(t, d.Settle(t.Context(), component.ErrHandover))
+		source.close()
+	}
+	out.expect(append([]string{"old", "a", "b", "c", "d", "e"}, lines...)...)
+}

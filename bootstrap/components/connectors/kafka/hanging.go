@@ -35,7 +35,7 @@ func (w *writer) endHanging(ctx context.Context, state topicInfo) error {
 	if open, err := w.admin.openTransactions(ctx, state); err != nil || len(open) == 0 {
 		return err
 	}
-	last, err := w.admin.lastTransaction(ctx, w.transactionalID)
+	last, err := w.admin.lastTransaction(ctx, state.name)
 	if err != nil || last.State == "Ongoing" {
 		return err
 	}
@@ -92,15 +92,15 @@ func (w *writer) destinations(ctx context.Context) (topics []topicInfo, err erro
 		topic, err := w.admin.describe(ctx, w.topic.name)
 		return []topicInfo{topic}, err
 	}
-	response, err := ask[*kmsg.MetadataResponse](ctx, w.timeout, w.admin, kmsg.NewPtrMetadataRequest())
+	all, err := w.admin.topicNames(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range response.Topics {
-		if t.Topic == nil || t.IsInternal || *t.Topic == w.transactionalID || !strings.HasPrefix(*t.Topic, prefix) {
+	for _, name := range all {
+		if w.format.reserves(name) || !strings.HasPrefix(name, prefix) {
 			continue
 		}
-		topic, err := w.admin.describe(ctx, *t.Topic)
+		topic, err := w.admin.describe(ctx, name)
 		if err != nil {
 			return nil, err
 		}

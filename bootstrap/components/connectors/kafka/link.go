@@ -80,11 +80,36 @@ func (l *links) find(id string) *origin {
 	return nil
 }
 
-// partOf identifies a part among all that the producers of a workflow get of one message. If a redelivery is split into another number of
+// partOf identifies a part by its position, as nodes do before component.FormatKeys. If a redelivery is split into another number of
 // parts, their indexes mean something else, so they count as other parts.
 func partOf(producer string, part *component.Message) progress.Part {
 	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", producer, part.ID, part.Total))
 	return progress.Part{Batch: binary.BigEndian.Uint64(digest[:]), Index: part.Index}
+}
+
+func keysOf(items []*item) []uint64 {
+	keys := make([]uint64, len(items))
+	for i, it := range items {
+		keys[i] = binary.BigEndian.Uint64(it.key[:])
+	}
+	return keys
+}
+
+// recordWritten adds items to the states of their partitions. Only neighbours in the message are recorded together, because a retry
+// has some parts only, and a redelivery has all.
+func recordWritten(items []*item, stateOf func(*partition) *progress.State) {
+	for len(items) > 0 {
+		first, n := items[0], 1
+		if state := stateOf(first.origin.partition); first.call.byKey {
+			for n < len(items) && items[n].call == first.call && items[n].part.Index == first.part.Index+n {
+				n++
+			}
+			state.WriteKeys(first.origin.offset, keysOf(items[:n]))
+		} else {
+			state.Write(first.origin.offset, first.part)
+		}
+		items = items[n:]
+	}
 }
 
 // offsetCommit is the consumer's share of a transaction. The session's committing is held from prepare until conclude.
@@ -101,24 +126,28 @@ func (s *session) prepare(items []*item) (*offsetCommit, []*item, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var fresh []*item
+	written := map[*call][]bool{} // a call has the parts of one message
 	for _, it := range items {
 		p, offset := it.origin.partition, it.origin.offset
+		if p.phase != gone && written[it.call] == nil {
+			written[it.call] = p.state.WrittenKeys(offset, keysOf(it.call.items))
+		}
 		switch {
 		case p.phase == gone:
 			it.fail(errPartitionMoved)
-		case p.state.Written(offset, it.part):
+		case written[it.call][it.index], p.state.Written(offset, it.part):
 			it.succeed(answerRepeat)
 		default:
 			if c.states[p] == nil {
 				c.states[p] = p.state.Clone()
 			}
-			c.states[p].Write(offset, it.part)
 			fresh = append(fresh, it)
 		}
 	}
 	if len(fresh) == 0 {
 		return nil, nil, nil
 	}
+	recordWritten(fresh, func(p *partition) *progress.State { return c.states[p] })
 	return c, fresh, err
 }
 
@@ -171,7 +200,5 @@ func (c *offsetCommit) conclude(items []*item, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, it := range items {
-		it.origin.partition.state.Write(it.origin.offset, it.part)
-	}
+	recordWritten(items, func(p *partition) *progress.State { return p.state })
 }

@@ -66,6 +66,7 @@ func TestBroker(t *testing.T) {
 
 		"several topics": testSeveralTopics, "computed topic": testComputedTopic, "replaced while stopped": testReplacedWhileStopped,
 		"OAuth": testOAuth, "lost end markers": testLostEndMarkers,
+		"two clusters": testTwoClusters, "moved service": testMovedService, "changed parts": testChangedParts,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -379,6 +380,23 @@ type sender struct {
 	component.Producer
 	t    *testing.T
 	term component.Term
+	host senderHost
+}
+
+// senderHost is a node of a cluster. With mixed, the cluster has a node of release 0.3.0.
+type senderHost struct {
+	component.Standalone
+	cluster string
+	mixed   bool
+}
+
+func (h senderHost) Cluster() string { return h.cluster }
+
+func (h senderHost) Format() component.Format {
+	if h.mixed {
+		return component.FormatRows
+	}
+	return component.FormatNewest
 }
 
 // producer opens a producer for the topic. Term 0 is none.
@@ -405,7 +423,7 @@ func (s sender) parts(contents ...string) (parts []*component.Message) {
 // try repeats a Produce as the node does, and returns the first result that the node would not retry.
 func (s sender) try(parts ...*component.Message) (err error) {
 	for ctx := within(s.t); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		err = s.Produce(ctx, parts)
+		err = s.Produce(component.WithHost(ctx, s.host), parts)
 		reasons := []error{err}
 		if some, is := errors.AsType[*component.PartErrors](err); is {
 			reasons = slices.Collect(maps.Values(some.Failed))

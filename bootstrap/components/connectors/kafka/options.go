@@ -10,6 +10,7 @@
 //	producer.go                 the component; it gathers concurrent calls
 //	writer.go, transaction.go   what goes into a transaction, and the transaction itself
 //	statetopic.go, hanging.go   reading the markers, and ending a transaction that blocks them
+//	ownership.go                which state topics belong to a producer
 //	link.go                     on all nodes: the consumer's progress in the producer's transaction
 package kafka
 

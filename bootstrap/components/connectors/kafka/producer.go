@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -30,9 +29,9 @@ type producer struct {
 	*connection
 	format                  recordFormat
 	allNodes, repeatHanging bool
-	// name is the same on all nodes, and transactionalID is that of this node.
+	// name is the same on all nodes, and transactionalID is that of this node, unless another cluster owns it.
 	name, transactionalID  string
-	compression            string
+	path, compression      string
 	window                 int
 	linger, produceTimeout time.Duration
 	links                  *links
@@ -51,13 +50,20 @@ type producer struct {
 type call struct {
 	items []*item
 	done  chan struct{}
+	// owner stands for the cluster of the node, and is empty if that is unknown. byKey is set from component.FormatKeys on.
+	owner string
+	byKey bool
 }
 
 // item is one part on its way.
 type item struct {
-	record kgo.Record
-	key    ledger.Key
-	term   component.Term
+	call *call
+	// index is the place in the items of the call.
+	index             int
+	record            kgo.Record
+	possibleDuplicate bool
+	key               ledger.Key
+	term              component.Term
 	// origin is set on all nodes for a part of a message from Kafka.
 	origin *origin
 	part   progress.Part
@@ -83,8 +89,6 @@ func undecided(items []*item) []*item {
 	return slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.decided })
 }
 
-var notInTopicName = regexp.MustCompile(`[^a-zA-Z0-9_-]`)
-
 func newProducer(config *component.Config, env component.Env) (*producer, error) {
 	p := &producer{
 		connection: newConnection(config, env, config.String("topic")), allNodes: env.AllNodes, repeatHanging: config.String("if-hanging") == "repeat",
@@ -97,7 +101,7 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 			config.Errorf("metadata", "%q is not a valid pattern", pattern)
 		}
 	}
-	p.name = fmt.Sprintf("understudy.%.200s.%s", notInTopicName.ReplaceAllString(env.Path, "."), digest(env.Path, p.topic.name))
+	p.path, p.name = env.Path, defaultID(env.Path, p.topic.name)
 	if p.transactionalID = cmp.Or(config.String("transactional-id"), p.name); p.transactionalID == p.topic.name {
 		config.Errorf("transactional-id", "is the name of the state topic, so it must differ from topic")
 	}
@@ -169,9 +173,10 @@ func (p *producer) Produce(ctx context.Context, parts []*component.Message) erro
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	c := &call{done: make(chan struct{})}
+	host := component.HostFrom(ctx)
+	c := &call{done: make(chan struct{}), owner: ownerOf(host), byKey: host.Format() >= component.FormatKeys}
 	for _, part := range parts {
-		c.items = append(c.items, p.itemOf(part))
+		c.items = append(c.items, p.nextItem(c, part))
 	}
 	if err := p.await(ctx, c); err != nil {
 		return err
@@ -192,8 +197,8 @@ func (p *producer) Produce(ctx context.Context, parts []*component.Message) erro
 	return &component.PartErrors{Failed: failed}
 }
 
-func (p *producer) itemOf(part *component.Message) *item {
-	it := &item{key: ledger.KeyOf(p.topic.name, part.Key), term: part.Term}
+func (p *producer) nextItem(c *call, part *component.Message) *item {
+	it := &item{call: c, index: len(c.items), key: ledger.KeyOf(p.topic.name, part.Key), term: part.Term, possibleDuplicate: part.PossibleDuplicate}
 	if p.allNodes {
 		it.origin, it.part = p.links.find(part.ID), partOf(p.name, part)
 	}

@@ -90,10 +90,15 @@ func (f recordFormat) topicOf(part *component.Message) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if name == f.stateTopic || strings.HasPrefix(name, "understudy.") || strings.HasPrefix(name, "__") {
+	if f.reserves(name) {
 		return "", fmt.Errorf("the topic %.250q is reserved for the state of Kafka or of a producer", name)
 	}
 	return name, checkTopicName(name)
+}
+
+// reserves reports whether a computed topic must not have this name.
+func (f recordFormat) reserves(name string) bool {
+	return name == f.stateTopic || strings.HasPrefix(name, "understudy.") || strings.HasPrefix(name, "__")
 }
 
 func (f recordFormat) headers(part *component.Message) (headers []kgo.RecordHeader) {

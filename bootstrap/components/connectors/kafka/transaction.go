@@ -45,10 +45,10 @@ var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-func (p *producer) newTransactor(ctx context.Context) (*transactor, error) {
-	t := &transactor{id: p.transactionalID}
+func (p *producer) newTransactor(ctx context.Context, id string) (*transactor, error) {
+	t := &transactor{id: id}
 	made, err := p.newClient(ctx,
-		kgo.TransactionalID(p.transactionalID), kgo.TransactionTimeout(p.produceTimeout), kgo.ConcurrentTransactionsBackoff(busyPause),
+		kgo.TransactionalID(id), kgo.TransactionTimeout(p.produceTimeout), kgo.ConcurrentTransactionsBackoff(busyPause),
 		kgo.ProducerBatchCompression(codecs[p.compression]), kgo.RecordRetries(6), kgo.WithHooks(p),
 		// Records with a key go where the Java client puts them: murmur2 of the key, modulo the partitions.
 		kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)),

@@ -54,6 +54,8 @@ type writer struct {
 	transactor *transactor
 	ledger     *ledger.Ledger
 	cluster    string
+	// former has the results of formerLedgers, once a possible duplicate has needed them.
+	former []*ledger.Ledger
 	// warned is set once a warning has been logged that a source is in another cluster.
 	warned bool
 }
@@ -62,12 +64,12 @@ func (w *writer) disconnect() {
 	if w.transactor != nil {
 		w.transactor.client.close()
 	}
-	w.transactor, w.ledger = nil, nil
+	w.transactor, w.ledger, w.former = nil, nil, nil
 }
 
 // connect takes the transactional id. A master reads the markers before that, so that an old master does not displace the new one, and
 // again afterwards, when no other transaction can be committed any more.
-func (w *writer) connect(ctx context.Context, term component.Term) (err error) {
+func (w *writer) connect(ctx context.Context, term component.Term, owner string) (err error) {
 	// This may outlast the calls that wait. If it ended with them, a slow broker would make it begin again for ever.
 	ctx, cancel := context.WithTimeout(ctx, connectRequests*w.timeout)
 	defer cancel()
@@ -75,14 +77,10 @@ func (w *writer) connect(ctx context.Context, term component.Term) (err error) {
 		return err
 	}
 	if w.allNodes {
-		w.transactor, err = w.newTransactor(ctx)
+		w.transactor, err = w.newTransactor(ctx, w.transactionalID)
 		return err
 	}
-	state, err := openStateTopic(ctx, w.admin, w.transactionalID, w.topic.replicas, ledgerLimits(w.window))
-	if err != nil {
-		return err
-	}
-	before, err := state.replay(ctx, stableEnd)
+	state, before, err := w.ownState(ctx, owner)
 	if err != nil {
 		return err
 	}
@@ -95,12 +93,16 @@ func (w *writer) connect(ctx context.Context, term component.Term) (err error) {
 	if err := w.endHanging(ctx, state.topic); err != nil {
 		return err
 	}
-	if w.transactor, err = w.newTransactor(ctx); err != nil {
+	if w.transactor, err = w.newTransactor(ctx, state.topic.name); err != nil {
 		return err
 	}
 	if w.ledger, err = state.replay(ctx, logEnd); err != nil {
 		return err
 	}
+	if !w.ledger.Admits(owner) && w.ledger.Owner != before.Owner {
+		return fmt.Errorf("another cluster has just written to the state topic %s", state.topic.name)
+	}
+	w.ledger.Owner = owner
 	w.ledger.Doubt()
 	return nil
 }
@@ -168,9 +170,14 @@ func (w *writer) attempt(ctx context.Context, items []*item) (err error) {
 	if len(items) == 0 {
 		return nil
 	}
-	term := items[0].term
+	term, owner := items[0].term, items[0].call.owner
 	if w.transactor == nil {
-		if err := w.connect(ctx, term); err != nil {
+		if err := w.connect(ctx, term, owner); err != nil {
+			return err
+		}
+	}
+	if w.former == nil && slices.ContainsFunc(items, func(it *item) bool { return it.possibleDuplicate }) {
+		if w.former, err = w.formerLedgers(ctx, owner); err != nil {
 			return err
 		}
 	}
@@ -249,7 +256,7 @@ func (w *writer) withMarkers(ctx context.Context, term component.Term, items []*
 	}
 	var keys []ledger.Key
 	for _, it := range items {
-		if w.ledger.Has(it.key) {
+		if w.ledger.Has(it.key) || it.possibleDuplicate && slices.ContainsFunc(w.former, func(l *ledger.Ledger) bool { return l.Has(it.key) }) {
 			it.succeed(answerRepeat)
 		} else {
 			keys = append(keys, it.key)
@@ -261,7 +268,7 @@ func (w *writer) withMarkers(ctx context.Context, term component.Term, items []*
 	var markers []*kgo.Record
 	for _, marker := range w.ledger.Append(term, keys) {
 		key, value := marker.Encode()
-		markers = append(markers, &kgo.Record{Topic: w.transactionalID, Key: key, Value: value})
+		markers = append(markers, &kgo.Record{Topic: w.transactor.id, Key: key, Value: value})
 	}
 	return w.commit(ctx, undecided(items), markers, nil)
 }

@@ -155,3 +155,11 @@ func (h *host) SetNote(key, text string) error {
 }
 
 func (h *host) RetryID() string { return ports.CallOf(h.ctx).RetryID }
+
+// Cluster implements component.Clustered.
+func (h *host) Cluster() string {
+	if identity := ports.CallOf(h.ctx).Cluster; identity != nil {
+		return identity()
+	}
+	return ""
+}

@@ -40,6 +40,9 @@ type Limits struct {
 // A key is doubtful if its part was written, but the node may not have recorded that: the answer was lost, or the master crashed. Such a
 // message can wait for an operator for any time, so doubtful keys have a window of their own, which ordinary traffic does not move.
 type Ledger struct {
+	// Owner stands for the cluster whose terms these are. Release 0.3.0 records none.
+	Owner string
+
 	limits           Limits
 	term             component.Term
 	recent, doubtful []Key
@@ -63,6 +66,9 @@ func (l *Ledger) Term() component.Term { return l.term }
 
 // Refuses reports whether a newer term has written. A node without an election has no term, and is never refused.
 func (l *Ledger) Refuses(term component.Term) bool { return !term.IsZero() && term.Less(l.term) }
+
+// Admits reports whether no other cluster owns the ledger.
+func (l *Ledger) Admits(owner string) bool { return l.Owner == "" || l.Owner == owner }
 
 // Has reports whether a part with this key was written.
 func (l *Ledger) Has(key Key) bool { return l.known[key] > 0 }
@@ -95,7 +101,7 @@ func (l *Ledger) Append(term component.Term, keys []Key) []Marker {
 		w := min(len(written), l.limits.MarkerKeys)
 		d := min(len(doubtful), l.limits.MarkerKeys-w)
 		markers = append(markers, Marker{
-			Number: l.next, Term: l.term, Unsure: l.unsure, Written: slices.Clone(written[:w]), Doubtful: slices.Clone(doubtful[:d]),
+			Number: l.next, Term: l.term, Owner: l.Owner, Unsure: l.unsure, Written: slices.Clone(written[:w]), Doubtful: slices.Clone(doubtful[:d]),
 		})
 		l.next, written, doubtful = l.next+1, written[w:], doubtful[d:]
 	}
@@ -115,7 +121,7 @@ func Replay(limits Limits, markers []Marker) (*Ledger, bool) {
 			return nil, false
 		}
 		l.recent, l.doubtful = l.add(l.recent, m.Written), l.add(l.doubtful, m.Doubtful)
-		l.next, l.term, l.unsure = l.next+1, m.Term, min(m.Unsure, len(l.recent))
+		l.next, l.term, l.Owner, l.unsure = l.next+1, m.Term, m.Owner, min(m.Unsure, len(l.recent))
 	}
 	l.added = max(0, len(l.recent)-limits.Window)
 	return l, true

@@ -14,6 +14,8 @@ import (
 type Marker struct {
 	Number int
 	Term   component.Term
+	// Owner is that of the Ledger.
+	Owner string
 	// Written and Doubtful are added to the ledger.
 	Written, Doubtful []Key
 	// Unsure is how many of the latest written keys are doubtful if no marker follows.
@@ -26,6 +28,7 @@ const version = 1
 type stored struct {
 	Version  int    `json:"version"`
 	Term     string `json:"term"`
+	Owner    string `json:"owner,omitempty"`
 	Unsure   uint32 `json:"unsure"`
 	Written  []byte `json:"written,omitempty"`
 	Doubtful []byte `json:"doubtful,omitempty"`
@@ -33,7 +36,7 @@ type stored struct {
 
 // Encode returns the key and the value of the record.
 func (m Marker) Encode() (key, value []byte) {
-	s := stored{Version: version, Term: m.Term.String(), Unsure: uint32(m.Unsure), Written: join(m.Written), Doubtful: join(m.Doubtful)}
+	s := stored{Version: version, Term: m.Term.String(), Owner: m.Owner, Unsure: uint32(m.Unsure), Written: join(m.Written), Doubtful: join(m.Doubtful)}
 	value, _ = json.Marshal(s) // these types always encode
 	return []byte(strconv.Itoa(m.Number)), value
 }
@@ -52,7 +55,7 @@ func Decode(key, value []byte) (Marker, error) {
 	if err != nil || len(s.Written)%len(Key{}) != 0 || len(s.Doubtful)%len(Key{}) != 0 || s.Unsure >= 1<<31 {
 		return Marker{}, errors.New("the marker is damaged")
 	}
-	return Marker{Number: int(number), Term: term, Unsure: int(s.Unsure), Written: split(s.Written), Doubtful: split(s.Doubtful)}, nil
+	return Marker{Number: int(number), Term: term, Owner: s.Owner, Unsure: int(s.Unsure), Written: split(s.Written), Doubtful: split(s.Doubtful)}, nil
 }
 
 func join(keys []Key) []byte {

@@ -33,7 +33,7 @@ type Part struct {
 	Index int
 }
 
-// span is the parts of a batch with from <= index < to.
+// span is the parts of a batch with from <= index < to. For WriteKeys, batch is the sum of the keys and from is 0.
 type span struct {
 	batch    uint64
 	from, to int
@@ -129,6 +129,39 @@ func (s *State) Write(offset int64, part Part) {
 	} else if len(r.written) < maxSpans {
 		r.written = append(r.written, span{batch: part.Batch, from: part.Index, to: part.Index + 1})
 	}
+}
+
+// WriteKeys records that consecutive parts of an open record are written. Each key is a hash. Only their sum and their number are kept,
+// so that a message of any size fits into a commit.
+func (s *State) WriteKeys(offset int64, keys []uint64) {
+	if r := s.find(offset); r != nil && len(r.written) < maxSpans {
+		r.written = append(r.written, span{batch: sums(keys)[len(keys)], to: len(keys)})
+	}
+}
+
+// WrittenKeys reports for each key whether it is among consecutive ones that were given to one WriteKeys, wherever these are now.
+func (s *State) WrittenKeys(offset int64, keys []uint64) []bool {
+	written, before, r := make([]bool, len(keys)), sums(keys), s.find(offset)
+	if r == nil {
+		return written
+	}
+	for _, w := range r.written {
+		for from := range len(keys) - w.to + 1 {
+			if before[from+w.to]-before[from] == w.batch {
+				copy(written[from:], slices.Repeat([]bool{true}, w.to))
+			}
+		}
+	}
+	return written
+}
+
+// sums returns the sum of the first i keys at index i.
+func sums(keys []uint64) []uint64 {
+	before := make([]uint64, len(keys)+1)
+	for i, key := range keys {
+		before[i+1] = before[i] + key
+	}
+	return before
 }
 
 // search returns the index of the first open record from this offset on.
