@@ -74,6 +74,9 @@ func (v *survey) visit(s *steptree.Step) {
 		v.consumer = nil
 	}
 	v.warnings = append(v.warnings, surveyOpenPaths(source, s.Node)...)
+	for step := range s.All {
+		v.unevaluated(step)
+	}
 	for _, inner := range s.Registered() {
 		v.registered(inner)
 	}
@@ -152,9 +155,9 @@ func (v *survey) registered(s *steptree.Step) {
 		return
 	}
 	v.endpoints.add(endpoint{instance, path.Dir(s.Path), v.source(s.File), s.Node.Line})
-	findings := unevaluated(instance.Spec, instance.Config)
+	var findings []component.Finding
 	if surveyor, is := instance.Component.(component.Surveyor); is {
-		findings = append(findings, surveyor.Survey()...)
+		findings = surveyor.Survey()
 	}
 	for _, finding := range findings {
 		if finding.Warning {

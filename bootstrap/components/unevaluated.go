@@ -5,15 +5,42 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// unevaluated finds ${! } in the options of a consumer or a producer that would take it literally. For a user's component that is only a
-// warning, because it may give the text its own meaning. So may services, whose options include scripts.
-func unevaluated(spec component.Spec, config *component.Config) (findings []component.Finding) {
-	if spec.Kind == component.KindService {
-		return nil
+// sourceOptions are the options of built-in components that hold source code, or that the component evaluates itself.
+var sourceOptions = []string{"code", "spec", "args", "args_mapping", "split_mapping", "join_mapping", "parameters", "parameters-from"}
+
+// unevaluated reports ${! } in the options of a step that would take it literally. That is an error for a connector, and from
+// compatibility level 0.4 on for any built-in component. A user's component may give the text its own meaning, and gets a warning.
+func (v *survey) unevaluated(s *steptree.Step) {
+	definition := s.Definition
+	if of, found := v.types.nativeType(s.Spec); found && definition == nil {
+		definition = &of.Definition
 	}
+	if definition == nil {
+		return
+	}
+	spec := definition.Spec
+	config := component.Parse(spec.Options, component.FromYAML(s.Options), v.common.Dir)
+	for _, option := range literalExpressions(config) {
+		builtin := s.Definition == nil ||
+			slices.ContainsFunc(bridged(), func(d component.Definition) bool { return d.Spec.Name == spec.Name && d.Spec.Kind == spec.Kind })
+		connector := s.Definition != nil && spec.Kind != component.KindService
+		fault := s.Fault(config.Line(option), "%s: ${! } is not evaluated in this option; write a fixed value, or choose among steps with switch", option)
+		switch {
+		case builtin && slices.Contains(sourceOptions, option):
+		case builtin && (connector || v.since04):
+			v.faults = append(v.faults, fault)
+		default:
+			v.warnings = append(v.warnings, fault)
+		}
+	}
+}
+
+// literalExpressions returns the paths of the options that contain ${! } and are neither templates nor secrets.
+func literalExpressions(config *component.Config) (paths []string) {
 	config.Walk(func(path string, option component.Option, owner *component.Config) {
 		var texts []string
 		switch option.Type {
@@ -26,11 +53,8 @@ func unevaluated(spec component.Spec, config *component.Config) (findings []comp
 		default:
 		}
 		if !option.Secret && strings.Contains(strings.Join(texts, " "), "${!") {
-			builtin := slices.ContainsFunc(bridged(), func(d component.Definition) bool { return d.Spec.Name == spec.Name && d.Spec.Kind == spec.Kind })
-			findings = append(findings, component.Finding{
-				Option: path, Warning: !builtin, Message: "${! } is not evaluated in this option; write a fixed value, or choose among producers with switch",
-			})
+			paths = append(paths, path)
 		}
 	})
-	return findings
+	return paths
 }

@@ -27,3 +27,26 @@ func TestExpressionsAreEvaluatedOrRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestUnevaluatedExpressionsAreRefusedFromLevel04(t *testing.T) {
+	const http = `http: {url: 'http://127.0.0.1:1/${! @id }', basic_auth: {enabled: true, username: '${! @u }'}}`
+	for _, c := range []struct {
+		kind         profiler.Kind
+		step, option string
+	}{
+		{profiler.KindProducer, http, "basic_auth.username"},
+		{profiler.KindService, "try: [{" + http + "}]", "basic_auth.username"},
+		{profiler.KindService, `produce: {kafka: {brokers: "127.0.0.1:1", topic: '${! @t }', client-id: '${! @c }'}}`, "kafka.client-id"},
+		{profiler.KindService, `subprocess: {name: '${! @program }', args: [-c, 'echo ${!name}']}`, "name"},
+		{profiler.KindProducer, `file: {path: 'out/${! @name }', codec: 'delim:${! @end }'}`, "codec"},
+	} {
+		specs := slices.Values([]ports.Spec{spec(t, c.kind, c.step)})
+		faults, _ := factory(t, components.Options{Level: "0.4"}).Survey(specs)
+		_, warnings := factory(t, components.Options{Level: "0.3"}).Survey(specs)
+		for _, got := range []string{fmt.Sprint(faults), fmt.Sprint(warnings)} {
+			if !strings.Contains(got, c.option+": ${! } is not evaluated") || strings.Count(got, "is not evaluated") != 1 {
+				t.Errorf("%s %s: got %s, want only %s", c.kind, c.step, got, c.option)
+			}
+		}
+	}
+}
