@@ -55,6 +55,7 @@ var table = []Default{
 	{V04, Producer, "sftp ftp s3", "track-uploads", "true", nil},
 	{V04, Consumer | Producer, "sftp ftp", "connections-per", "account", nil},
 	{V04, Consumer, "ftp", "server-time", "unknown", nil},
+	{V04, Producer, "jetstream", "padded-headers", "encode", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
 }
 

@@ -72,6 +72,8 @@ type ProducerConfig struct {
 	Timeout time.Duration
 	// Metadata are patterns of the metadata that become headers.
 	Metadata []string
+	// TrimHeaders lets the client remove the white space around a text, as release 0.3.0 does.
+	TrimHeaders bool
 }
 
 func readConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
@@ -105,6 +107,7 @@ func readProducerConfig(options *component.Config, env component.Env) ProducerCo
 		DuplicateWindow: options.Duration("duplicate-window"),
 		Timeout:         options.Duration("timeout"),
 		Metadata:        readMetadata(options),
+		TrimHeaders:     options.String("padded-headers") == "trim",
 		Fence:           options.String("fence"),
 	}
 	if config.Fence != "" && env.AllNodes {

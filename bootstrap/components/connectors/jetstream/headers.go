@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/nats-io/nats.go"
 
@@ -61,7 +62,10 @@ func setMetadata(part *component.Message, header nats.Header) {
 }
 
 // headers makes headers of metadata, and encodes those that the client would refuse or change.
-func headers(part *component.Message, patterns []string) nats.Header {
+func headers(part *component.Message, patterns []string, trimText bool) nats.Header {
+	needsEncoding := func(value string) bool {
+		return strings.ContainsAny(value, "\r\n") || textproto.TrimString(value) != value && (!trimText || !utf8.ValidString(value))
+	}
 	header := nats.Header{}
 	var unfit []string
 	for key := range part.Metadata {
@@ -69,7 +73,7 @@ func headers(part *component.Message, patterns []string) nats.Header {
 		if !isHeader || isReserved(name) || !metadata.Selected(patterns, key) {
 			continue
 		}
-		if header[name] = headerValues(part, key); !isHeaderName(name) || slices.ContainsFunc(header[name], changesInHeader) {
+		if header[name] = headerValues(part, key); !isHeaderName(name) || slices.ContainsFunc(header[name], needsEncoding) {
 			unfit = append(unfit, name)
 		}
 	}
@@ -114,8 +118,4 @@ func isReserved(key string) bool {
 
 func isHeaderName(name string) bool {
 	return name != "" && !strings.ContainsAny(name, `"()/,:;<=>?@[\]{}`) && !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r >= 0x7f })
-}
-
-func changesInHeader(value string) bool {
-	return strings.ContainsAny(value, "\r\n") || textproto.TrimString(value) != value
 }

@@ -73,5 +73,6 @@ var producerSpec = component.Spec{
 			"publishes, however late ([fencing](../fencing.md#nats))."},
 		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for one produce, including the wait for a connection."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. Names that begin with `Nats-` or `Understudy-` never do."},
+		{Name: "padded-headers", Type: component.TypeString, Default: "trim", Choices: []string{"trim", "encode"}, Doc: "What happens to a text with white space at its ends, which a header cannot carry."},
 	}),
 }

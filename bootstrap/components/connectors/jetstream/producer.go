@@ -111,7 +111,7 @@ func (p *Producer) message(part *component.Message, format component.Format) (*n
 			return nil, component.Content(fmt.Errorf("subject %q: %s", subject, fault))
 		}
 	}
-	header := headers(part, p.config.Metadata)
+	header := headers(part, p.config.Metadata, p.config.TrimHeaders)
 	if part.ID != "" {
 		header.Set(HeaderMessageID, component.HeaderID(part.ID, false))
 		header.Set(jetstream.MsgIDHeader, component.HeaderID(keyOf(part, format), false))

@@ -33,7 +33,7 @@ func TestProduce(t *testing.T) {
 		t.Error("the stream recognises repeats")
 	}
 	one := batch("one", "kind", "x", ports.MetaMessageID, "id-1", ports.MetaTerm, "7:a", ports.MetaPossibleDuplicate, "true",
-		"fs_name", "a.txt", "Nats-Rollup", "all", "Understudy-Term", "1:forged", "bad name", "v", "lines", "a\r\nb: c")
+		"fs_name", "a.txt", "Nats-Rollup", "all", "Understudy-Term", "1:forged", "bad name", "v", "padded", "Hex bolt ", "lines", "a\r\nb: c")
 	part, err := message.From(one)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestProduce(t *testing.T) {
 	want := map[string]string{
 		"Nats-Msg-Id": "id-1", "Understudy-Message-Id": "id-1", "Understudy-Term": "7:a", "Understudy-Possible-Duplicate": "true",
 		"fs_name": "a.txt", "kind": "x", "Nats-Expected-Stream": "DONE", "list": "x y",
-		"bad%20name": "v", "lines": "a%0D%0Ab%3A%20c", "Understudy-Encoded": "bad%20name,lines",
+		"padded": "Hex bolt", "bad%20name": "v", "lines": "a%0D%0Ab%3A%20c", "Understudy-Encoded": "bad%20name,lines",
 	}
 	for key, values := range got.Header {
 		if value := strings.Join(values, " "); want[key] != value {
