@@ -158,9 +158,12 @@ CONNECTOR_TESTS   :=
 .PHONY: connector-servers
 connector-servers: $(CONNECTOR_SERVERS)
 
+# Every server passes the storage suite, and one of each protocol a counted relay. make soak-files runs the relays through the others.
+FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS
+
 .PHONY: connectors
 connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
-	UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
+	UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=25m -skip='$(FURTHER_RELAYS)',$(sort $(CONNECTOR_TESTS)))
 
 .PHONY: debs
 debs: ## list the Debian packages that make connectors needs
@@ -204,8 +207,8 @@ netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network
 wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine
 	.ci/wine/run
 
-.PHONY: soak soak-builds soak-generated soak-netns soak-saturated soak-workers soak-deployments
-soak: fuzz sim compat soak-builds soak-generated soak-netns soak-saturated soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
+.PHONY: soak soak-builds soak-generated soak-netns soak-saturated soak-takeovers soak-workers soak-deployments
+soak: fuzz sim compat soak-builds soak-generated soak-netns soak-saturated soak-takeovers soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
 
 soak-builds: ## compile and link everything for Linux and macOS on arm64
 	for system in linux darwin; do GOOS=$$system GOARCH=arm64 $(GO_BUILD) -o /dev/null ./...; done
@@ -221,6 +224,9 @@ soak-deployments: ## 50 deployments during outages and takeovers
 
 soak-saturated: ## as root: a detection time of 0.5 s causes no takeover in 30 minutes of saturated processors and disk
 	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=50m -run=TestSaturated -v ./test/e2e/netns -saturated.time=30m
+
+soak-takeovers: ## the master is killed 40 times while files flow, and 20 times while messages of JetStream do
+	go test -count=1 -vet=off -timeout=30m -run='TestKillMaster$$|TestJetStream$$' ./test/e2e -kills=40
 
 soak-workers: ## workflows on all nodes, while workers are killed, frozen and cut off
 	go test -count=1 -vet=off -timeout=30m -run=TestAllNodesUnderFaults ./test/e2e -shared.rounds=3

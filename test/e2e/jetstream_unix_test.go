@@ -24,7 +24,7 @@ import (
 )
 
 // brokerKills is how often TestJetStream kills the master.
-const brokerKills = 6
+func brokerKills() int { return *kills / 2 }
 
 // brokerRestarts is how often the NATS server is stopped and started again.
 const brokerRestarts = 2
@@ -61,7 +61,7 @@ func TestJetStream(t *testing.T) {
 			if story.window >= time.Minute && result.twice > 0 {
 				t.Errorf("twice=%d, and the stream should have recognised them", result.twice)
 			}
-			if want := brokerKills + story.freezes + 1; len(result.terms) != want {
+			if want := brokerKills() + story.freezes + 1; len(result.terms) != want {
 				t.Errorf("terms %v, want %d", result.terms, want)
 			}
 		})
@@ -246,13 +246,13 @@ func (b *broker) underFaults(t *testing.T, c *cluster.Cluster, freezes int) int 
 	sent := 0
 	feeding.Go(func() { sent = b.feed(ctx, t) })
 
-	for fault := range brokerKills + freezes {
+	for fault := range brokerKills() + freezes {
 		b.producing(t, "")
 		master := settled(t, c) // What one that was woken has published in vain may be heard late.
 		id := master.ID
 		<-time.After(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
 		begun, back := time.Now(), func() error { return master.Start() }
-		if fault < brokerKills {
+		if fault < brokerKills() {
 			master.Kill()
 		} else {
 			back = func() error { return master.Signal(syscall.SIGCONT) }

@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -14,10 +15,10 @@ import (
 )
 
 // kills is how often TestKillMaster kills.
-const kills = 20
+var kills = flag.Int("kills", 6, "how often TestKillMaster kills the master; TestJetStream does so half as often")
 
-// TestKillMaster kills the master twenty times, each time at a random moment while files flow, and starts it again
-// once another has taken over. Nothing may be lost, nothing come twice, and there are exactly twenty takeovers.
+// TestKillMaster kills the master repeatedly, each time at a random moment while files flow, and starts it again
+// once another has taken over. Nothing may be lost, nothing come twice, and each kill causes exactly one takeover.
 // UNDERSTUDY_SEED repeats a run's moments.
 func TestKillMaster(t *testing.T) {
 	t.Parallel()
@@ -34,7 +35,7 @@ func TestKillMaster(t *testing.T) {
 	feeder.Go(func() { keepFeeding(ctx, t, c, want) })
 
 	journals := c.Journals()
-	for kill := 1; kill <= kills; kill++ {
+	for kill := 1; kill <= *kills; kill++ {
 		// The moment is counted from a write, so that the kill meets a node at work.
 		master := writer(t, journals, "", time.Time{})
 		<-time.After(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
@@ -54,8 +55,8 @@ func TestKillMaster(t *testing.T) {
 	stop(t, c)
 	result := intact(t, c, want)
 	t.Logf("messages=%d lost=%d duplicated=%d takeovers=%d", result.Messages, result.Lost, result.Duplicated, result.Takeovers())
-	if result.Takeovers() != kills {
-		t.Errorf("%d takeovers, want %d; the terms that wrote: %v", result.Takeovers(), kills, result.Terms)
+	if result.Takeovers() != *kills {
+		t.Errorf("%d takeovers, want %d; the terms that wrote: %v", result.Takeovers(), *kills, result.Terms)
 	}
 }
 

@@ -271,13 +271,12 @@ func intact(tb testing.TB, c *cluster.Cluster, want map[string]string) cluster.R
 	return result
 }
 
-// eventually polls until try has nothing to complain about.
+// eventually polls until try returns nil. It pauses longer after an expensive attempt, such as a command, to leave the processors to the nodes.
 func eventually(tb testing.TB, what string, try func() error) {
 	tb.Helper()
 	ctx := within(tb)
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
 	for {
+		begun := time.Now()
 		err := try()
 		if err == nil {
 			return
@@ -285,7 +284,7 @@ func eventually(tb testing.TB, what string, try func() error) {
 		select {
 		case <-ctx.Done():
 			tb.Fatalf("waited %v until %s: %v", patience, what, err)
-		case <-ticker.C:
+		case <-time.After(20*time.Millisecond + min(2*time.Since(begun), 500*time.Millisecond)):
 		}
 	}
 }

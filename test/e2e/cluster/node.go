@@ -176,6 +176,7 @@ func (n *Node) Wait(ctx context.Context) (int, error) {
 func (n *Node) Command(ctx context.Context, args ...string) (stdout string, err error) {
 	cmd := exec.CommandContext(ctx, n.binaries.Bootstrap, args...)
 	cmd.Dir = n.Dir
+	cmd.Env = append(cmd.Environ(), "GOGC=400") // most commands then end before their first collection
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()
 	if err != nil {
