@@ -36,7 +36,10 @@ func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bo
 				payload = f.Payload
 			}
 		}
-		b.Route = r.RouteOf(payload)
+		e, _ := flow.ParseEnvelope(r.Codec.Envelope(payload)) // damage is reported when the message is loaded
+		if b.Route = e.Route; r.Table.Get(id).Status == flow.OnHold {
+			b.Writers = e.Writers
+		}
 		all[id] = b
 	}
 	return all

@@ -161,7 +161,9 @@ func (b builder) leaf(s *steptree.Step) (ports.Producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return route.AsBranch(guard.Producer(producer, node, b.runtime.Files(), catches), s), nil
+	return route.AsBranch(guard.Producer(producer, node, b.runtime.Files(), catches), s, func(err error) {
+		b.common.Logger.Error("a branch could not be opened; its fallback gets the messages until it opens", "component", s.Path, "error", b.secrets.Error(err))
+	}), nil
 }
 
 // output makes a leaf that does not gather messages.

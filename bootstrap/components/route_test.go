@@ -32,7 +32,7 @@ type targets struct {
 	// calls has NAME:CONTENT for each write, with "?" for the duplicate mark. keys has the last key of each, without the mark.
 	calls []string
 	keys  map[string]string
-	// failures are by NAME or NAME:CONTENT.
+	// failures are by NAME or NAME:CONTENT, and those of Open by "open NAME".
 	failures map[string]error
 	notes    map[string]string
 	// noteFailure is the result of Set.
@@ -66,7 +66,12 @@ type target struct {
 	name string
 }
 
-func (target) Open(context.Context) error  { return nil }
+func (r target) Open(context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failures["open "+r.name]
+}
+
 func (target) Close(context.Context) error { return nil }
 
 func (r target) Unconnected() error {
@@ -209,6 +214,21 @@ func TestNothingIsSentBeforeTheChoiceIsCommitted(t *testing.T) {
 			t.Errorf("%s: %s", text, got)
 		}
 	}
+}
+
+func TestPrimaryThatDoesNotOpen(t *testing.T) {
+	r := newTargets(map[string]error{"open a": errRefused, "open b": errDown})
+	to := r.open(t, "fallback: [A, B, C]")
+	if got := r.produce(t, to, batch("1")); got != "c:1?" || to.Unconnected() == nil {
+		t.Errorf("got %q, %v", got, to.Unconnected())
+	}
+	r.mu.Lock()
+	delete(r.failures, "open a")
+	r.mu.Unlock()
+	(&work{log: &logBuffer{}}).eventually(t, "the primary gets a new message", func() bool {
+		clear(r.notes)
+		return r.produce(t, to, batch("2")) == "a:2"
+	})
 }
 
 func TestKeysOfBranches(t *testing.T) {
@@ -354,6 +374,36 @@ func TestReloadKeepsTheKeyOfAWaitingMessage(t *testing.T) {
 	w.eventually(t, "the message is delivered", func() bool { return w.cluster.done() == 1 })
 	if keys := slices.Compact(r.keysOf("bad")); len(keys) != 1 {
 		t.Error(keys)
+	}
+}
+
+// The correction gives both URLs one path, which changes the key of the first branch. A label on the second restores it.
+func TestCorrectedURLThatChangesAnotherKey(t *testing.T) {
+	for label, wantKeys := range map[string]int{"": 2, "label: second, ": 1} {
+		first, second := newKeyedReceiver(t, 0), newKeyedReceiver(t, http.StatusGatewayTimeout)
+		file := func(label, path string) string {
+			return workflow(fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%shttp: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))
+		}
+		w := run(t, file("", "/wrong"))
+		reload := func(label string) {
+			cfg, made, err := configure(t, w.dir, file(label, "/orders"), components.Options{})
+			must(t, err)
+			_, _, err = w.Reload(within(t), cfg, made)
+			must(t, err)
+		}
+		w.drop(t, "order", "bad")
+		w.eventually(t, "the request arrives", func() bool { return len(second.keysOf("bad")) > 0 })
+		reload("")
+		w.eventually(t, "the message is held", func() bool { return w.Status().Workflows[0].Held == 1 })
+		if keys := first.keysOf("bad"); len(keys) != 1 {
+			t.Error("repeated without an operator:", keys)
+		}
+		second.status.Store(0)
+		reload(label)
+		_, err := w.RetryFailed(within(t), *w.cluster.lastHeld.Load())
+		if keys := slices.Compact(first.keysOf("bad")); err != nil || len(keys) != wantKeys || w.cluster.done() != 1 {
+			t.Errorf("%q: %q, %v", label, keys, err)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,6 +35,7 @@ type testCluster struct {
 	finished []string
 	released []string
 	steps    []string
+	lastHeld atomic.Pointer[string]
 }
 
 func (*testCluster) Check() error             { return nil }
@@ -60,7 +62,10 @@ func (c *testCluster) Release(_ context.Context, id string) error {
 	c.released = append(c.released, id)
 	return nil
 }
-func (c *testCluster) Hold(context.Context, string, string) error { return nil }
+func (c *testCluster) Hold(_ context.Context, id, _ string) error {
+	c.lastHeld.Store(&id)
+	return nil
+}
 
 func (c *testCluster) done() int {
 	c.mu.Lock()

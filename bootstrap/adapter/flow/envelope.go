@@ -15,6 +15,8 @@ import (
 type Envelope struct {
 	// Route is the Route that the recorded step belongs to.
 	Route string `json:"route,omitempty"`
+	// Writers are those of the workflow when it received the message.
+	Writers []ports.Writer `json:"writers,omitempty"`
 	// Occurrence and Edit are those of ports.KeyScope.
 	Occurrence string `json:"occurrence,omitempty"`
 	Edit       string `json:"edit,omitempty"`

@@ -125,6 +125,8 @@ type Bookmark struct {
 	// Failed is set for a message that an operator retries. It also passes the services that were added before its step, which may be
 	// the correction.
 	Failed bool
+	// Writers are those of the Envelope. They are set for a held message, which may be from before the current adapter file.
+	Writers []ports.Writer
 }
 
 // Locate returns the route of a message through this workflow, and the index of its next step. The error says why the message could skip or
@@ -154,4 +156,33 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 		next = own
 	}
 	return a.route(done, next, p.Services), next, a.check(done, next, p.Services)
+}
+
+// Rekeyed returns the path of a step that may have written a message, and has another key among the writers of another version of the
+// workflow. It returns "" if there is none.
+func (p *Policy) Rekeyed(others []ports.Writer, b Bookmark) string {
+	has := func(all []ports.Writer, w ports.Writer) bool {
+		return slices.ContainsFunc(all, func(other ports.Writer) bool {
+			return other.Receiver == w.Receiver && other.Key == w.Key && (b.Route != "" || b.Failed || other.Path == w.Path)
+		})
+	}
+	own := slices.Concat(p.Writers...)
+	_, next, err := p.Locate(b)
+	for i := next; err == nil && i < len(p.Writers); i++ {
+		for _, w := range p.Writers[i] {
+			if !has(others, w) && slices.ContainsFunc(others, func(other ports.Writer) bool { return other.Receiver == w.Receiver && !has(own, other) }) {
+				return w.Path
+			}
+		}
+		if !b.Failed && i < len(p.Services) && !p.Services[i].Pure && p.Services[i].Checkpoint {
+			break // the message has not got further
+		}
+	}
+	return ""
+}
+
+// RekeyedReason returns the reason for which a message is held if Rekeyed has returned this path.
+func RekeyedReason(path string) string {
+	return path + " may have written the message, and would write it again under another key; before you release it, check that receiver " +
+		"or change the adapter file back"
 }

@@ -137,6 +137,9 @@ func (s *scenario) set(words string) {
 		case "without":
 			part, _ := ParsePartID(value)
 			s.known.Splits.Add(part, FailedStep{})
+		case "rekeyed":
+			s.envelope.Route, s.envelope.Writers = p.Route.String(), []ports.Writer{{Receiver: "shop", Key: "old"}}
+			p.Writers = [][]ports.Writer{{{Path: "producer.new", Receiver: "shop", Key: "new"}}}
 		case "edited-after":
 			s.envelope.Edit, s.envelope.Passed = "edit", map[string]string{value: ""}
 		default:

@@ -1,6 +1,9 @@
 package flow
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
 
 // This file has how the work on a message begins with a record. For a delivery, see admission.
 
@@ -109,8 +112,15 @@ func (m *Message) resume(r *Record) {
 // locate finds the next step of a record in the workflow as it is now.
 func (m *Message) locate(r *Record, c *Content) (err error) {
 	p, failed := m.policy, m.origin.order != nil && m.origin.order.From == InStore
-	if m.at.route, m.at.next, err = p.Locate(Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed}); err != nil {
+	b := Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed}
+	if m.at.route, m.at.next, err = p.Locate(b); err != nil {
 		return err
+	}
+	if path := p.Rekeyed(c.Envelope.Writers, b); path != "" {
+		if m.origin.order == nil && !r.Released {
+			return errors.New(RekeyedReason(path))
+		}
+		m.expose(MaybeSent)
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	if failed && c.Envelope.Edit != "" && len(m.children.known) > 0 { // the edit may have moved other parts to their positions

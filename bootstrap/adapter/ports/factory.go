@@ -106,4 +106,8 @@ type Weaver interface {
 
 // Writer is a step that writes to a receiver. Two with the same Receiver write the same to one server. That server recognises a repeat only
 // if their Keys are equal too, and for a message of a version up to 0.3.0 their Paths.
-type Writer struct{ Path, Receiver, Key string }
+type Writer struct {
+	Path     string `json:"-"`
+	Receiver string `json:"to"`
+	Key      string `json:"key,omitempty"`
+}

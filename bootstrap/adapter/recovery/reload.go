@@ -23,9 +23,11 @@ type Forecast struct {
 // Reload decides about the messages of a workflow whose policy changes. after is nil if the workflow is removed.
 //
 // A message of a version up to 0.3.0 has no route, and continues after the service with the id that it has recorded. If that is another
-// service now, nothing could detect it later, so the reload is refused. So is one that would repeat a write under another key.
+// service now, nothing could detect it later, so the reload is refused. So is one that would repeat a write under another key, unless it
+// corrects a receiver: the messages may be waiting for that correction.
 func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forecast {
 	f := Forecast{Held: map[string][]string{}, Rekeyed: map[string][]string{}}
+	corrects := after != nil && hasOtherReceiver(before, after) && hasOtherReceiver(after, before)
 	for _, id := range slices.Sorted(maps.Keys(messages)) {
 		b, err := messages[id], errRemoved
 		if after != nil {
@@ -38,6 +40,9 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 				"services their old ids, as in id: %[1]s, and new services other ids, or finish the waiting and stored messages first", b.Step, id)
 		} else if path := rekeyed(before, after, b); path != "" && b.Failed {
 			f.Rekeyed[path] = append(f.Rekeyed[path], id)
+		} else if path != "" && corrects && b.Route != "" {
+			reason := flow.RekeyedReason(path)
+			f.Held[reason] = append(f.Held[reason], id)
 		} else if path != "" && f.Refusal == nil {
 			f.Refusal = fmt.Errorf("%s may have written message %s, and would write it again under another key; keep the step's label and "+
 				"place and the compatibility level until the waiting messages have finished, or move them to the store with inflight fail", path, id)
@@ -63,24 +68,18 @@ func hasMoved(before, after *flow.Policy, step string) bool {
 
 // rekeyed returns the path of a step that may have written a message and would repeat that under another key, or "".
 func rekeyed(before, after *flow.Policy, b flow.Bookmark) string {
-	has := func(all []ports.Writer, w ports.Writer) bool {
-		return slices.ContainsFunc(all, func(other ports.Writer) bool {
-			return other.Receiver == w.Receiver && other.Key == w.Key && (b.Route != "" || b.Failed || other.Path == w.Path)
-		})
+	if b.Writers != nil && after.Rekeyed(b.Writers, b) == "" { // the reload restores its keys
+		return ""
 	}
-	old, now := slices.Concat(before.Writers...), slices.Concat(after.Writers...)
-	_, next, err := before.Locate(b)
-	for i := next; err == nil && i < len(before.Writers); i++ {
-		for _, w := range before.Writers[i] {
-			if !has(now, w) && slices.ContainsFunc(now, func(heir ports.Writer) bool { return heir.Receiver == w.Receiver && !has(old, heir) }) {
-				return w.Path
-			}
-		}
-		if !b.Failed && i < len(before.Services) && !before.Services[i].Pure && before.Services[i].Checkpoint {
-			break // the message has not got further
-		}
-	}
-	return ""
+	return before.Rekeyed(slices.Concat(after.Writers...), b)
+}
+
+// hasOtherReceiver reports whether a writes to a receiver that b lacks.
+func hasOtherReceiver(a, b *flow.Policy) bool {
+	known := slices.Concat(b.Writers...)
+	return slices.ContainsFunc(slices.Concat(a.Writers...), func(w ports.Writer) bool {
+		return !slices.ContainsFunc(known, func(other ports.Writer) bool { return other.Receiver == w.Receiver })
+	})
 }
 
 // Lines describes the forecast for an operator.

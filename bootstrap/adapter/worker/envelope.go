@@ -16,7 +16,7 @@ import (
 // newEnvelope returns the envelope of a delivery, and its flow.Content.Exact. earlier is nil unless the message was returned before.
 func (t *task) newEnvelope(format ports.FormatVersion, earlier *returnedMessage) (e flow.Envelope, exact bool) {
 	w, term := t.loop.Workflow, t.loop.term
-	e.Route = w.Policy.Route.String()
+	e.Route, e.Writers = w.Policy.Route.String(), slices.Concat(w.Policy.Writers...)
 	if format < component.FormatKeys || isGenerated(t.id) {
 		return e, false
 	}

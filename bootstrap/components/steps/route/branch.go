@@ -16,10 +16,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// AsBranch adapts the producer of a leaf to its place among the branches.
-func AsBranch(producer ports.Producer, leaf *steptree.Step) ports.Producer {
+// AsBranch adapts the producer of a leaf to its place among the branches. unopened is called if the workflow starts without it.
+func AsBranch(producer ports.Producer, leaf *steptree.Step, unopened func(error)) ports.Producer {
 	if leaf.Definition != nil && HasFallback(leaf) {
-		producer = replaceable{producer, leaf.Path}
+		producer = replaceable{&reopening{Producer: producer, report: unopened}, leaf.Path}
 	}
 	if !HasOwnKeys(leaf) {
 		return producer
