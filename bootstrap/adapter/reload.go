@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -196,17 +197,7 @@ func (n *reloadPlan) channel(cfg *spec.ChannelConfig, old *channel, stay map[str
 // apply stops what the plan retires and starts what it has built. faults may contain nils.
 func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	a := n.adapter
-	stopped := map[string]bool{}
-	stuck := map[string]*unit{}
-	for _, u := range slices.Backward(n.retired) {
-		stopped[u.cfg.ID] = State(u.state.Load()) == StateStopped
-		if err := u.retire(ctx, a); err != nil {
-			faults = append(faults, fmt.Errorf("workflow %s: %w", u.cfg.ID, err))
-			if u.loop != nil {
-				stuck[u.cfg.ID] = u
-			}
-		}
-	}
+	stopped, stuck, faults := n.stopRetired(ctx)
 	for _, u := range n.built { // before they are visible: other nodes follow the state of a workflow with nodes: all
 		// A workflow that is added may have been stopped too: before the reload that is rolled back, or under a master whose file has it.
 		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMarks.stopped[u.cfg.ID]) {
@@ -246,6 +237,56 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 		}
 	}
 	return faults
+}
+
+// stopRetired stops the old units. It returns those that an operator had stopped before, and those that do not stop.
+func (n *reloadPlan) stopRetired(ctx context.Context) (stopped map[string]bool, stuck map[string]*unit, faults []error) {
+	a := n.adapter
+	stopped, stuck = map[string]bool{}, map[string]*unit{}
+	retire := func(ctx context.Context, u *unit) {
+		stopped[u.cfg.ID] = State(u.state.Load()) == StateStopped
+		if err := u.retire(ctx, a); err != nil {
+			faults = append(faults, fmt.Errorf("workflow %s: %w", u.cfg.ID, err))
+			if u.loop != nil {
+				stuck[u.cfg.ID] = u
+			}
+		}
+	}
+	// Nothing starts until all have stopped. So those that may take long stop first and together, while the others still take messages.
+	stalled, others := n.stopOrder()
+	for _, u := range stalled {
+		u.loop.StopReceiving()
+	}
+	together, cancel := context.WithTimeout(ctx, a.options.RestartDrain)
+	defer cancel()
+	for _, u := range stalled {
+		retire(together, u)
+	}
+	for _, u := range others {
+		retire(ctx, u)
+	}
+	return stopped, stuck, faults
+}
+
+// stalledAfter is the age of a message in work from which its workflow is expected to stop slowly.
+const stalledAfter = time.Second
+
+// stopOrder separates the retired units in which a message waits, for a retry or for a response, from the others.
+func (n *reloadPlan) stopOrder() (stalled, others []*unit) {
+	waits := map[string]bool{}
+	for _, f := range n.adapter.Flights() {
+		if f.Activity == ActivityWorking && (f.Reason != "" || !f.Received.IsZero() && time.Since(f.Received) >= stalledAfter) {
+			waits[f.Workflow] = true
+		}
+	}
+	for _, u := range slices.Backward(n.retired) {
+		if u.loop != nil && waits[u.cfg.ID] {
+			stalled = append(stalled, u)
+		} else {
+			others = append(others, u)
+		}
+	}
+	return stalled, others
 }
 
 // finish completes a change that is not rolled back. A workflow that did not start is restarted.

@@ -422,3 +422,32 @@ func TestReloadOfARenamedService(t *testing.T) {
 		})
 	}
 }
+
+// All three workflows change while two of them wait for a server.
+func TestReloadDuringAnOutage(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		one, two, three := w.sources()
+		stile := newTurnstile()
+		w.factory.services = map[string]serviceFunc{"s1": stile.pass, "s2": stile.pass}
+		a := w.start(t, twoChannels)
+		one.put("1")
+		two.put("2")
+		time.Sleep(2 * time.Second)
+		began := time.Now()
+		time.AfterFunc(10*time.Second, func() { three.put("3") })
+		w.factory.changeOver = func() {
+			if took := time.Since(began); took > 35*time.Second || !w.has("produce b/three/producer 3 as 3") {
+				t.Errorf("want one timeout for both, during which the third works; after %s: %q", took, w.calls())
+			}
+			close(stile.open)
+		}
+		if _, faults, err := w.reload(t, a, strings.ReplaceAll(twoChannels, "consumer:", "pool: 2, consumer:")); err != nil || faults != nil {
+			t.Error(faults, err)
+		}
+		synctest.Wait()
+		if !w.done["2"] || states(a) != "one started, two started, three started" {
+			t.Error(states(a), w.calls())
+		}
+		stop(t, a)
+	})
+}
