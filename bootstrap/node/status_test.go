@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -51,16 +52,43 @@ func TestStatusWhileOnePluginHangs(t *testing.T) {
 	})
 }
 
-// A standby says what it lacked when it read its adapter file, and no more than that: the folder may be there by now.
-func TestStatusOfWhatWasMissing(t *testing.T) {
+// idleRunner returns a node that is up, without an adapter or plugins.
+func idleRunner() *runner {
 	r := &runner{setup: &setup{cfg: &config.Config{}}, plugins: &plugins{}, weaver: &profiler.Weaver{}, log: slog.New(slog.DiscardHandler)}
-	r.node.Store(host.New(host.Options{Log: r.log, Clock: func() time.Duration { return 0 }}))
+	r.node.Store(host.New(host.Options{Mirror: true, Log: r.log, Clock: func() time.Duration { return 0 }}))
 	r.assembly = &assembly{setup: r.setup}
 	r.engine = &engine{setup: r.setup}
 	r.commands, r.shared = control.New("a", r.setup.cfg, r, r.engine, r.log), newSharedWork(r)
 	r.startup.end()
+	return r
+}
+
+// A standby says what it lacked when it read its adapter file, and no more than that: the folder may be there by now.
+func TestStatusOfWhatWasMissing(t *testing.T) {
+	r := idleRunner()
 	r.engine.missing.Store(&[]string{"adapter.yaml:8: no folder"})
 	if w := r.statusWithoutHealth(t.Context()).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {
 		t.Errorf("%q", w)
+	}
+}
+
+type damagedMirror struct{ contract.CacheSync }
+
+func (damagedMirror) Status(context.Context) (contract.MirrorStatus, error) {
+	return contract.MirrorStatus{Damaged: true}, nil
+}
+
+func TestDamagedMirrorDegradesHealth(t *testing.T) {
+	r := idleRunner()
+	reasons := func(mirror contract.CacheSync) []health.Reason {
+		r.Host().MirrorUp(mirror)
+		(&monitored{runner: r}).Status(t.Context())
+		return r.problems.Reasons()
+	}
+	if got := reasons(damagedMirror{}); len(got) != 1 || got[0].Code != "mirror-damaged" || got[0].Level != health.Degraded {
+		t.Errorf("with a damaged mirror: %+v", got)
+	}
+	if got := reasons(soundMirror{}); len(got) > 0 {
+		t.Errorf("after its replacement: %+v", got)
 	}
 }
