@@ -88,6 +88,8 @@ func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case s.Type == typeHTTP:
+		return native.Once{Service: outer}, nil
 	case len(inside) == 0:
 		return outer, nil
 	}

@@ -2,10 +2,11 @@ package components_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
-	"path"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
@@ -38,9 +39,37 @@ func TestRetryKeysAfterASecondFailure(t *testing.T) {
 		books.status.Store(0)
 		w.editAndRetry(t, id, first, adapter.RetryFailedAgain)
 		w.editAndRetry(t, id, "good", adapter.RetryDone)
-		key := func(r *keyedReceiver, body string) string { return path.Dir(r.keysOf(body)[0]) } // without the hash of the request
+		key := func(r *keyedReceiver, body string) string { return r.keysOf(body)[0] }
 		if key(books, "good") != key(books, first) || key(ships, "good") == key(ships, first) {
 			t.Errorf("the edit must change only the key of the second step: %v, %v", books.keys, ships.keys)
+		}
+	}
+}
+
+// Two lines pass a request whose body varies, and the message fails at the next step.
+func TestRetryKeysOfARequestThatVaries(t *testing.T) {
+	const stamp, twice = "{mapping: 'root = uuid_v4()'}", "{mapping: 'root = [1, 2]'}, {unarchive: {format: json_array}}"
+	for steps, want := range map[string]int{
+		stamp + ", %s":               2,
+		"{try: [" + stamp + ", %s]}": 2,
+		"{branch: {request_map: 'root = uuid_v4()', processors: [%s]}}":                                2,
+		"{switch: [{check: 'false', processors: [" + twice + "]}, {processors: [" + stamp + ", %s]}]}": 2,
+		"{try: [" + twice + ", %s]}": 4,
+		"{while: {check: 'content().length() < 3', processors: [{mapping: 'root = content().string() + \"x\"'}, %s]}}": 4,
+		`{mapping: 'root = if content() == "a" { deleted() }'}, %s`:                                                    1,
+	} {
+		books, ships := newKeyedReceiver(t, 0), newKeyedReceiver(t, http.StatusGatewayTimeout)
+		w := run(t, workflow("retry: {max: 0}", fromFolder, "producer: {drop: {}}", "services: [{unarchive: {format: lines}}, "+
+			fmt.Sprintf(steps, books.service())+`, {mapping: 'root = "bad"'}, `+ships.service()+"]"))
+		w.drop(t, "order", "a\nb")
+		id := w.awaitStored(t).MessageID
+		ships.status.Store(0)
+		w.editAndRetry(t, id, "", adapter.RetryDone)
+		books.mu.Lock()
+		keys := slices.Concat(slices.Collect(maps.Values(books.keys))...)
+		books.mu.Unlock()
+		if slices.Sort(keys); len(keys) != 2*want || len(slices.Compact(slices.Clone(keys))) != want {
+			t.Errorf("%s: want %d keys, each twice: %q", steps, want, keys)
 		}
 	}
 }

@@ -39,6 +39,8 @@ type Guard struct {
 	afterInput bool
 	// key is the value of native.KeyField, or "".
 	key string
+	// once is set by native.OnceField.
+	once bool
 }
 
 // Processor is what a Guard runs.

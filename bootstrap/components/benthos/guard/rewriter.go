@@ -137,7 +137,8 @@ func (r *Rewriter) list(list *yaml.Node, at position, unchecked bool) *yaml.Node
 		out.Content[i] = r.rewrite("", node, at)
 		g := ForProcessor(node, r.files)
 		if key := document.Value(node, native.KeyField); key != nil {
-			g.key, out.Content[i] = key.Value, document.Omit(out.Content[i], native.KeyField)
+			g.key, out.Content[i] = key.Value, document.Omit(out.Content[i], native.KeyField, native.OnceField)
+			g.once = document.Value(node, native.OnceField) != nil
 		}
 		g.afterInput, g.beforeOutput, g.checksInput = at.afterInput, at.beforeOutput, unchecked && i == 0
 		kind, _ := typeOf(node)
@@ -184,6 +185,9 @@ func (p *processor) ProcessBatch(ctx context.Context, batch service.MessageBatch
 	if attempt := ports.CallOf(ctx).Attempt; p.guard.key != "" && !attempt.Scope.IsZero() {
 		attempt.Scope = attempt.Scope.Within(p.guard.key)
 		ctx = attempt.In(ctx)
+	}
+	if p.guard.once {
+		ctx = native.WithOnce(ctx)
 	}
 	return p.guard.Run(ctx, p.guarded, batch)
 }

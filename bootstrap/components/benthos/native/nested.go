@@ -30,6 +30,41 @@ import (
 // KeyField has the steptree.Identity.Key of a nested processor, beside its type. guard.Rewriter moves it to the guard.
 const KeyField = "understudy_key"
 
+// OnceField stands beside KeyField if the processor gets each part of the step at most once, and undivided.
+const OnceField = "understudy_once"
+
+type onceKey struct{}
+
+// WithOnce returns the context for such a processor. The key of a part then identifies its write.
+func WithOnce(ctx context.Context) context.Context { return context.WithValue(ctx, onceKey{}, true) }
+
+// IsOnce reports whether a context is from WithOnce.
+func IsOnce(ctx context.Context) bool { return ctx.Value(onceKey{}) != nil }
+
+// Once is a processor that is a step by itself, and so gets each part once.
+type Once struct{ ports.Service }
+
+// Process implements ports.Service.
+func (o Once) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
+	return o.Service.Process(WithOnce(ctx), batch)
+}
+
+// getsPartsOnce reports whether no processor around or before s can repeat or split a part. Keys depend on it, so the lists must not change.
+func getsPartsOnce(s *steptree.Step) bool {
+	for ; s.Parent != nil; s = s.Parent {
+		if s.Kind != profiler.KindService || !slices.Contains([]string{"branch", "switch", "try", "catch", "for_each", "processors"}, s.Parent.Type) {
+			return false
+		}
+		for _, before := range s.Parent.Services[:slices.Index(s.Parent.Services, s)] {
+			alternative := before.Case != nil && before.Case != s.Case && !before.Case.Continues
+			if !alternative && !slices.Contains([]string{"mapping", "mutation", "bloblang", "log", "branch"}, before.Type) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // WithPlaceholders returns a copy of node, the configuration of a step, with a placeholder for each registered service. An http service
 // stays in Benthos, because it may stand in a loop, and gets its key from its guard.
 func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
@@ -40,6 +75,9 @@ func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
 	for s := range step.All {
 		if s != step && s.Type == "http" {
 			contents[s.Node] = append(slices.Clip(s.Node.Content), &yaml.Node{Value: KeyField}, &yaml.Node{Value: s.Key})
+			if getsPartsOnce(s) {
+				contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: OnceField}, &yaml.Node{Value: "true"})
+			}
 		}
 	}
 	return replace(node, contents)

@@ -11,6 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
@@ -80,8 +81,14 @@ type processor struct{ *bridge.Service }
 // ProcessBatch implements service.BatchProcessor.
 func (p processor) ProcessBatch(ctx context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
 	indexes := make([]int, len(messages))
-	for i, m := range messages {
-		indexes[i] = message.IndexOf(m)
+	// The only part of a step may still have its index from an earlier step. Keys before component.FormatKeys contain that.
+	if attempt := ports.CallOf(ctx).Attempt; attempt.Scope.IsZero() || len(attempt.Names) > 1 {
+		for i, m := range messages {
+			indexes[i] = message.IndexOf(m)
+		}
+	}
+	if native.IsOnce(ctx) {
+		ctx = httpclient.WithUniqueKeys(ctx)
 	}
 	made, err := p.Run(ctx, messages, indexes, len(messages), native.External)
 	if err != nil || len(made) == 0 {

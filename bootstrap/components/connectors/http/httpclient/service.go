@@ -75,7 +75,15 @@ func (c *Client) ask(ctx context.Context, parts []*component.Message) []*compone
 	return parts
 }
 
-// requestKey names a request by the key of its part, and by what it sends: a step may make several requests for a part, in a loop.
+type uniqueKeys struct{}
+
+// WithUniqueKeys returns the context for a Service that gets the key of a part only once in an attempt: not in a loop, or after a split.
+func WithUniqueKeys(ctx context.Context) context.Context {
+	return context.WithValue(ctx, uniqueKeys{}, true)
+}
+
+// requestKey names a request by the keys of its parts, its verb and its path. The body may differ between attempts, so it counts only if
+// nothing else distinguishes the requests for one part.
 func (c *Client) requestKey(ctx context.Context, parts []*component.Message) string {
 	first := parts[0]
 	if first.Key == "" {
@@ -90,7 +98,11 @@ func (c *Client) requestKey(ctx context.Context, parts []*component.Message) str
 	}
 	_, _ = sum.Write([]byte(verb + " " + address + "\n")) // never fails
 	for _, part := range parts {
-		_, _ = sum.Write(part.Content)
+		if keyed && ctx.Value(uniqueKeys{}) != nil {
+			_, _ = sum.Write([]byte(part.Key))
+		} else {
+			_, _ = sum.Write(part.Content)
+		}
 	}
 	if keyed {
 		return first.Key + "/" + hex.EncodeToString(sum.Sum(nil))
