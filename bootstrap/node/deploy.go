@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -45,6 +46,10 @@ func (t *deployTarget) Stage(request *controlv1.DeployRequest) (*release.Loaded,
 	}
 	if err != nil {
 		return nil, err
+	}
+	if state := t.releases.state.Load(); state.MayRevert(own) && !request.Force {
+		return nil, fmt.Errorf("this node's files have never matched the deployed release, so they may revert its changes; deploy from the node "+
+			"that has its files, or update them from %s, check the diff with --dry-run --force, and add --force", t.releases.store.Path(state.Current.Digest))
 	}
 	return own, t.releases.store.Put(own.Release)
 }

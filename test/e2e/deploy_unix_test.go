@@ -85,6 +85,8 @@ func TestDeploy(t *testing.T) {
 	stamps("first")
 	expectCommand(t, author, true, "changed: orders", "deploy")
 	expectCommand(t, master, true, "nothing was changed", "reload") // its own files are older
+	expectCommand(t, master, false, "may revert its changes", "deploy")
+	expectCommand(t, master, true, `-root = "second"`, "deploy", "--dry-run", "--force")
 	expectCommand(t, master, true, "on node "+author.ID, "status")
 	stamps("second")
 

@@ -109,7 +109,7 @@ func TestDeploymentsUnderFaults(t *testing.T) {
 	// A deployment that a kill has interrupted is repeated.
 	deploy := func(node *cluster.Node) {
 		eventually(t, "the deployment succeeds", func() error {
-			_, err := node.Command(within(t), "deploy")
+			_, err := node.Command(within(t), "deploy", "--force")
 			return err
 		})
 	}
@@ -139,7 +139,7 @@ func TestDeploymentsUnderFaults(t *testing.T) {
 		install(author, next, n+1)
 		if (n+n/4)%2 == 1 {
 			var deploying sync.WaitGroup
-			deploying.Go(func() { _, _ = author.Command(within(t), "deploy") }) // any result is possible
+			deploying.Go(func() { _, _ = author.Command(within(t), "deploy", "--force") }) // any result is possible
 			time.Sleep(time.Duration(random.IntN(600)) * time.Millisecond)
 			master.Kill()
 			successor(t, c, master)

@@ -155,6 +155,29 @@ func TestEarlierReleases(t *testing.T) {
 	}
 }
 
+func TestFilesThatMayRevertADeployment(t *testing.T) {
+	first, second, edited := site(t, "mapping: root = 1", nil), site(t, "mapping: root = 2", nil), site(t, "mapping: root = 3", nil)
+	start, deployed := State{}.With(rollout.Record{Digest: first.Digest()}, first, time.Time{}), rollout.Record{Digest: second.Digest(), Deployed: true}
+	author, other := start.With(deployed, second, time.Time{}), start.With(deployed, first, time.Time{})
+	for name, test := range map[string]struct {
+		state State
+		files *Loaded
+		want  bool
+	}{
+		"the first deployment":       {start, second, false},
+		"the author edits again":     {author, edited, false},
+		"old files":                  {other, first, true},
+		"old files with an edit":     {other, edited, true},
+		"copied files":               {other, second, false},
+		"the author after an undo":   {author.With(deployed.Undo(first.Digest()), second, time.Time{}), edited, false},
+		"another node after an undo": {other.With(deployed.Undo(first.Digest()), first, time.Time{}), edited, false},
+	} {
+		if got := test.state.MayRevert(test.files); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
 func TestRollbackOfVersion030StaysInEffect(t *testing.T) {
 	old := site(t, "mapping: root = 1", nil)
 	rejected := site(t, "mapping: root = 2", map[string]string{

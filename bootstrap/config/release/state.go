@@ -32,6 +32,8 @@ type State struct {
 	Earlier []string `json:"earlier,omitempty"`
 	// InsteadOf is the fingerprint of the node's own files while it runs another release. They are not used until they change.
 	InsteadOf string `json:"instead_of,omitempty"`
+	// Matched are the digests, among Current and Earlier, that the node's own files have had. Later edits are taken to build on them.
+	Matched []string `json:"matched,omitempty"`
 	// Amended is set if the last change was to variables or files outside the release, which a return to an earlier one would not undo.
 	Amended bool `json:"amended,omitempty"`
 
@@ -45,6 +47,11 @@ const anyFiles = "any"
 // Overrides reports whether the current release takes the place of the node's own files.
 func (s State) Overrides(own *Loaded) bool {
 	return s.InsteadOf == own.Fingerprint() || s.InsteadOf == anyFiles
+}
+
+// MayRevert reports whether the node's own files may lack changes of the current deployment.
+func (s State) MayRevert(own *Loaded) bool {
+	return s.Current.Deployed && own.Config.Digest != s.Current.Digest && !slices.Contains(s.Matched, s.Current.Digest)
 }
 
 // With returns the state after an activation. own are the node's files at that time.
@@ -61,6 +68,10 @@ func (s State) With(r rollout.Record, own *Loaded, now time.Time) State {
 		case s.Current.Digest != "":
 			s.Earlier = slices.Concat([]string{s.Current.Digest}, s.Earlier[:min(len(s.Earlier), Kept-2)])
 		}
+	}
+	s.Matched = slices.DeleteFunc(slices.Clone(s.Matched), func(digest string) bool { return digest != r.Digest && !slices.Contains(s.Earlier, digest) })
+	if own != nil && own.Config.Digest == r.Digest && !slices.Contains(s.Matched, r.Digest) {
+		s.Matched = append(s.Matched, r.Digest)
 	}
 	// A deployed adapter.xml also outlasts an upgrade that translates it differently, as it does on the other nodes.
 	if s.Current, s.InsteadOf = r, ""; r.Deployed || own == nil || own.Config.Digest != r.Digest {
@@ -132,7 +143,7 @@ func (s Store) MarkRestored() error {
 	if err != nil || state.Current.Digest == "" {
 		return err
 	}
-	state.InsteadOf = anyFiles
+	state.InsteadOf, state.Matched = anyFiles, nil
 	return s.Save(&state)
 }
 
