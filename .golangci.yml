@@ -222,6 +222,12 @@ linters:
       # Tests and the contract's test suite make such errors, and the others are for one system. ENOSPC of inotify is not about a disk.
       - linters: [forbidigo]
         path: (_test|_linux|_unix)\.go$|internal/oserr/|plugins/contract/contracttest/|bootstrap/components/files/fs/watch\.go$
+      # The context of a Benthos message only carries values.
+      - linters: [contextcheck]
+        text: ->withValue`
+      # A function literal has the results that its user requires.
+      - linters: [unparam]
+        text: \$\d+ - result
 
 formatters:
   enable:

@@ -81,7 +81,8 @@ func newRestoreCommand(dataDir func() (string, error)) *cobra.Command {
 			}
 			defer file.Close()
 			var m backup.Manifest
-			done, dir := "restored", ""
+			var dir string
+			done := "restored"
 			if dryRun {
 				done = "verified"
 				m, err = backup.Verify(file)

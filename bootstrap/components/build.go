@@ -195,9 +195,9 @@ func (f *Factory) Build(ctx context.Context, specs iter.Seq[ports.Spec]) (faults
 		case profiler.KindConsumer:
 			made, err = f.Consumer(spec)
 		case profiler.KindService:
-			made, err = f.Service(spec) //nolint:contextcheck // what it starts ends with the close
+			made, err = f.Service(spec)
 		default:
-			made, err = f.Producer(spec) //nolint:contextcheck // as above
+			made, err = f.Producer(spec)
 		}
 		if err == nil {
 			err = errors.Join(made.Close(ctx), f.builder.rehearse(ctx, f.Steps(spec)))

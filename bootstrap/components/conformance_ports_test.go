@@ -49,7 +49,7 @@ func (s *publicStep) Open(ctx context.Context) (err error) {
 	if s.factory, err = components.New(components.Options{File: "adapter.yaml", Dir: s.env.Dir, Logger: s.env.Logger}); err != nil {
 		return err
 	}
-	s.service, err = s.factory.Service(specOf(profiler.KindService, tryParse(s.text))) //nolint:contextcheck // building takes no context
+	s.service, err = s.factory.Service(specOf(profiler.KindService, tryParse(s.text)))
 	s.mu.Lock()
 	s.pure = s.service.Pure()
 	s.mu.Unlock()

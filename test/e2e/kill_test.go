@@ -14,7 +14,6 @@ import (
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
-// kills is how often TestKillMaster kills.
 var kills = flag.Int("kills", 6, "how often TestKillMaster kills the master; TestJetStream does so half as often")
 
 // TestKillMaster kills the master repeatedly, each time at a random moment while files flow, and starts it again

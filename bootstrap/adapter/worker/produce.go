@@ -132,7 +132,7 @@ func (p produceCall) produceOnce(ctx context.Context) (err error) {
 		return err
 	}
 	late := fmt.Errorf("not produced within %s, which is retry.timeout", limit)
-	if why := p.producer.Producer.Unconnected(); why != nil {
+	if why := p.producer.Unconnected(); why != nil {
 		late = fmt.Errorf("%w: no connection: %w", late, why)
 	}
 	parts, named := errors.AsType[*component.PartErrors](err)

@@ -76,7 +76,7 @@ func (t *task) Progress() inflight.Progress {
 	if retry := t.progress.retry.Load(); retry != nil {
 		p.Reason = retry.String()
 	} else if p.At == w.Producer.ID {
-		if err := w.Producer.Producer.Unconnected(); err != nil {
+		if err := w.Producer.Unconnected(); err != nil {
 			p.Reason = fmt.Sprintf("there is no connection: %v; it is made as soon as that works", err)
 		}
 	}

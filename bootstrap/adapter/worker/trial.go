@@ -66,7 +66,7 @@ func (w *worker) beginTrial(id, step string, producer *Producer) (end func()) {
 	l, trials := w.loop, &w.loop.term.trials
 	// Without a connection the message cannot crash the node, and other suspects can have their trial. It may not need the missing one.
 	if producer != nil && w.acquireSlot(w.ctx, true) {
-		w.poll(func() bool { return producer.Producer.Unconnected() == nil })
+		w.poll(func() bool { return producer.Unconnected() == nil })
 	}
 	leave := func() {}
 	select {

@@ -257,7 +257,8 @@ func (s *downloads) check(ctx context.Context, name string, d *download) error {
 	case err == nil, d.size < d.file.Size && !changed:
 		err = fmt.Errorf("the server reports a size of %d bytes, but has sent %d", d.file.Size, d.size)
 	// If this node has lost its role, the next master may have removed the file. In a mailbox, a changed file is the next of its name.
-	case missing && component.HostFrom(s.life).Leads() == nil, s.mailbox.Load() && (missing || changed && !IsClaimed(name) && d.size == d.file.Size):
+	case missing && component.HostFrom(s.life).Leads() == nil, //nolint:contextcheck // the host of Open
+		s.mailbox.Load() && (missing || changed && !IsClaimed(name) && d.size == d.file.Size):
 		s.rescue(name, d)
 		return nil
 	case !missing && !changed:

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// Folder, in the data folder, has stateFile, and a folder for each release that is named by its digest.
+	// Folder is in the data folder. It has stateFile, and a folder for each release that is named by its digest.
 	Folder       = "releases"
 	stateFile    = "state.json"
 	manifestFile = "release.json"

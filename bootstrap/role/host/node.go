@@ -280,7 +280,8 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		n.running.Go(func() { n.positions.run(background) })
 	}
 	if n.opt.Part == Witness {
-		return n.witness(ctx)
+		n.witness(ctx)
+		return nil
 	}
 	if n.opt.Workload.Build == nil {
 		n.setPhase(PhaseWorker, "")
@@ -300,11 +301,10 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 }
 
 // witness takes part in the election until ctx ends.
-func (n *Node) witness(ctx context.Context) error {
+func (n *Node) witness(ctx context.Context) {
 	n.election.doNotStand("it is a witness: it votes, and never leads")
 	n.setPhase(PhaseWitness, "")
 	<-ctx.Done()
-	return nil
 }
 
 // working reports whether the workload runs, and returns a channel that is closed when the phase changes.

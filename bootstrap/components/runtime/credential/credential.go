@@ -16,8 +16,11 @@ import (
 // a checksum is that of a credential which was removed when the message was stored.
 const MetaKey = "http_server_credentials"
 
-// ForwardOption is the option with which a step gets credentials that it does not name. AllNames then stands for their names.
-const ForwardOption, AllNames = "forward_credentials", "ALL"
+// ForwardOption is the option with which a step gets credentials that it does not name.
+const ForwardOption = "forward_credentials"
+
+// AllNames stands for the names of the credentials of a step with ForwardOption.
+const AllNames = "ALL"
 
 // credentialEndings end the names of headers and parameters that carry a credential, in lower case and without - and _.
 var credentialEndings = []string{

@@ -81,7 +81,7 @@ type replaceable struct {
 }
 
 // Produce implements ports.Producer.
-func (r replaceable) Produce(ctx context.Context, batch ports.Batch) error {
+func (r replaceable) Produce(ctx context.Context, batch ports.Batch) error { //nolint:contextcheck // Stopping is a context of the call
 	limit, stopping := connectionWait, ports.CallOf(ctx).Stopping
 	if r.Unconnected() != nil {
 		limit = 0
