@@ -59,8 +59,13 @@ func eachFile(from io.Reader, use func(*tar.Header, io.Reader) error) error {
 	}
 }
 
-// missedTerms exceeds the number of terms that the lost cluster can have had after the backup, including a recovery of its voters.
-const missedTerms = 1 << 21
+// The lost cluster, or an earlier restore of the same backup, may have raised the term since the backup.
+const (
+	// missedTerms exceeds the jump of a recovery of the voters.
+	missedTerms = 1 << 21
+	// termsPerSecond bounds the growth over time. With etcd, Kubernetes or NATS, term numbers follow the revisions of those servers.
+	termsPerSecond = 10_000
+)
 
 // Unpack verifies a backup, and writes it into an empty data folder whose lock the caller has. The messages that arrive up to markFor after
 // the start of the new cluster count as possible duplicates.
@@ -80,9 +85,8 @@ func Unpack(from io.ReadSeeker, dataDir string, markFor time.Duration) (Manifest
 	if err != nil {
 		return m, fmt.Errorf("%w; empty %s and try again", err, dataDir)
 	}
-	// The age puts a second restore of the same backup above the terms of the first.
 	age := uint64(max(time.Since(m.Created)/time.Second, 0))
-	return m, state{Backup: m, Term: m.Term + missedTerms + age, MarkFor: markFor}.save(dataDir)
+	return m, state{Backup: m, Term: m.Term + missedTerms + age*termsPerSecond, MarkFor: markFor}.save(dataDir)
 }
 
 func unpackFile(dataDir string, header *tar.Header, from io.Reader) error {
