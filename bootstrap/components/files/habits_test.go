@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -135,8 +136,12 @@ func relay(t *testing.T, random *rand.Rand) {
 		g.put(fmt.Sprint("in/", i), fmt.Sprintf("a%d\nb%[1]d\n", i))
 		want[fmt.Sprint("a", i)], want[fmt.Sprint("b", i)] = 1, 1
 	}
+	var mu sync.Mutex // downloads run in the background
+	faults := rand.New(rand.NewPCG(random.Uint64(), 3))
 	g.inject = func(op, name string) fault {
-		return map[bool]fault{true: refused}[op != "read" && strings.HasPrefix(name, "in") && random.IntN(15) == 0]
+		mu.Lock()
+		defer mu.Unlock()
+		return map[bool]fault{true: refused}[op != "read" && strings.HasPrefix(name, "in") && faults.IntN(15) == 0]
 	}
 	stateDir, done := t.TempDir(), map[string]bool{}
 	for term, messages := range []int{2, 3, 1000} {

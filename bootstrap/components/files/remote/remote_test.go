@@ -94,7 +94,9 @@ func TestPoolReplacesDeadSessions(t *testing.T) {
 		sessions[0].dead, sessions[1].dead = true, true // a firewall has forgotten them
 		time.Sleep(2 * pingAfter)
 		begun := time.Now()
-		if err := pool.Do(t.Context(), (*fakeSession).Ping); err != nil || time.Since(begun) != time.Minute || !sessions[0].closed || !sessions[1].closed {
+		err := pool.Do(t.Context(), (*fakeSession).Ping)
+		synctest.Wait() // a timer closes the idle session
+		if err != nil || time.Since(begun) != time.Minute || !sessions[0].closed || !sessions[1].closed {
 			t.Errorf("want success after one timeout, with both dead sessions closed; got %v after %v", err, time.Since(begun))
 		}
 		if err := pool.Do(t.Context(), func(*fakeSession) error { panic("index out of range") }); err == nil || !sessions[2].closed {

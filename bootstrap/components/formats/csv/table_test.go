@@ -218,7 +218,8 @@ func allocated(f func()) int {
 }
 
 func TestLargeFileNeedsLittleMemory(t *testing.T) {
-	content := "id,name,city,price,date\n" + strings.Repeat("100000,Customer 100000,London,12.50,2024-03-04\n", 40_000)
+	// Under the race detector, regular expressions allocate some megabytes for the first rows, whatever the size of the file.
+	content := "id,name,city,price,date\n" + strings.Repeat("100000,Customer 100000,London,12.50,2024-03-04\n", 160_000)
 	size := allocated(func() { must(runService(t.Context(), "numbers: [price]", content, io.Discard)) })
 	if size > 5*len(content) { // one is the copy in the message, two are the result
 		t.Errorf("%d bytes allocated for a file of %d", size, len(content))
