@@ -155,7 +155,7 @@ func serviceCases() []serviceCase {
 		{step: `charset: {from: utf-8, to: windows-1252}`, sample: "ü#", result: "\xfc#", bad: "注"},
 		{step: `csv: {}`, sample: "a\n#\nx#\n", result: `[{"a":"#"},{"a":"x#"}]`, bad: "a\n\"1"},
 		{step: `xml: {operator: to_json}`, sample: "<o>#</o>", result: `{"o":"#"}`, bad: "<o>"},
-		{step: `xml: {operator: split, path: /r/o}`, sample: "<r><o>#</o><o>#!</o></r>", result: declaration + "<o>#</o>|" + declaration + "<o>#!</o>", bad: "<r/>"},
+		{step: `xml: {operator: split, path: /r/o}`, sample: "<r><o>#</o><o>#!</o></r>", result: declaration + "<o>#</o>|" + declaration + "<o>#!</o>", bad: "<r><p>1</p></r>"},
 		{step: `xsd: {schema: order.xsd}`, sample: "<o>#</o>", result: "<o>#</o>", bad: "<p/>", program: "xmllint"},
 		{step: `xslt: {stylesheet: order.xsl, parameters: {size: s}}`, sample: "<o><q>#</q></o>", result: "#/s", bad: "<o>", program: "xsltproc"},
 		{step: `command: {name: grep, args_mapping: '["order"]'}`, sample: "order #\n", result: "order #\n", bad: "other\n", program: "grep"},
