@@ -26,7 +26,7 @@ KUBERNETES_VERSION         := 1.34.3
 # Binaries carry their version and nothing of the machine that built them. Tests are compiled in the same way: what one of them has compiled
 # serves all, and a fresh clone compiles everything once.
 export CGO_ENABLED ?= 0
-export GOFLAGS     := $(GOFLAGS) -trimpath -buildvcs=false -gcflags=all=-dwarf=false
+export GOFLAGS     := -trimpath -buildvcs=false -gcflags=all=-dwarf=false $(GOFLAGS)
 # With GOGC=400 the compiler and the linker take more memory and less time.
 BUILD_ENV := CGO_ENABLED=0 GOGC=400
 GO_BUILD  := $(BUILD_ENV) go build -ldflags '-s -w -X main.version=$(VERSION)'
