@@ -379,7 +379,7 @@ func TestReloadKeepsTheKeyOfAWaitingMessage(t *testing.T) {
 
 // The correction gives both URLs one path, which changes the key of the first branch. A label on the second restores it.
 func TestCorrectedURLThatChangesAnotherKey(t *testing.T) {
-	for label, wantKeys := range map[string]int{"": 2, "label: second, ": 1} {
+	for label, wantKeys := range map[string]int{"": 2, "label: second,": 1} {
 		first, second := newKeyedReceiver(t, 0), newKeyedReceiver(t, http.StatusGatewayTimeout)
 		file := func(label, path string) string {
 			return workflow(fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%shttp: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))

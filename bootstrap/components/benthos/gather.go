@@ -149,8 +149,8 @@ func (g *Gatherer) Produce(ctx context.Context, batch ports.Batch) error {
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
 	workflow := ports.CallOf(ctx).Gathering
-	own := &gathered{ctx: ctx, parts: message.Placed(messages), result: make(chan error, 1)} //nolint:contextcheck // parts have contexts of their own
-	if g.add(own) {                                                                          //nolint:contextcheck // the trigger does nothing that could be cancelled
+	own := &gathered{ctx: ctx, parts: message.Placed(messages), result: make(chan error, 1)}
+	if g.add(own) { //nolint:contextcheck // the trigger does nothing that could be cancelled
 		g.flush() //nolint:contextcheck // it is for all that wait. The next message waits, too, and so the order stays
 	}
 	workflow.Taken()
@@ -284,7 +284,7 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	for try := 0; ; try++ {
 		err := g.Producer.Produce(ctx, rest)
 		if parts, named := errors.AsType[*component.PartErrors](err); named {
-			messages, before := message.Placed(rest.Messages()), indexes //nolint:contextcheck // parts have contexts of their own
+			messages, before := message.Placed(rest.Messages()), indexes
 			var again service.MessageBatch
 			indexes, err = nil, nil
 			for i, part := range messages {

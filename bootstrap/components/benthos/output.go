@@ -196,7 +196,7 @@ func withRefusals(err error, receipts message.Receipts) error {
 func (p *Producer) begin(ctx context.Context, output *stream, batch ports.Batch) (w pendingWrite, err error) {
 	var messages service.MessageBatch
 	if p.traits.receipts != message.NoReceipts {
-		messages, w.receipts, err = message.LendWithReceipts(p, batch, p.traits.writes, p.traits.receipts) //nolint:contextcheck // parts have contexts of their own
+		messages, w.receipts, err = message.LendWithReceipts(p, batch, p.traits.writes, p.traits.receipts)
 	} else {
 		messages, err = message.Lend(batch, p.traits.writes)
 	}
@@ -207,10 +207,10 @@ func (p *Producer) begin(ctx context.Context, output *stream, batch ports.Batch)
 		messages = message.Awaited(ctx, messages)
 	}
 	if p.traits.repacks {
-		messages = message.Repacked(messages) //nolint:contextcheck // parts have contexts of their own
+		messages = message.Repacked(messages)
 	}
 	// A switch, a split or a batching regroups the parts. Record each part's position, so that its idempotency key does not change.
-	messages = message.Placed(messages) //nolint:contextcheck // as above
+	messages = message.Placed(messages)
 	if len(messages) > 1 {
 		w.index = messages.Index()
 	}

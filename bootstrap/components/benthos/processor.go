@@ -58,7 +58,7 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
-	message.Trace(results, given, s.reach.classify) //nolint:contextcheck // parts have contexts of their own
+	message.Trace(results, given, s.reach.classify)
 	if len(results) == 1 && len(results[0]) > 0 {
 		return own.Become(results[0]), nil
 	}
@@ -74,10 +74,10 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.MessageBatch, error) {
 	if s.maps {
 		return batch.Map(s.writes, func(messages service.MessageBatch) ([]service.MessageBatch, error) {
-			return s.guard.Run(ctx, s.processor, message.Numbered(messages)) //nolint:contextcheck // as above
+			return s.guard.Run(ctx, s.processor, message.Numbered(messages))
 		})
 	}
-	messages := message.Numbered(batch.MessagesFor(s.writes)) //nolint:contextcheck // as above
+	messages := message.Numbered(batch.MessagesFor(s.writes))
 	if !s.ignoresCancel {
 		return s.guard.Run(ctx, s.processor, messages)
 	}

@@ -19,7 +19,7 @@ func TestWithBinary(t *testing.T) {
 	}
 	binary := filepath.Join(t.TempDir(), "bootstrap")
 	must(t, cluster.BuildCommand(t.Context(), binary, "bootstrap"))
-	start := func(t testing.TB, text string) (worker, error) { //nolint:unparam // a fault of the file ends the node, which shows later
+	start := func(t testing.TB, text string) (worker, error) {
 		return startNode(t, binary, text), nil
 	}
 	for _, name := range []string{

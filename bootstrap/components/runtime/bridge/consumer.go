@@ -67,13 +67,13 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	parts := Import(from.Parts)
 	if c.in.Spec.Capabilities.SenderWaits {
-		message.Request{ID: from.ID, Digest: from.Digest}.AttachTo(parts) //nolint:contextcheck // parts have contexts of their own
+		message.Request{ID: from.ID, Digest: from.Digest}.AttachTo(parts)
 	}
 	if c.in.Unnamed {
 		delivery.MessageID, delivery.Digest = "", ""
 	}
 	if from.Reply != nil || from.Respond != nil {
-		parts, delivery.Settle = c.replier(parts, from, delivery.Settle) //nolint:contextcheck // parts have contexts of their own
+		parts, delivery.Settle = c.replier(parts, from, delivery.Settle)
 	}
 	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
 		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))

@@ -101,7 +101,7 @@ func parseTemplate(text string, notNull bool) (*service.InterpolatedString, erro
 func templateEvaluator(option string, template *service.InterpolatedString) evaluator {
 	if text, static := template.Static(); static {
 		values := []any{text}
-		constant := func(int) ([]any, error) { return values, nil } //nolint:unparam // the signature is that of every evaluator
+		constant := func(int) ([]any, error) { return values, nil }
 		return evaluator{option, func(service.MessageBatch) func(int) ([]any, error) { return constant }}
 	}
 	return evaluator{option, func(batch service.MessageBatch) func(int) ([]any, error) {

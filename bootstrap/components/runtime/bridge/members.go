@@ -160,7 +160,7 @@ func (m calledMember) Produce(ctx context.Context, parts []*component.Message) e
 	if len(parts) == 0 {
 		return nil
 	}
-	batch, err := m.batchOf(parts) //nolint:contextcheck // parts have contexts of their own
+	batch, err := m.batchOf(parts)
 	if err != nil {
 		return err
 	}

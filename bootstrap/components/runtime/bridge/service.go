@@ -67,12 +67,12 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	if s.in.evaluates() {
 		writes = message.WritesAnywhere
 	}
-	given := message.Numbered(own.MessagesFor(writes)) //nolint:contextcheck // parts have contexts of their own
+	given := message.Numbered(own.MessagesFor(writes))
 	made, err := s.Run(ctx, given, nil, len(given), unchanged)
 	if err != nil || len(made) == 0 {
 		return nil, err
 	}
-	message.Trace([]service.MessageBatch{made}, len(given), unchanged) //nolint:contextcheck // as above
+	message.Trace([]service.MessageBatch{made}, len(given), unchanged)
 	return own.Become(made), nil
 }
 
