@@ -382,7 +382,7 @@ func TestCorrectedURLThatChangesAnotherKey(t *testing.T) {
 	for label, wantKeys := range map[string]int{"": 2, "label: second,": 1} {
 		first, second := newKeyedReceiver(t, 0), newKeyedReceiver(t, http.StatusGatewayTimeout)
 		file := func(label, path string) string {
-			return workflow(fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%shttp: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))
+			return workflow(fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%s http: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))
 		}
 		w := run(t, file("", "/wrong"))
 		reload := func(label string) {

@@ -152,7 +152,11 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 		return a.route(0, 0, p.Services), 0, nil
 	}
 	// A step with an effect may have got the message already, and has to get the same content again.
-	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || p.Services[own].Affects) && slices.Max(a.from[next:own]) == unmatched {
+	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || p.Services[own].Affects) {
+		if moved := slices.Max(a.from[next:own]); moved != unmatched {
+			return a.route(done, next, p.Services), next, fmt.Errorf("the service %s may have got the message already, and %s, which could "+
+				"change it, now comes first", old.Stations[done].ID, old.Stations[moved].ID)
+		}
 		next = own
 	}
 	return a.route(done, next, p.Services), next, a.check(done, next, p.Services)
