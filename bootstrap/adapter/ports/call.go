@@ -27,6 +27,13 @@ type Call struct {
 	// Draining is set for Consumer.Receive in a workflow that is stopping. The consumer returns the messages that it has read ahead, and
 	// after those an error.
 	Draining bool
+	// Ahead is set for Consumer.Receive in a workflow that commits groups: up to so many deliveries may be unsettled. InOrder says that
+	// they reach the producer in the order of Receive. A consumer that keeps an order then need not wait for one delivery to be settled
+	// before it returns the next, if it sets Delivery.Revoked. Deliveries may still be settled in any order.
+	Ahead   int
+	InOrder bool
+	// Deferring is set for Delivery.Settle if Delivery.Flush follows.
+	Deferring bool
 
 	// Attempt is set for a service with side effects.
 	Attempt Attempt

@@ -28,6 +28,12 @@ type Delivery struct {
 	// Settle is called once to end the delivery. nil acknowledges it; an error returns it to the source, which redelivers it if it can (see
 	// Traits.Transient).
 	Settle func(ctx context.Context, failure error) error
+	// Flush, if not nil, completes the acknowledgements that Settle has deferred; see Call.Deferring. It covers all deliveries of the
+	// consumer, so the engine calls that of one delivery of a group.
+	Flush func(ctx context.Context) error
+	// Revoked, if not nil, reports whether the source has taken the delivery back, because an earlier one was returned to it. The engine
+	// asks before each step with an effect, and returns such a delivery with ErrRevoked. See Call.InOrder.
+	Revoked func() bool
 	// Memory is what the consumer has reserved before it read the message; the engine releases it. If it is nil, the engine reserves
 	// the size of Batch, and receives nothing more until the budget has room for that.
 	Memory *budget.Reservation
