@@ -131,7 +131,7 @@ func (b builder) router(s *steptree.Step) (_ ports.Producer, err error) {
 		if err != nil {
 			return nil, err
 		}
-		members = append(members, bridge.Member{Producer: producer, Type: typeOf(branch.Spec)})
+		members = append(members, bridge.Member{Producer: route.Observed{Producer: producer, ID: branch.ID}, Type: typeOf(branch.Spec)})
 	}
 	switch s.Type {
 	case steptree.Switch:

@@ -43,6 +43,7 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 			found.Writers = append(found.Writers, writerOf(step))
 		}
 	}
+	found.Outline = s.Outline(f.secrets.Hide)
 	return found
 }
 

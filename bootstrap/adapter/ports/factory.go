@@ -84,6 +84,7 @@ type Factory interface {
 
 // Inspection is what the configuration of a component shows.
 type Inspection struct {
+	Outline Outline
 	// Writers are the steps in the component whose receivers may remove duplicates.
 	Writers []Writer
 	// SelfContained is set if the component works on the message alone, without a server, a database, a cache or a program.

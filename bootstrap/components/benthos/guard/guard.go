@@ -37,8 +37,8 @@ type Guard struct {
 	beforeOutput bool
 	// afterInput is set if failed parts may reach the producer without a service, see message.MarkUnreadable.
 	afterInput bool
-	// key is the value of native.KeyField, or "".
-	key string
+	// step and key are the values of native.StepField and native.KeyField, or "".
+	step, key string
 	// once is set by native.OnceField.
 	once bool
 }

@@ -133,16 +133,19 @@ var passThrough = []string{"try", "catch", "for_each", "processors", "parallel",
 func (r *Rewriter) list(list *yaml.Node, at position, unchecked bool) *yaml.Node {
 	out := *list
 	out.Content = make([]*yaml.Node, len(list.Content))
-	for i, node := range list.Content {
+	for i, marked := range list.Content {
+		node := document.Omit(marked, native.StepField, native.KeyField, native.OnceField)
 		out.Content[i] = r.rewrite("", node, at)
 		g := ForProcessor(node, r.files)
-		if key := document.Value(node, native.KeyField); key != nil {
-			g.key, out.Content[i] = key.Value, document.Omit(out.Content[i], native.KeyField, native.OnceField)
-			g.once = document.Value(node, native.OnceField) != nil
+		if step := document.Value(marked, native.StepField); step != nil {
+			g.step = step.Value
+		}
+		if key := document.Value(marked, native.KeyField); key != nil {
+			g.key, g.once = key.Value, document.Value(marked, native.OnceField) != nil
 		}
 		g.afterInput, g.beforeOutput, g.checksInput = at.afterInput, at.beforeOutput, unchecked && i == 0
 		kind, _ := typeOf(node)
-		if g.checksInput || !slices.Contains(passThrough, kind) || kind == "resource" && at != (position{}) {
+		if g.step != "" || g.checksInput || !slices.Contains(passThrough, kind) || kind == "resource" && at != (position{}) {
 			out.Content[i] = r.wrap(out.Content[i], g)
 		}
 	}
@@ -189,7 +192,7 @@ func (p *processor) ProcessBatch(ctx context.Context, batch service.MessageBatch
 	if p.guard.once {
 		ctx = native.WithOnce(ctx)
 	}
-	return p.guard.Run(ctx, p.guarded, batch)
+	return p.runObserved(ctx, batch)
 }
 
 // Close implements service.BatchProcessor.

@@ -27,6 +27,9 @@ import (
 // input. These are the same in every attempt, whichever other parts take the same route. Two parts that were made of one input part have no
 // such identity, so the service refuses them.
 
+// StepField has the id of a nested processor, beside its type, for a ports.Observer.
+const StepField = "understudy_step"
+
 // KeyField has the steptree.Identity.Key of a nested processor, beside its type. guard.Rewriter moves it to the guard.
 const KeyField = "understudy_key"
 
@@ -73,8 +76,15 @@ func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
 		contents[site.Node] = standIn(site, Placeholder, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.Itoa(i)})
 	}
 	for s := range step.All {
-		if s != step && s.Type == "http" {
-			contents[s.Node] = append(slices.Clip(s.Node.Content), &yaml.Node{Value: KeyField}, &yaml.Node{Value: s.Key})
+		if s == step || s.Node.Kind != yaml.MappingNode {
+			continue
+		}
+		if s.Definition == nil {
+			contents[s.Node] = slices.Clip(s.Node.Content)
+		}
+		contents[s.Node] = append(contents[s.Node], &yaml.Node{Kind: yaml.ScalarNode, Value: StepField}, &yaml.Node{Kind: yaml.ScalarNode, Value: s.ID})
+		if s.Type == "http" {
+			contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: KeyField}, &yaml.Node{Value: s.Key})
 			if getsPartsOnce(s) {
 				contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: OnceField}, &yaml.Node{Value: "true"})
 			}
@@ -106,10 +116,13 @@ func standIn(site *steptree.Step, name string, options *yaml.Node) []*yaml.Node 
 
 func replace(node *yaml.Node, contents map[*yaml.Node][]*yaml.Node) *yaml.Node {
 	out := *node
-	if out.Content = contents[node]; out.Content == nil {
-		for _, child := range node.Content {
-			out.Content = append(out.Content, replace(child, contents))
-		}
+	children, replaced := contents[node]
+	if !replaced {
+		children = node.Content
+	}
+	out.Content = nil
+	for _, child := range children {
+		out.Content = append(out.Content, replace(child, contents))
 	}
 	return &out
 }

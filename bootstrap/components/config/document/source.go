@@ -71,7 +71,7 @@ func (r *resolver) copy(node *yaml.Node) *yaml.Node {
 		}
 		return r.copy(node.Content[0])
 	case yaml.MappingNode:
-		result := &yaml.Node{Kind: yaml.MappingNode, Tag: node.Tag, Line: node.Line, Column: node.Column}
+		result := &yaml.Node{Kind: yaml.MappingNode, Tag: node.Tag, Line: node.Line, Column: node.Column, HeadComment: node.HeadComment}
 		for _, child := range node.Content {
 			result.Content = append(result.Content, r.copy(child))
 		}

@@ -159,3 +159,21 @@ func (p Prepared) prepare(ctx context.Context, part ports.Batch) ([]ports.Batch,
 func (p Prepared) Close(ctx context.Context) error {
 	return errors.Join(p.Producer.Close(ctx), p.Processors.Close(ctx))
 }
+
+// Observed is a branch that reports its calls to a ports.Observer.
+type Observed struct {
+	ports.Producer
+	ID string
+}
+
+// Produce implements ports.Producer.
+func (o Observed) Produce(ctx context.Context, batch ports.Batch) error {
+	observer := ports.ObserverOf(ctx)
+	if observer == nil {
+		return o.Producer.Produce(ctx, batch)
+	}
+	ctx, leave := observer.Enter(ctx, o.ID, batch)
+	err := o.Producer.Produce(ctx, batch)
+	leave(nil, err)
+	return err
+}

@@ -1,0 +1,43 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// runObserved runs a nested processor, and reports it to the ports.Observer of the call.
+func (p *processor) runObserved(ctx context.Context, given service.MessageBatch) ([]service.MessageBatch, error) {
+	observer := ports.ObserverOf(ctx)
+	if observer == nil || p.guard.step == "" || len(given) == 0 {
+		return p.guard.Run(ctx, p.guarded, given)
+	}
+	before, _ := countFailed(given)
+	ctx, leave := observer.Enter(ctx, p.guard.step, message.NewBatch(given))
+	results, err := p.guard.Run(ctx, p.guarded, given)
+	out := make([]ports.Batch, len(results))
+	for i, result := range results {
+		out[i] = message.NewBatch(result)
+	}
+	after, failure := countFailed(results...)
+	if after <= before || before == len(given) { // parts keep the errors of earlier steps, for example inside a catch
+		failure = nil
+	}
+	leave(out, cmp.Or(err, failure))
+	return results, err
+}
+
+func countFailed(batches ...service.MessageBatch) (count int, last error) {
+	for _, batch := range batches {
+		for _, m := range batch {
+			if err := m.GetError(); err != nil {
+				count, last = count+1, err
+			}
+		}
+	}
+	return count, last
+}
