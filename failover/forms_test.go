@@ -14,11 +14,7 @@ func TestForms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New(1)
 		with := func(id string, forms uint32) *member {
-			m := join(t, network, id, &memoryStore{}, &lines{})
-			host := ready()
-			host.Forms = forms
-			m.setHost(host)
-			return m
+			return join(t, network, id, &memoryStore{hostForms: forms}, &lines{})
 		}
 		a, b := with("a", 2), with("b", 0)
 		check := func(when string, want uint32) {
@@ -40,7 +36,18 @@ func TestForms(t *testing.T) {
 		if err := b.stop(); err != nil {
 			t.Fatal(err)
 		}
+		restart := func() {
+			if err := a.stop(); err != nil {
+				t.Fatal(err)
+			}
+			a = join(t, network, "a", a.store, &lines{})
+			pass(10 * delay)
+		}
+		restart()
+		check("this node has restarted while the other is down", 1)
 		pass(time.Hour + delay)
 		check("it has gone for good", 2)
+		restart()
+		check("a restart does not return to the old format", 2)
 	})
 }

@@ -90,6 +90,7 @@ func joinOver(t *testing.T, network *memnet.Network, id string, store *memorySto
 		t.Fatal(err)
 	}
 	m := &member{Node: node, store: store, transport: transport, log: log, host: ready()}
+	m.host.Forms = store.hostForms
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	var failure error
@@ -174,7 +175,23 @@ func (l *lines) with(text string) []string {
 type memoryStore struct {
 	mu    sync.Mutex // guards all below
 	saved failover.Saved
-	fails error
+	forms uint32
+	// hostForms is the format of the host that is installed on this disk.
+	hostForms uint32
+	fails     error
+}
+
+func (s *memoryStore) LoadFormat() (uint32, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.forms, nil
+}
+
+func (s *memoryStore) SaveFormat(forms uint32) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forms = forms
+	return nil
 }
 
 func (s *memoryStore) Load() (failover.Saved, error) {

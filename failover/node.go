@@ -70,6 +70,8 @@ type Node struct {
 	saved     Saved
 	watcher   *liveness.Watcher // nil without evidence
 
+	savedFormat uint32
+
 	front *Front
 	// changing is a semaphore that serialises voter changes, because the machine keeps the outcome of only one.
 	changing chan struct{}
@@ -159,7 +161,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Members: n.cfg.Members, Vote: n.saved.Vote, Pause: n.saved.Pause, Drift: n.cfg.Drift, Evidence: n.cfg.Evidence,
 		Unclean: n.cfg.Unclean,
 		Preempt: n.cfg.Preempt, PreemptDelay: n.cfg.PreemptDelay, Observer: n.cfg.Observer, Witness: n.cfg.Witness,
-		Address: n.unicastAddress(), Introduce: n.learns(), Site: n.cfg.Site,
+		Address: n.unicastAddress(), Introduce: n.learns(), Site: n.cfg.Site, Format: n.loadFormat(),
 	})
 	n.log.Info("Started listener")
 	n.log.Info("Started broadcaster")
@@ -367,6 +369,7 @@ func (n *Node) Report(ctx context.Context, host cluster.HostReport) (State, erro
 	err := n.front.Do(ctx, func() {
 		n.reportedAt = n.clock()
 		n.step(election.HostChanged{At: n.reportedAt, Host: host})
+		n.saveFormat()
 		state, _ = n.State()
 	})
 	return state, err

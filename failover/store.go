@@ -44,7 +44,7 @@ type Saved struct {
 	Pause election.Pause
 }
 
-// FileStore is a Store in a folder: the files "term", "vote", "pause", "nodes", "master", "boots" and "addresses".
+// FileStore is a Store in a folder: the files "term", "vote", "pause", "nodes", "master", "boots", "format" and "addresses".
 type FileStore struct{ folder string }
 
 // OpenFileStore makes the folder if it does not exist.

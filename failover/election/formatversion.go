@@ -38,5 +38,13 @@ func (m *Machine) forms() uint32 {
 			newest = min(newest, p.forms.newest)
 		}
 	}
+	if m.cfg.Format == nil || m.now-m.cfg.Start >= formatVersionMemory {
+		return newest
+	}
+	for _, id := range m.cfg.Nodes {
+		if p := m.peers.find(id); id != m.cfg.ID && (p == nil || !p.forms.known) {
+			return min(newest, *m.cfg.Format)
+		}
+	}
 	return newest
 }

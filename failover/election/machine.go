@@ -33,6 +33,8 @@ type Config struct {
 	// Nodes are the peer ids saved on disk. Master is the host of the last master that this node followed.
 	Nodes  []string
 	Master Watch
+	// Format is the last Decision.Forms before this start; nil if unknown. It stands for each of Nodes that has not reported its own yet.
+	Format *uint32
 	// AdapterDigest is advertised to the peers.
 	AdapterDigest string
 	// Members is the number of voters enrolled when the cluster first forms; 0 disables the quorum.
