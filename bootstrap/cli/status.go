@@ -276,6 +276,12 @@ func printWorkload(t *rows, s *controlv1.StatusResponse) {
 	if r := s.Release; r != nil {
 		t.row("release", "%.12s since %s, %s", r.Digest, time.Unix(0, r.SinceUnixNano).Format(time.DateTime), strings.TrimSuffix(r.Origin+" by "+r.By, " by "))
 	}
+	if s.Compatibility != "" {
+		t.row("level", "compatibility %s", s.Compatibility)
+	}
+	if s.FormatVersion != 0 {
+		t.row("format", "version %d", s.FormatVersion)
+	}
 	if m := s.Mirror; m != nil {
 		printMirror(t, m)
 		printMirrorSettings(t, m)

@@ -71,6 +71,10 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 	}
 	if cfg := r.engine.Config(); cfg != nil {
 		out.AdapterDigest, out.Release = r.setup.workloadDigest(cfg), r.setup.releases.status()
+		out.Compatibility = string(cfg.Compatibility.Level)
+	}
+	if r.gated && s.Role.Role != 0 {
+		out.FormatVersion = s.Role.Forms + 1
 	}
 	if s.Adapter != nil {
 		out.AdapterState = s.Adapter.State.String()

@@ -86,16 +86,10 @@ func takeTurns(t *testing.T, db *database, standby released.Build, builds ...rel
 	var fenced uint64
 	answers := map[string]string{}
 	for turn, build := range builds {
-		logged := r.Nodes[0].Log.Len()
 		r.StartWith(r.Nodes[0], build.Binaries)
 		r.Settled(build.Name + " works")
 		r.Start()
 		r.Settled("a released standby joins")
-		if build.Name != standby.Name { // The mirror can be in sync before the election has the standby's format version.
-			if _, err := r.Nodes[0].Log.Await(r.Within(), logged, "it is of an older version"); err != nil {
-				t.Fatal(err)
-			}
-		}
 		for i := range turn + 1 {
 			for _, path := range []string{"/produce", "/serve"} {
 				key := fmt.Sprint(path[1:], "-", i)

@@ -11,14 +11,18 @@ import (
 )
 
 // Release is a released version.
-type Release struct{ Version, Commit string }
+type Release struct {
+	Version, Commit string
+	// Format is its newest format version.
+	Format uint32
+}
 
 // All returns the releases, oldest first. docs/compatibility.md has the same table for users.
 func All() []Release {
 	return []Release{
-		{"0.1.0", "b8ea75bf8c367af025f69ba9dd944ed220dc192a"},
-		{"0.2.0", "a019062ba6ecaae1e7bc206c4055fa66eafaf12a"},
-		{"0.3.0", "1d95ba8ba8c2c4f300fa4d648ca91d1c34bb4beb"},
+		{"0.1.0", "b8ea75bf8c367af025f69ba9dd944ed220dc192a", 1},
+		{"0.2.0", "a019062ba6ecaae1e7bc206c4055fa66eafaf12a", 2},
+		{"0.3.0", "1d95ba8ba8c2c4f300fa4d648ca91d1c34bb4beb", 3},
 	}
 }
 

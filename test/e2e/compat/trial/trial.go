@@ -20,6 +20,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
 )
 
 // patience bounds every wait. It is no expectation of how long anything takes.
@@ -133,7 +134,7 @@ func (r *Trial) Settled(promise string) (master *cluster.Node) {
 func (r *Trial) settled() (master *cluster.Node, _ error) {
 	r.t.Helper()
 	var leading *controlv1.StatusResponse
-	var follows []string
+	var follows, versions []string
 	for _, node := range r.Nodes {
 		if !node.Running() {
 			continue
@@ -143,7 +144,7 @@ func (r *Trial) settled() (master *cluster.Node, _ error) {
 		case err != nil:
 			return nil, err
 		case !cluster.Leads(status):
-			follows = append(follows, status.GetMasterId())
+			follows, versions = append(follows, status.GetMasterId()), append(versions, status.GetVersion())
 		case master == nil:
 			master, leading = node, status
 		default:
@@ -166,7 +167,18 @@ func (r *Trial) settled() (master *cluster.Node, _ error) {
 	case !r.sharedMirror && inSync != len(follows):
 		return nil, fmt.Errorf("%s has %d of %d standbys in sync", master.ID, inSync, len(follows))
 	}
-	return master, nil
+	return master, checkFormat(leading, versions)
+}
+
+// checkFormat fails while the master uses a format that one of these versions lacks. The mirror of a new standby can be in sync before the
+// election has its format version.
+func checkFormat(master *controlv1.StatusResponse, versions []string) error {
+	for _, release := range released.All() {
+		if slices.Contains(versions, release.Version) && master.GetFormatVersion() > release.Format {
+			return fmt.Errorf("%s uses format version %d beside a node of %s", master.GetNodeId(), master.GetFormatVersion(), release.Version)
+		}
+	}
+	return nil
 }
 
 // Command runs a subcommand on a node and returns its output. The test ends if the command fails.

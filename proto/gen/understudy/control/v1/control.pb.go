@@ -6328,7 +6328,11 @@ type StatusResponse struct {
 	// The node has worker.join.
 	Worker bool `protobuf:"varint,70,opt,name=worker,proto3" json:"worker,omitempty"`
 	// On a master: the nodes that run workflows with nodes: all.
-	Shares        []*Share `protobuf:"bytes,71,rep,name=shares,proto3" json:"shares,omitempty"`
+	Shares []*Share `protobuf:"bytes,71,rep,name=shares,proto3" json:"shares,omitempty"`
+	// The format version that new messages get. A release that lacks it must not join. 0 if unknown.
+	FormatVersion uint32 `protobuf:"varint,72,opt,name=format_version,json=formatVersion,proto3" json:"format_version,omitempty"`
+	// The compatibility level in effect; empty without an adapter, and from older nodes.
+	Compatibility string `protobuf:"bytes,73,opt,name=compatibility,proto3" json:"compatibility,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6641,6 +6645,20 @@ func (x *StatusResponse) GetShares() []*Share {
 		return x.Shares
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetFormatVersion() uint32 {
+	if x != nil {
+		return x.FormatVersion
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetCompatibility() string {
+	if x != nil {
+		return x.Compatibility
+	}
+	return ""
 }
 
 type AspectsRequest struct {
@@ -7474,7 +7492,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbb\r\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -7521,7 +7539,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0fstranded_failed\x182 \x01(\tR\x0estrandedFailed\x125\n" +
 	"\x06health\x18< \x01(\v2\x1d.understudy.control.v1.HealthR\x06health\x12\x16\n" +
 	"\x06worker\x18F \x01(\bR\x06worker\x124\n" +
-	"\x06shares\x18G \x03(\v2\x1c.understudy.control.v1.ShareR\x06shares\"\x10\n" +
+	"\x06shares\x18G \x03(\v2\x1c.understudy.control.v1.ShareR\x06shares\x12%\n" +
+	"\x0eformat_version\x18H \x01(\rR\rformatVersion\x12$\n" +
+	"\rcompatibility\x18I \x01(\tR\rcompatibility\"\x10\n" +
 	"\x0eAspectsRequest\"\x85\x02\n" +
 	"\x0fAspectsResponse\x12\x1d\n" +
 	"\n" +
