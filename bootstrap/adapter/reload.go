@@ -198,6 +198,8 @@ func (n *reloadPlan) channel(cfg *spec.ChannelConfig, old *channel, stay map[str
 func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	a := n.adapter
 	stopped, stuck, faults := n.stopRetired(ctx)
+	ctx, cancel := worker.Extended(ctx, a.options.Grace) // the stop may have used up the time
+	defer cancel()
 	for _, u := range n.built { // before they are visible: other nodes follow the state of a workflow with nodes: all
 		// A workflow that is added may have been stopped too: before the reload that is rolled back, or under a master whose file has it.
 		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMarks.stopped[u.cfg.ID]) {
@@ -220,7 +222,7 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	for _, u := range n.built {
 		var moved error
 		if i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID }); i >= 0 && a.run != nil && !n.rollsBack {
-			moved = a.run.refusal(context.WithoutCancel(ctx), n.retired[i], &u.workflow.Policy) // the stop may have used up the time
+			moved = a.run.refusal(ctx, n.retired[i], &u.workflow.Policy)
 		}
 		switch {
 		case stuck[u.cfg.ID] != nil:

@@ -256,6 +256,29 @@ func TestReloadGoesBackIfAWorkflowDoesNotStart(t *testing.T) {
 	})
 }
 
+func TestReloadStartsAfterAStopThatTookAllTheTime(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		one, _, _ := w.sources()
+		one.opening = func(ctx context.Context) {
+			if err := ctx.Err(); err != nil {
+				t.Errorf("the consumer has no time to open: %v", err)
+			}
+		}
+		w.plan("produce a/one/producer m as m", errAnsweredLate)
+		a := w.start(t, twoChannels)
+		one.put("m")
+		synctest.Wait()
+		cfg, err := load(t, strings.Replace(twoChannels, "id: s1, do: x", "id: s1, do: y", 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := a.Reload(within(t, time.Second), cfg, w.factory); err != nil {
+			t.Error(err)
+		}
+		stop(t, a)
+	})
+}
+
 // What does not start any more on the way back either is tried again.
 func TestReloadGoesBackToWhatDoesNotStart(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {

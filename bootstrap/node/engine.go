@@ -119,6 +119,7 @@ func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profi
 		guarded = e.host().Guard(factory)
 	}
 	options.Memory, options.MaxMirrored, options.Recorder = e.assembly.budget, e.setup.maxMirrored(), e.recorder()
+	options.RestartDrain = e.setup.cfg.StopTimeout
 	a, err := adapter.New(cfg, guarded, weaver, e.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))
