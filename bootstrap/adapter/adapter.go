@@ -38,6 +38,8 @@ type Options struct {
 	// Edited is called when the files of a message in Failed are found to be edited, also for an edit that was found in an earlier term.
 	// It may be nil, and must not block.
 	Edited func(messageID, term string, at time.Time)
+	// AuditEdit is called in the same cases, also for a workflow without a history. It may be nil.
+	AuditEdit func(context.Context, *ports.Failed)
 	// WithCredentials adds the credentials of its sender to the payload of a message in Failed, if they are still known. It may be nil.
 	WithCredentials func(ctx context.Context, messageID string, payload []byte) []byte
 	// Grace is how long, after the deadline of Stop or Close, components may take to give up what was

@@ -116,7 +116,7 @@ func (c *corrections) sync(ctx context.Context, w *inflight.Waiting) (ports.Fail
 		edit.Edited = max(edited, known.Edited+1) // a file that was restored from a backup has an earlier time
 	}
 	if edited != 0 && edited != known.inStore {
-		c.reportEdit(&f)
+		c.reportEdit(ctx, &f)
 	}
 	c.set(id, edit)
 	if edit.Edited == w.Correction || w.StoreOnly || c.Unmirrored || c.Understood() < component.FormatParts { // 0.1.0 takes a mark for a message
@@ -141,8 +141,11 @@ func (c *corrections) sync(ctx context.Context, w *inflight.Waiting) (ports.Fail
 	return f, nil
 }
 
-// reportEdit passes an edit on to the history.
-func (c *corrections) reportEdit(f *ports.Failed) {
+// reportEdit passes an edit on to the audit trail and the history.
+func (c *corrections) reportEdit(ctx context.Context, f *ports.Failed) {
+	if audit := c.adapter.options.AuditEdit; audit != nil {
+		audit(ctx, f)
+	}
 	report, u := c.adapter.options.Edited, c.adapter.unit(f.Workflow)
 	if report != nil && (u == nil || u.cfg.History != spec.HistoryOff) {
 		report(f.MessageID, c.Gate.Term(), slices.MinFunc([]time.Time{f.Edited, time.Now()}, time.Time.Compare))

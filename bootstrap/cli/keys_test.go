@@ -62,6 +62,11 @@ var overridden = map[string]struct{ value, with string }{
 	"management.tls.cert":   {"a file", "-Dmanagement.tls.key=file"}, "management.tls.key": {"a file", "-Dmanagement.tls.cert=file"},
 	"management.listen.fallback": {"true", ""},
 
+	"management.oidc.issuer":    {"https://login.example.com", "-Dmanagement.listen=127.0.0.1:0 -Dmanagement.oidc.client.id=c -Dmanagement.oidc.viewers=g"},
+	"management.oidc.client.id": {"c", ""}, "management.oidc.client.secret.file": {"a file", ""}, "management.oidc.ca.file": {"a file", ""},
+	"management.oidc.url": {"https://ops.example.com", ""}, "management.oidc.scopes": {"groups", ""}, "management.oidc.groups.claim": {"roles", ""},
+	"management.oidc.viewers": {"a", ""}, "management.oidc.operators": {"b", ""}, "management.oidc.administrators": {"c", ""}, "audit.max.age": {"48h", ""},
+
 	"connection.test.interval": {"1h", ""}, "health.disk.min.free": {"1GiB", ""}, "health.certificate.warning": {"24h", ""},
 	"notify.webhook.url.file": {"a file", ""}, "notify.slack.url.file": {"a file", ""}, "notify.teams.url.file": {"a file", ""},
 	"notify.smtp.server": {"mail:587", ""}, "notify.smtp.tls": {"none", ""}, "notify.smtp.password.file": {"a file", ""},

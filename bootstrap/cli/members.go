@@ -34,14 +34,14 @@ func newMembersCommand(dataDir func() (string, error)) *cobra.Command {
 	members.AddCommand(
 		newMembersListCommand(dataDir), newRecoverCommand(dataDir),
 		changeCommand(dataDir, "add NODE", "make a node a voter", 1, func(args []string) *controlv1.ChangeMembersRequest {
-			return &controlv1.ChangeMembersRequest{Add: args[0]}
+			return &controlv1.ChangeMembersRequest{Add: args[0], Who: whoAmI()}
 		}),
 		changeCommand(dataDir, "remove NODE", "remove a voter", 1, func(args []string) *controlv1.ChangeMembersRequest {
-			return &controlv1.ChangeMembersRequest{Remove: args[0]}
+			return &controlv1.ChangeMembersRequest{Remove: args[0], Who: whoAmI()}
 		}),
 		changeCommand(dataDir, "replace OLD NEW", "replace a voter; NEW may be OLD, for a node that lost its disk", 2,
 			func(args []string) *controlv1.ChangeMembersRequest {
-				return &controlv1.ChangeMembersRequest{Remove: args[0], Add: args[1]}
+				return &controlv1.ChangeMembersRequest{Remove: args[0], Add: args[1], Who: whoAmI()}
 			}),
 	)
 	return members

@@ -55,7 +55,7 @@ func newPluginsRestartCommand(dataDir func() (string, error)) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, err := ask(cmd.Context(), dataDir, time.Duration(timeout),
 				func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.RestartPluginResponse, error) {
-					return c.RestartPlugin(ctx, &controlv1.RestartPluginRequest{Name: args[0], Force: force})
+					return c.RestartPlugin(ctx, &controlv1.RestartPluginRequest{Name: args[0], Force: force, Who: whoAmI()})
 				})
 			if late := (lateError{}); errors.As(err, &late) {
 				return stillRestarting(cmd.Context(), dataDir, args[0], late)

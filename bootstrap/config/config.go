@@ -127,8 +127,11 @@ type Config struct {
 	// FailoverFitness: the role moves away from an unfit node.
 	FailoverFitness bool
 	Management      Management
-	Health          Health
-	Notify          Notify
+	OIDC            OIDC
+	// AuditMaxAge is how long the audit trail keeps a change.
+	AuditMaxAge time.Duration
+	Health      Health
+	Notify      Notify
 	// FailoverMembers is how many voters are enrolled when the cluster first forms; 0 for no quorum.
 	FailoverMembers int
 	// FailoverKeyFile is an absolute path; empty if nothing is authenticated.

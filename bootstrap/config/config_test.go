@@ -106,6 +106,7 @@ func TestDefaults(t *testing.T) {
 		"failover.check.timeout": "3s", "failover.check.rise": "2", "failover.check.fall": "3",
 		"failover.check.cooldown": "1m", "hooks.timeout": "30s",
 		"adapter.deploy": "false", "history.enabled": "true", "history.max.age": "720h", "history.max.size": "1GiB",
+		"audit.max.age": "9600h", "management.oidc.scopes": "profile,email", "management.oidc.groups.claim": "groups",
 
 		"metrics.listen": "127.0.0.1:9464",
 		"trace.protocol": "grpc", "trace.service": "understudy", "trace.sample": "1",
@@ -132,6 +133,7 @@ func TestDefaults(t *testing.T) {
 		File:        in("bootstrap.properties"),
 		AdapterFile: in("config/adapter.yaml"), DataDir: in("data"), LibDir: in("lib"),
 		LogFormat: config.LogText, LogLevel: slog.LevelInfo, History: config.History{Enabled: true, MaxAge: 720 * time.Hour, MaxSize: 1 << 30},
+		AuditMaxAge:            9600 * time.Hour,
 		ConnectionTestInterval: 10 * time.Minute,
 		StopTimeout:            30 * time.Second, PluginStartTimeout: 10 * time.Second, PluginChecksums: config.ChecksumsAuto,
 		FailoverDelay: time.Second, FailoverRetries: 5, FailoverEvidence: config.ToggleOn, FailoverPreempt: config.ToggleOff, CacheSyncEnabled: config.ToggleAuto,
@@ -184,6 +186,7 @@ func TestEveryField(t *testing.T) {
 	checkLines(t, "warnings", warnings, nil)
 	checkConfig(t, c, &config.Config{
 		File: filepath.Join(dir, "bootstrap.properties"), NodeID: "orders-1", ClusterName: "Orders (test)", History: config.History{MaxAge: 48 * time.Hour, MaxSize: 2 << 20},
+		AuditMaxAge: 9600 * time.Hour,
 		AdapterFile: filepath.Join(dir, "orders.yaml"), DataDir: "/var/lib/orders", LibDir: filepath.Join(dir, "plugins"),
 		WeaveFiles: []string{filepath.Join(dir, "config/weave.xml")}, LogFormat: config.LogJSON, LogLevel: slog.LevelWarn,
 		ConnectionTestInterval: time.Hour, Deploy: true,

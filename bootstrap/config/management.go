@@ -40,13 +40,15 @@ func (l *loader) management() {
 			l.faultIn(s, pair[0], "%s is not set; both belong together", pair[1])
 		}
 	}
-	tokens, given := l.given(tokenFileKey)
-	switch {
-	case !given:
-	case m.Listen == "":
-		l.faultIn(tokens, tokenFileKey, "%s is not set, so no operator could log in", listenKey)
-	case l.value(managementCertKey) == "" && !onLoopback(m.Listen):
-		l.faultIn(tokens, tokenFileKey, "tokens would cross the network for everybody to read; set %s and %s, or listen on 127.0.0.1 only", managementCertKey, managementKeyKey)
+	l.oidc()
+	for _, key := range []string{tokenFileKey, issuerKey} {
+		switch s, given := l.given(key); {
+		case !given:
+		case m.Listen == "":
+			l.faultIn(s, key, "%s is not set, so no operator could log in", listenKey)
+		case l.value(managementCertKey) == "" && !onLoopback(m.Listen):
+			l.faultIn(s, key, "tokens would cross the network for everybody to read; set %s and %s, or listen on 127.0.0.1 only", managementCertKey, managementKeyKey)
+		}
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// The error of a message can quote its content in any form, with or without quotes. So a client without a login gets none of that text,
-// only the step and a cause from a fixed list.
+// The error of a message can quote its content in any form, with or without quotes. So a client that may not see payloads gets none of
+// that text, only the step and a cause from a fixed list.
 
 // withheld ends the summary of an error.
 const withheld = "log in or use the command line for details"

@@ -26,8 +26,8 @@ type answer func(ctx context.Context, ofCluster bool) (proto.Message, error)
 
 // serveAnswers adds the paths that serve the subcommands' JSON. With ?of=cluster the node also queries the other nodes, and caches that
 // response for a second. changed must be called after any change that such a response could show. Only operators get the error texts of
-// messages; operators is nil without a token file.
-func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (changed func()) {
+// messages.
+func serveAnswers(rs *routes, source HTTPSource) (changed func()) {
 	answers := map[string]answer{
 		"/status": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
 			return source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster})
@@ -49,7 +49,7 @@ func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (chan
 	for path, ask := range answers {
 		common := &shared{}
 		all = append(all, common)
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
+		rs.open("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			var result proto.Message
 			var err error
 			switch of := r.URL.Query()["of"]; {
@@ -63,7 +63,7 @@ func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (chan
 			}
 			var text []byte
 			if err == nil {
-				text, err = render(result, operators.knows(r))
+				text, err = render(result, rs.login.roleOf(r).includes(roleOperator))
 			}
 			if err != nil {
 				http.Error(w, status.Convert(err).Message(), http.StatusServiceUnavailable)
@@ -79,7 +79,7 @@ func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (chan
 	}
 }
 
-// render returns an answer as JSON, for an operator or for an anonymous client.
+// render returns an answer as JSON, for an operator or for a client with fewer rights.
 func render(result proto.Message, forOperator bool) ([]byte, error) {
 	if list, is := result.(*controlv1.TakeoversResponse); is { // its reports are JSON already
 		var text bytes.Buffer

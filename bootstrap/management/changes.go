@@ -21,33 +21,32 @@ const (
 	changePatience = 10 * time.Minute
 )
 
-// changes serves what only operators may do. changed is called after each change.
+// changes serves what requires a login. changed is called after each change.
 type changes struct {
-	mux     *http.ServeMux
-	login   *login
+	*routes
 	changed func()
 }
 
 // serveChanges adds the paths that change the node or its cluster, and those that show what is in messages. Each does what the subcommand of
 // its name does, by the same method of source, and takes and gives that one's messages as JSON.
 func serveChanges(c changes, source HTTPSource) {
-	post(c, "/handover", source.Handover, func(r *controlv1.HandoverRequest, who string) { r.Who, r.OfMaster = who, true })
-	post(c, "/pause", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, true })
-	post(c, "/resume", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, false })
-	post(c, "/workflow/stop", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, true })
-	post(c, "/workflow/start", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, false })
-	post(c, "/inflight/release", source.ReleaseInflight, func(r *controlv1.ReleaseInflightRequest, who string) { r.Who = who })
-	post(c, "/inflight/fail", source.FailInflight, func(r *controlv1.FailInflightRequest, who string) { r.Who = who })
-	post(c, "/inflight/drop", source.DropInflight, func(r *controlv1.DropInflightRequest, who string) { r.Who = who })
-	post(c, "/failed/drop", source.DropFailed, func(r *controlv1.DropFailedRequest, who string) { r.Who = who })
-	post(c, "/failed/retry", source.RetryFailed, func(r *controlv1.RetryFailedRequest, who string) {
+	post(c, roleAdministrator, "/handover", source.Handover, func(r *controlv1.HandoverRequest, who string) { r.Who, r.OfMaster = who, true })
+	post(c, roleAdministrator, "/pause", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, true })
+	post(c, roleAdministrator, "/resume", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, false })
+	post(c, roleAdministrator, "/workflow/stop", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, true })
+	post(c, roleAdministrator, "/workflow/start", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, false })
+	post(c, roleOperator, "/inflight/release", source.ReleaseInflight, func(r *controlv1.ReleaseInflightRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/inflight/fail", source.FailInflight, func(r *controlv1.FailInflightRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/inflight/drop", source.DropInflight, func(r *controlv1.DropInflightRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/failed/drop", source.DropFailed, func(r *controlv1.DropFailedRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/failed/retry", source.RetryFailed, func(r *controlv1.RetryFailedRequest, who string) {
 		if r.Who = who; r.TimeoutNanos == 0 {
 			r.TimeoutNanos = int64(retryPatience)
 		}
 	})
 	serveFailed(c, source)
-	post(c, "/history/resend", source.ResendHistory, func(r *historyv1.ResendHistoryRequest, who string) { r.Who = who })
-	post(c, "/history/erase", source.EraseHistory, func(r *historyv1.EraseHistoryRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/history/resend", source.ResendHistory, func(r *historyv1.ResendHistoryRequest, who string) { r.Who = who })
+	post(c, roleAdministrator, "/history/erase", source.EraseHistory, func(r *historyv1.EraseHistoryRequest, who string) { r.Who = who })
 	show(c, "/failed/show", func(ctx context.Context, id string) (proto.Message, error) {
 		return source.ShowFailed(ctx, &controlv1.ShowFailedRequest{MessageId: id, OfMaster: true})
 	})
@@ -57,13 +56,9 @@ func serveChanges(c changes, source HTTPSource) {
 }
 
 // post serves a change. complete fills in the fields that the path implies, and the operator.
-func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
-	c.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
-		who, refused := c.login.identify(r, true)
-		var text []byte
-		if refused == nil {
-			text, refused = body(w, r, maxBodyOf(path))
-		}
+func post[Q, A proto.Message](c changes, needed role, path string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
+	c.restricted("POST "+path, needed, func(w http.ResponseWriter, r *http.Request, who operator) {
+		text, refused := body(w, r, maxBodyOf(path))
 		if refused != nil {
 			refused.write(w)
 			return
@@ -74,7 +69,7 @@ func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q
 			http.Error(w, "want "+string(request.ProtoReflect().Descriptor().Name())+" as JSON: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		complete(request, who.name+" over HTTP from "+r.RemoteAddr)
+		complete(request, who.String()+" over HTTP from "+r.RemoteAddr)
 		// The server's timeouts are meant for queries. Extend them, because a change can take much longer.
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Time{})
@@ -89,11 +84,7 @@ func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q
 
 // show serves a message with its content; the query has its id.
 func show(c changes, path string, ask func(ctx context.Context, id string) (proto.Message, error)) {
-	c.mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-		if _, refused := c.login.identify(r, true); refused != nil {
-			refused.write(w)
-			return
-		}
+	c.restricted("GET "+path, roleOperator, func(w http.ResponseWriter, r *http.Request, _ operator) {
 		answer, err := ask(r.Context(), r.URL.Query().Get("id"))
 		respond(w, answer, err)
 	})

@@ -14,7 +14,7 @@ import (
 
 // engine is the part of a source that is about an adapter.
 type engine struct {
-	controlv1.UnsafeControlServiceServer
+	controlv1.UnimplementedControlServiceServer
 }
 
 func (engine) ListFailed(context.Context, *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {

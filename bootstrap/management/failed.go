@@ -28,19 +28,15 @@ func maxBodyOf(path string) int64 {
 	return maxBody
 }
 
-// serveFailed adds the paths for many failed messages, and for corrections. Filters need a login, because they search the errors.
+// serveFailed adds the paths for many failed messages, and for corrections. Filters are for operators, because they search the errors.
 func serveFailed(c changes, source HTTPSource) {
-	post(c, editPath, source.EditFailed, func(r *controlv1.EditFailedRequest, who string) { r.Who = who })
-	post(c, retryBatchPath, source.RetryFailedBatch, func(r *controlv1.RetryFailedBatchRequest, who string) {
+	post(c, roleOperator, editPath, source.EditFailed, func(r *controlv1.EditFailedRequest, who string) { r.Who = who })
+	post(c, roleOperator, retryBatchPath, source.RetryFailedBatch, func(r *controlv1.RetryFailedBatchRequest, who string) {
 		if r.Who = who; r.TimeoutNanos == 0 {
 			r.TimeoutNanos = int64(retryPatience)
 		}
 	})
-	c.mux.HandleFunc("GET /failed/list", func(w http.ResponseWriter, r *http.Request) {
-		if _, refused := c.login.identify(r, true); refused != nil {
-			refused.write(w)
-			return
-		}
+	c.restricted("GET /failed/list", roleOperator, func(w http.ResponseWriter, r *http.Request, _ operator) {
 		request, err := failedQuery(r.URL.RawQuery)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)

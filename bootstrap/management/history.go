@@ -17,37 +17,41 @@ import (
 // historyPatience is how long a query of the history may take.
 const historyPatience = 20 * time.Second
 
-// serveHistory adds the queries of the history. Business keys and payloads need a login; operators is nil on a node without a token file.
-func serveHistory(mux *http.ServeMux, source Source, operators *login) {
-	mux.HandleFunc("GET /history", func(w http.ResponseWriter, r *http.Request) {
+// serveHistory adds the queries of the history. Business keys are for viewers, and payloads and error texts for operators.
+func serveHistory(rs *routes, source Source) {
+	rs.open("GET /history", func(w http.ResponseWriter, r *http.Request) {
 		request, err := searchRequest(r.URL.Query(), time.Now())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		queryHistory(w, r, operators, len(request.Keys) > 0, func(ctx context.Context, known bool) (proto.Message, error) {
-			request.WithoutKeys = !known
+		needed := roleAnybody
+		if len(request.Keys) > 0 {
+			needed = roleViewer
+		}
+		queryHistory(w, r, rs.login, needed, func(ctx context.Context, client role) (proto.Message, error) {
+			request.WithoutKeys = !client.includes(roleViewer)
 			response, err := source.SearchHistory(ctx, request)
-			if !known {
-				withhold(response.GetMessages()...)
-			}
+			withhold(client, response.GetMessages()...)
 			return response, err
 		})
 	})
-	mux.HandleFunc("GET /history/show", func(w http.ResponseWriter, r *http.Request) {
+	rs.open("GET /history/show", func(w http.ResponseWriter, r *http.Request) {
 		request := &historyv1.ShowHistoryRequest{MessageId: r.URL.Query().Get("id"), Payload: r.URL.Query().Get("payload") == "true"}
 		if request.MessageId == "" {
 			http.Error(w, "want /history/show?id=ID", http.StatusBadRequest)
 			return
 		}
-		queryHistory(w, r, operators, request.Payload, func(ctx context.Context, known bool) (proto.Message, error) {
+		needed := roleAnybody
+		if request.Payload {
+			needed = roleOperator
+		}
+		queryHistory(w, r, rs.login, needed, func(ctx context.Context, client role) (proto.Message, error) {
 			response, err := source.ShowHistory(ctx, request)
-			if !known && err == nil {
-				withhold(response.Message)
-				withhold(response.Related...)
-				for _, e := range response.Events {
-					e.Error, e.Detail, e.Answer, e.Operator = summary(e.Error), "", "", ""
-				}
+			if err == nil {
+				withhold(client, response.Message)
+				withhold(client, response.Related...)
+				withholdEvents(client, response.Events)
 			}
 			return response, err
 		})
@@ -55,25 +59,41 @@ func serveHistory(mux *http.ServeMux, source Source, operators *login) {
 }
 
 // queryHistory answers a query. A client that presents a wrong token is refused, so that it does not mistake the answer for a complete one.
-func queryHistory(w http.ResponseWriter, r *http.Request, operators *login, needsLogin bool, ask func(context.Context, bool) (proto.Message, error)) {
-	refused := &refusal{code: http.StatusUnauthorized, text: "business keys and payloads need a login, and this node has no management.token.file"}
-	if operators != nil {
-		_, refused = operators.identify(r, false)
+func queryHistory(w http.ResponseWriter, r *http.Request, l *login, needed role, ask func(context.Context, role) (proto.Message, error)) {
+	who, refused := l.identify(r, false)
+	if refused == nil {
+		refused = who.require(needed)
 	}
-	if refused != nil && (needsLogin || operators != nil && r.Header.Get("Authorization") != "") {
+	if refused != nil && (needed != roleAnybody || l.file != "" && r.Header.Get("Authorization") != "") {
 		refused.write(w)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), historyPatience)
 	defer cancel()
-	answer, err := ask(ctx, refused == nil)
+	answer, err := ask(ctx, who.role)
 	respond(w, answer, err)
 }
 
-// withhold removes what may come from the content of messages.
-func withhold(messages ...*historyv1.Summary) {
+// withhold removes what may come from the content of messages, unless the client's role allows it.
+func withhold(client role, messages ...*historyv1.Summary) {
 	for _, m := range messages {
-		m.Keys, m.Source, m.Answer, m.Error = nil, "", "", summary(m.Error)
+		if !client.includes(roleOperator) {
+			m.Error = summary(m.Error)
+		}
+		if !client.includes(roleViewer) {
+			m.Keys, m.Source, m.Answer = nil, "", ""
+		}
+	}
+}
+
+func withholdEvents(client role, events []*historyv1.Event) {
+	for _, e := range events {
+		if !client.includes(roleOperator) {
+			e.Error, e.Detail = summary(e.Error), ""
+		}
+		if !client.includes(roleViewer) {
+			e.Answer, e.Operator = "", ""
+		}
 	}
 }
 

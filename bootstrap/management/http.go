@@ -41,6 +41,8 @@ type Probe struct {
 	Reason string `json:"reason"`
 }
 
+func (p Probe) active() bool { return p.Active }
+
 // standby reports whether the node stands by, and could take over.
 func (p Probe) standby() bool { return p.Ready && !p.Active && p.Role == "standby" }
 
@@ -61,8 +63,9 @@ type HTTPOptions struct {
 	Fallback bool
 	// CertFile and KeyFile are for TLS, both or none.
 	CertFile, KeyFile string
-	// TokenFile names the operators; without one nothing can be changed.
+	// TokenFile and OIDC are the ways to log in; without either nothing can be changed.
 	TokenFile string
+	OIDC      OIDCOptions
 	// Hosts are further names that the Host header of a request may have, see hostCheck.
 	Hosts []string
 }
@@ -80,7 +83,8 @@ func (o HTTPOptions) Check() error {
 			faults = append(faults, fmt.Errorf("management.token.file: %w", err))
 		}
 	}
-	return errors.Join(faults...)
+	_, _, err := o.OIDC.client()
+	return errors.Join(append(faults, err)...)
 }
 
 // HTTP is the HTTP endpoint of a node.
@@ -105,8 +109,8 @@ type HTTP struct {
 //	/history, /history/show
 //	          the history of messages, see serveHistory
 //	/ui/      a page that shows all this to people
-//	/login, /logout, and what serveChanges adds
-//	          for operators, if there is a token file
+//	/login, /logout, /audit, and what serveChanges adds
+//	          if there is a way to log in; each path requires a role
 //
 // The probes, which come first, answer GET, HEAD and OPTIONS alike, as load balancers ask, and under any host name.
 func ListenHTTP(options HTTPOptions, source HTTPSource, log *slog.Logger) (*HTTP, error) {
@@ -164,38 +168,46 @@ func (h *HTTP) Close() error {
 	return err
 }
 
+// probes has, for the path of each probe, the condition for 200.
+var probes = map[string]func(Probe) bool{
+	"/livez":   func(Probe) bool { return true },
+	"/readyz":  func(p Probe) bool { return p.Ready },
+	"/sharing": func(p Probe) bool { return p.Sharing },
+	"/activez": Probe.active, "/primary": Probe.active, "/master": Probe.active,
+	"/replica": Probe.standby, "/standby": Probe.standby,
+}
+
 func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.Handler {
-	probes, mux := http.NewServeMux(), http.NewServeMux()
-	probe := func(path string, well func(Probe) bool) {
+	mux, anyHost := newRoutes(options, source, log).mux, http.NewServeMux()
+	for path := range probes {
+		anyHost.Handle(path, mux)
+	}
+	anyHost.Handle(workerPath, mux) // under a website's name, a browser has neither a token nor a session
+	anyHost.Handle("/", newHostCheck(options).guard(mux))
+	return http.NewCrossOriginProtection().Handler(anyHost) // no other page can have a browser change anything here
+}
+
+func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes {
+	rs := &routes{mux: http.NewServeMux(), login: newLogin(options, source.Probe().Node, log)}
+	for path, well := range probes {
 		answer := func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, source.Probe(), well) }
-		mux.HandleFunc("GET "+path, answer) // and HEAD
-		mux.HandleFunc("OPTIONS "+path, answer)
-		probes.Handle(path, mux)
+		rs.open("GET "+path, answer) // and HEAD
+		rs.open("OPTIONS "+path, answer)
 	}
-	active := func(p Probe) bool { return p.Active }
-	probe("/livez", func(Probe) bool { return true })
-	probe("/readyz", func(p Probe) bool { return p.Ready })
-	probe("/activez", active)
-	probe("/primary", active)
-	probe("/master", active)
-	probe("/sharing", func(p Probe) bool { return p.Sharing })
-	probe("/replica", Probe.standby)
-	probe("/standby", Probe.standby)
-	var operators *login
-	if options.TokenFile != "" {
-		operators = newLogin(options.TokenFile, source.Probe().Node, options.CertFile != "", log)
-	}
-	if changed := serveAnswers(mux, source, operators); operators != nil {
-		serveChanges(changes{mux, operators, changed}, source)
+	if changed := serveAnswers(rs, source); rs.login.possible() {
+		serveChanges(changes{rs, changed}, source)
 	}
 	if relay, is := source.(WorkerRelay); is {
-		serveWorkers(probes, operators, relay)
+		serveWorkers(rs, relay)
 	}
-	serveHistory(mux, source, operators)
-	serveLogin(mux, operators)
-	servePage(mux)
-	probes.Handle("/", newHostCheck(options).guard(mux))
-	return http.NewCrossOriginProtection().Handler(probes) // no other page can have a browser change anything here
+	if rs.login.sso {
+		serveOIDC(rs, options.OIDC)
+	}
+	serveAudit(rs, source)
+	serveHistory(rs, source)
+	serveLogin(rs)
+	servePage(rs)
+	return rs
 }
 
 func writeProbe(w http.ResponseWriter, p Probe, well func(Probe) bool) {

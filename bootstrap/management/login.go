@@ -19,10 +19,12 @@ import (
 const maxBody = 64 << 10
 
 // login authenticates operators by a token from the token file. The token comes in an Authorization header, or is exchanged for a session
-// by the web page.
+// by the web page. A login by OpenID Connect results in a session too.
 type login struct {
-	// file is the token file. It is read for each request, so that a change of it counts at once.
+	// file is the token file, if there is one. It is read for each request, so that a change of it counts at once.
 	file string
+	// sso is set if there is an OpenID provider.
+	sso bool
 	// cookie is the name of the session's cookie; several nodes of one machine share the cookies of a browser. secure: it travels by TLS only.
 	cookie   string
 	secure   bool
@@ -32,14 +34,20 @@ type login struct {
 	now      func() time.Time
 }
 
-func newLogin(file, node string, secure bool, log *slog.Logger) *login {
+func newLogin(options HTTPOptions, node string, log *slog.Logger) *login {
 	sum := sha256.Sum256([]byte(node))
-	l := &login{file: file, cookie: "understudy-" + hex.EncodeToString(sum[:4]), secure: secure, log: log, now: time.Now}
-	if secure {
+	l := &login{
+		file: options.TokenFile, sso: options.OIDC.Issuer != "", cookie: "understudy-" + hex.EncodeToString(sum[:4]), secure: options.CertFile != "",
+		log: log, now: time.Now,
+	}
+	if l.secure {
 		l.cookie = "__Host-" + l.cookie // browsers take such a cookie from this host by TLS only
 	}
 	return l
 }
+
+// possible reports whether there is a way to log in.
+func (l *login) possible() bool { return l.file != "" || l.sso }
 
 // refusal is an answer to a request that is not served.
 type refusal struct {
@@ -60,17 +68,25 @@ func (r *refusal) write(w http.ResponseWriter) {
 	http.Error(w, r.text, r.code)
 }
 
+var noTokenFile = &refusal{code: http.StatusUnauthorized, text: "this needs a login, and this node has no management.token.file"}
+
 // identify returns the operator that sent a request. active is as in sessions.find.
 func (l *login) identify(r *http.Request, active bool) (operator, *refusal) {
+	if !l.possible() {
+		return operator{}, noTokenFile
+	}
 	if token, given := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); given {
 		return l.byToken(r, strings.TrimSpace(token))
 	}
 	if cookie, err := r.Cookie(l.cookie); err == nil {
 		if who, ok := l.sessions.find(cookie.Value, l.now(), active); ok {
+			if who.subject != "" {
+				return who, nil
+			}
 			if operators, err := readOperators(l.file); err != nil {
 				return operator{}, l.unreadable(err)
-			} else if _, still := byToken(operators, who.token); still {
-				return who, nil
+			} else if current, still := byToken(operators, who.token); still {
+				return current, nil
 			}
 			l.sessions.end(cookie.Value) // the token has been replaced
 		}
@@ -78,16 +94,16 @@ func (l *login) identify(r *http.Request, active bool) (operator, *refusal) {
 	return operator{}, &refusal{code: http.StatusUnauthorized, text: "log in first: with a token of this node's token file, in a header Authorization: Bearer TOKEN, or on the page"}
 }
 
-// knows reports whether an operator sent a request, which does not prolong the session. l may be nil.
-func (l *login) knows(r *http.Request) bool {
-	if l == nil {
-		return false
-	}
-	_, refused := l.identify(r, false)
-	return refused == nil
+// roleOf returns the role of the client that sent a request, which does not prolong the session.
+func (l *login) roleOf(r *http.Request) role {
+	who, _ := l.identify(r, false)
+	return who.role
 }
 
 func (l *login) byToken(r *http.Request, token string) (who operator, refused *refusal) {
+	if l.file == "" {
+		return who, noTokenFile
+	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	ok, wait := l.guesses.try(from.Addr(), l.now(), func() (right bool) {
 		operators, err := readOperators(l.file)
@@ -115,33 +131,36 @@ func (l *login) unreadable(err error) *refusal {
 
 // state is what the page knows of the login.
 type state struct {
-	// Possible: the node has a token file. Operator is the name of the user who is logged in, or empty.
+	// Possible: there is a way to log in. Operator is the name of the user who is logged in, or empty.
 	Possible bool   `json:"possible"`
 	Operator string `json:"operator"`
+	Role     string `json:"role,omitempty"`
+	// SSO: the node has an OpenID provider.
+	SSO bool `json:"sso,omitempty"`
 }
 
-// serveLogin adds the paths by which the page logs in and out. l is nil on a node without a token file.
-func serveLogin(mux *http.ServeMux, l *login) {
-	tell := func(w http.ResponseWriter, s state) {
-		text, err := json.Marshal(s)
+// serveLogin adds the paths by which the page logs in and out.
+func serveLogin(rs *routes) {
+	l := rs.login
+	tell := func(w http.ResponseWriter, who operator) {
+		text, err := json.Marshal(state{Possible: l.possible(), Operator: who.name, Role: who.role.String(), SSO: l.sso})
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
 		writeJSON(w, http.StatusOK, append(text, '\n'))
 	}
-	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
-		s := state{Possible: l != nil}
-		if _, err := r.Cookie(cookieOf(l)); err == nil {
-			who, _ := l.identify(r, false)
-			s.Operator = who.name
+	rs.open("GET /login", func(w http.ResponseWriter, r *http.Request) {
+		var who operator
+		if _, err := r.Cookie(l.cookie); err == nil {
+			who, _ = l.identify(r, false)
 		}
-		tell(w, s)
+		tell(w, who)
 	})
-	if l == nil {
+	if !l.possible() {
 		return
 	}
-	mux.HandleFunc("POST /login", func(w http.ResponseWriter, r *http.Request) {
+	rs.open("POST /login", func(w http.ResponseWriter, r *http.Request) {
 		var given struct {
 			Token string `json:"token"`
 		}
@@ -157,24 +176,22 @@ func serveLogin(mux *http.ServeMux, l *login) {
 			refused.write(w)
 			return
 		}
-		l.log.Info("an operator has logged in over HTTP", "operator", who.name, "from", r.RemoteAddr)
-		l.setCookie(w, l.sessions.begin(who, l.now()), 0)
-		tell(w, state{Possible: true, Operator: who.name})
+		l.begin(w, r, who)
+		tell(w, who)
 	})
-	mux.HandleFunc("POST /logout", func(w http.ResponseWriter, r *http.Request) {
+	rs.open("POST /logout", func(w http.ResponseWriter, r *http.Request) {
 		if cookie, err := r.Cookie(l.cookie); err == nil {
 			l.sessions.end(cookie.Value)
 		}
 		l.setCookie(w, "", -1)
-		tell(w, state{Possible: true})
+		tell(w, operator{})
 	})
 }
 
-func cookieOf(l *login) string {
-	if l == nil {
-		return ""
-	}
-	return l.cookie
+// begin starts a session.
+func (l *login) begin(w http.ResponseWriter, r *http.Request, who operator) {
+	l.log.Info("an operator has logged in over HTTP", "operator", who.String(), "as", who.role.String(), "from", r.RemoteAddr)
+	l.setCookie(w, l.sessions.begin(who, l.now()), 0)
 }
 
 func (l *login) setCookie(w http.ResponseWriter, value string, maxAge int) {

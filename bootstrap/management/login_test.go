@@ -249,7 +249,7 @@ func TestOperatorsChangeThings(t *testing.T) {
 	if code, text := b.do(http.MethodGet, "/inflight/show?id=gone", ""); code != http.StatusNotFound || text != "no gone\n" {
 		t.Errorf("a message that has gone gives %d, %q", code, text)
 	}
-	if _, text := b.do(http.MethodGet, "/login", ""); text != `{"possible":true,"operator":"alice"}`+"\n" {
+	if _, text := b.do(http.MethodGet, "/login", ""); text != `{"possible":true,"operator":"alice","role":"administrator"}`+"\n" {
 		t.Errorf("the page hears %s", text)
 	}
 

@@ -25,13 +25,24 @@ const (
 // fingerprint is what is kept of a token.
 type fingerprint [sha256.Size]byte
 
-// operator is a person, or a script, that may change the node over HTTP.
+// operator is a person, or a script, that can log in over HTTP. The zero value is a client without a login.
 type operator struct {
-	name  string
-	token fingerprint
+	name string
+	role role
+	// An operator has either a token, or a subject, which is the user's id at the OpenID provider.
+	token   fingerprint
+	subject string
 }
 
-// readOperators reads a token file, which has a line NAME TOKEN for each operator, and comments that begin with #.
+// String identifies the operator in the log and the audit trail. At some providers users can change their names, but not their subjects.
+func (o operator) String() string {
+	if o.subject == "" {
+		return o.name
+	}
+	return o.name + " (OpenID subject " + o.subject + ")"
+}
+
+// readOperators reads a token file, which has a line NAME TOKEN [ROLE] for each operator, and comments that begin with #.
 // No error quotes the file: the words of a line may be swapped.
 func readOperators(path string) ([]operator, error) {
 	file, err := os.Open(path)
@@ -70,15 +81,20 @@ func parseOperators(text []byte) (operators []operator, err error) {
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
 		}
+		granted, valid := roleAdministrator, len(words) == 2
+		if len(words) == 3 {
+			granted, valid = parseRole(words[2])
+		}
 		switch {
-		case len(words) != 2:
-			return nil, fmt.Errorf("line %d: want a name and a token, such as: alice %s", number, strings.Repeat("x", minToken))
+		case !valid:
+			return nil, fmt.Errorf("line %d: want a name and a token, and optionally the role viewer, operator, administrator or worker, "+
+				"such as: alice %s operator", number, strings.Repeat("x", minToken))
 		case len(words[1]) < minToken:
 			return nil, fmt.Errorf("line %d: the token, which is the second word, is shorter than %d characters; openssl rand -hex 16 makes one", number, minToken)
 		case strings.ContainsFunc(words[0], func(r rune) bool { return !unicode.IsPrint(r) }):
 			return nil, fmt.Errorf("line %d: the name has characters that cannot be seen", number)
 		}
-		next := operator{words[0], sha256.Sum256([]byte(words[1]))}
+		next := operator{name: words[0], role: granted, token: sha256.Sum256([]byte(words[1]))}
 		for _, other := range operators {
 			if other.name == next.name || other.token == next.token {
 				return nil, fmt.Errorf("line %d: it has the name or the token of another line", number)

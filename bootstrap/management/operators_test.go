@@ -97,7 +97,7 @@ func TestGuesses(t *testing.T) {
 func TestSessions(t *testing.T) {
 	var s sessions
 	start := time.Unix(1e9, 0)
-	alice := operator{"alice", sha256.Sum256([]byte(secret))}
+	alice := operator{name: "alice", token: sha256.Sum256([]byte(secret))}
 	id := s.begin(alice, start)
 	now := start
 	for range 23 { // a page that is left open does not keep a session, who does something does

@@ -29,12 +29,12 @@ const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // servePage adds the page to the endpoint. It only reads: all that it shows comes from the JSON paths.
-func servePage(mux *http.ServeMux) {
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+func servePage(rs *routes) {
+	rs.open("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Location", "."+PagePath) // relative, for a proxy that serves the node below a path
 		w.WriteHeader(http.StatusFound)
 	})
-	mux.HandleFunc("GET "+PagePath+"{file...}", func(w http.ResponseWriter, r *http.Request) {
+	rs.open("GET "+PagePath+"{file...}", func(w http.ResponseWriter, r *http.Request) {
 		name := cmp.Or(r.PathValue("file"), "index.html")
 		text, err := pageFiles.ReadFile("page/" + name)
 		if err != nil {

@@ -11,16 +11,22 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/textfile"
+	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 // A worker has no mirror, whose connections carry the requests between other nodes. It posts its requests to the management address of
-// any node, which passes them to the master. It logs in as an operator.
+// any node, which passes them to the master. It logs in with a token.
 
 const (
 	workerPath = "/worker"
@@ -36,22 +42,25 @@ type WorkerRelay interface {
 	ServeWorker(ctx context.Context, worker string, request []byte) ([]byte, error)
 }
 
-// serveWorkers adds the path for workers. It accepts any host name, because a browser has no token to send. operators may be nil.
-func serveWorkers(mux *http.ServeMux, operators *login, relay WorkerRelay) {
-	mux.HandleFunc("POST "+workerPath, func(w http.ResponseWriter, r *http.Request) {
-		if operators == nil {
+// serveWorkers adds the path for workers.
+func serveWorkers(rs *routes, relay WorkerRelay) {
+	if rs.login.file == "" {
+		rs.open("POST "+workerPath, func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "this node has no management.token.file, so no worker can log in", http.StatusForbidden)
-			return
-		}
-		if _, refused := operators.byToken(r, strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")); refused != nil {
-			refused.write(w)
-			return
-		}
+		})
+		return
+	}
+	rs.restricted("POST "+workerPath, roleWorker, func(w http.ResponseWriter, r *http.Request, who operator) {
 		control, deadline := http.NewResponseController(w), time.Now().Add(changePatience)
 		_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
 		request, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxWorkerBody))
 		if err != nil {
 			http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		request, refused := admit(who, request)
+		if refused != nil {
+			refused.write(w)
 			return
 		}
 		response, err := relay.ServeWorker(r.Context(), r.URL.Query().Get("node"), request)
@@ -62,6 +71,39 @@ func serveWorkers(mux *http.ServeMux, operators *login, relay WorkerRelay) {
 		w.Header().Set("Content-Type", "application/x-protobuf")
 		_, _ = w.Write(response)
 	})
+}
+
+// admit checks an encoded request of a worker against the role of its token, and adds the token's name to a command.
+func admit(who operator, encoded []byte) ([]byte, *refusal) {
+	var request controlv1.ForwardedRequest
+	if err := proto.Unmarshal(encoded, &request); err != nil {
+		return nil, &refusal{code: http.StatusBadRequest, text: "read the request: " + err.Error()}
+	}
+	if refused := who.require(roleAdministrator); refused != nil && !isWork(&request) {
+		return nil, refused
+	}
+	for _, value := range request.ProtoReflect().Range {
+		command := value.Message()
+		if field := command.Descriptor().Fields().ByName("who"); field != nil {
+			command.Set(field, protoreflect.ValueOfString(command.Get(field).String()+" with the token of "+who.String()))
+		}
+	}
+	encoded, err := proto.Marshal(&request)
+	if err != nil {
+		return nil, &refusal{code: http.StatusInternalServerError, text: err.Error()}
+	}
+	return encoded, nil
+}
+
+// isWork reports whether a worker needs a request for its own work. None of these returns the messages or records of other nodes.
+func isWork(request *controlv1.ForwardedRequest) bool {
+	if len(request.ProtoReflect().GetUnknown()) > 0 { // a newer master would read another request
+		return false
+	}
+	if trail := request.GetExchangeAudit(); trail != nil {
+		return trail.Wanted == nil && !slices.ContainsFunc(trail.Entries, func(e *auditv1.Entry) bool { return len(e.Erases) > 0 })
+	}
+	return request.GetReportShare() != nil || request.GetAdoptFailed() != nil || request.GetExchangeHistory().GetUploadOnly()
 }
 
 // UplinkOptions are the properties of a worker.
@@ -118,7 +160,7 @@ func (u *Uplink) token() (string, error) {
 		return "", fmt.Errorf("worker.token.file: %w", err)
 	}
 	for line := range strings.Lines(string(text)) {
-		if words := strings.Fields(line); len(words) == 2 && words[0] == operators[0].name {
+		if words := strings.Fields(line); len(words) >= 2 && words[0] == operators[0].name {
 			return words[1], nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
@@ -25,7 +26,7 @@ func (r *runner) WriteBackup(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	w, data := backup.NewWriter(to, r.setup.cluster(), r.nodeID, r.Host().Role().Term.Number), os.DirFS(r.setup.cfg.DataDir)
-	for _, path := range []string{release.Folder, levelName, identityFile, positionsFolder, tokensFolder} {
+	for _, path := range []string{release.Folder, levelName, identityFile, positionsFolder, tokensFolder, control.AuditFolder} {
 		var except []string
 		if path == positionsFolder {
 			except = []string{files.CopySuffix}

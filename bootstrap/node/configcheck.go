@@ -146,7 +146,7 @@ func (s *preflight) checkCertificates() error {
 
 // checkManagement reads the files of the HTTP endpoint as it will do.
 func (s *preflight) checkManagement() error {
-	return s.placedAll(management.HTTPOptions(s.cfg.Management).Check())
+	return s.placedAll(s.httpOptions().Check())
 }
 
 // checkDataDir looks at the node's own folder.

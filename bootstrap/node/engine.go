@@ -36,6 +36,8 @@ type engine struct {
 	jobs supervisor.Launcher
 	// history is nil if the node keeps none.
 	history *history.History
+	// auditEdit records an edit of a failed message in the audit trail.
+	auditEdit func(context.Context, *ports.Failed)
 
 	adapter atomic.Pointer[adapter.Adapter]
 	// first is the factory that adapter was built with; nil before.
@@ -97,7 +99,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Cluster: e.identity(), Failed: store, RemoveFinished: e.removeFinished, Edited: e.recordEdit, WithCredentials: e.withCredentials})
+	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Cluster: e.identity(), Failed: store, RemoveFinished: e.removeFinished, Edited: e.recordEdit, AuditEdit: e.auditEdit, WithCredentials: e.withCredentials})
 	if err != nil {
 		return nil, err
 	}

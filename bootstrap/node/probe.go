@@ -15,9 +15,17 @@ const (
 	roleWorker = "worker"
 )
 
+func (s *setup) httpOptions() management.HTTPOptions {
+	m := s.cfg.Management
+	return management.HTTPOptions{
+		Listen: m.Listen, Fallback: m.Fallback, CertFile: m.CertFile, KeyFile: m.KeyFile, TokenFile: m.TokenFile, Hosts: m.Hosts,
+		OIDC: management.OIDCOptions(s.cfg.OIDC),
+	}
+}
+
 // listenHTTP opens management.listen, if that is set; close is not nil.
 func (r *runner) listenHTTP() (closer func() error, err error) {
-	options := management.HTTPOptions(r.setup.cfg.Management)
+	options := r.setup.httpOptions()
 	if options.Listen == "" {
 		return func() error { return nil }, nil
 	}

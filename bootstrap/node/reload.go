@@ -169,15 +169,15 @@ func setChange(out *controlv1.ReloadResponse, change adapter.Change) {
 }
 
 // reloadAt reloads the adapter file at each hangup, until stop is called.
-func (e *engine) reloadAt(ctx context.Context, hangups <-chan os.Signal) (stop func()) {
+func (r *runner) reloadAt(ctx context.Context, hangups <-chan os.Signal) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for {
 			select {
 			case <-hangups:
-				if _, err := e.Reload(ctx, &controlv1.ReloadRequest{Who: "SIGHUP"}); err != nil {
-					e.log.Error("the adapter file was not reloaded", "error", status.Convert(err).Message())
+				if _, err := r.commands.Reload(ctx, &controlv1.ReloadRequest{Who: "SIGHUP"}); err != nil {
+					r.log.Error("the adapter file was not reloaded", "error", status.Convert(err).Message())
 				}
 			case <-ctx.Done():
 				return

@@ -113,6 +113,7 @@ func runOnce(ctx context.Context, options Options, restart func(error)) (err err
 	}
 	r.shared = newSharedWork(r)
 	r.engine.history = r.newMessageHistory()
+	r.engine.auditEdit = r.commands.AuditFileEdit
 	r.commands.UseHistory(r.engine.history)
 	r.engine.missing.Store(&s.missing)
 	r.monitor = r.newMonitor()
@@ -232,7 +233,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeHTTP()) }()
-	defer r.engine.reloadAt(ctx, hangups)()
+	defer r.reloadAt(ctx, hangups)()
 	defer r.engine.watchLevel(ctx, r.commands)()
 	defer r.watchReleases(ctx)()
 	defer r.watchConnections(ctx)()
@@ -310,6 +311,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	shared.Go(func() { r.shared.run(sharing) })
 	shared.Go(func() { r.engine.verifyFailed(sharing, &r.problems) })
 	shared.Go(func() { r.watchRestore(sharing) })
+	shared.Go(func() { r.commands.RunAudit(sharing) })
 	err := node.Run(ctx)
 	endSharing()
 	shared.Wait()

@@ -18,7 +18,7 @@ const WorkloadEnv = "workload.env."
 // Sections returns the table.
 func Sections() []Section {
 	return []Section{
-		nodeSection(), memorySection(), historySection(), workerSection(), programSection(), logSection(), pluginSection(),
+		nodeSection(), memorySection(), historySection(), accessSection(), workerSection(), programSection(), logSection(), pluginSection(),
 		electionSection(), quorumSection(), addressSection(), natsSection(), etcdSection(), kubernetesSection(), interlokSection(),
 		healthSection(), verdictSection(), notifySection(), mirrorSection(), mirrorNetworkSection(), observerSection(),
 	}
@@ -80,8 +80,8 @@ func nodeSection() Section {
 			},
 			{
 				Key: "management.token.file", Type: Path, Users: []string{Host},
-				Help: "A file with a line NAME TOKEN for each operator who may change something on that page.",
-				Note: "Its mode is 0600. Without it nothing can be changed over HTTP. It needs TLS, unless the address is 127.0.0.1.",
+				Help: "A file with a line NAME TOKEN ROLE for each user, script or worker that may log in.",
+				Note: "Its mode is 0600. The role is viewer, operator, administrator (the default) or worker. It needs TLS, unless the address is 127.0.0.1.",
 			},
 			{
 				Key: "management.tls.cert", Type: Path, Users: []string{Host},

@@ -12,7 +12,7 @@ func workerSection() Section {
 			},
 			{
 				Key: "worker.token.file", Type: Path, Users: []string{Host},
-				Help: "A file with one line NAME TOKEN, which is also in the `management.token.file` of those nodes.",
+				Help: "A file with one line NAME TOKEN worker, which is also in the `management.token.file` of those nodes.",
 			},
 			{
 				Key: "worker.ca.file", Type: Path, Users: []string{Host},

@@ -285,7 +285,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/management/control"},
 		ours: []string{
 			"bootstrap/config/release/...", "bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
-			"proto/gen/...",
+			"proto/gen/...", "bootstrap/audit",
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},
 		why:   "the commands reach the node through interfaces of their own",
@@ -307,6 +307,12 @@ var importRules = []importRule{
 		ours:     []string{"internal/diskspace", "bootstrap/health", "bootstrap/health/notify", "proto/gen/...", "internal/durable"},
 		third:    []string{"golang.org/x/sys/..."},
 		why:      "the monitor observes its node through an interface of its own",
+	},
+	{
+		packages: []string{"bootstrap/audit"},
+		ours:     []string{"proto/gen/...", "internal/durable"},
+		third:    []string{"google.golang.org/protobuf/..."},
+		why:      "the audit trail gets its entries from the commands, and reaches other nodes through them",
 	},
 	{
 		packages: []string{"bootstrap/history/timeline"},
@@ -421,7 +427,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/management/..."},
 		ours:     []string{"bootstrap/management/...", "proto/gen/...", "internal/textfile"},
-		third:    []string{"google.golang.org/...", "golang.org/x/time/rate"},
+		third:    []string{"google.golang.org/...", "golang.org/x/time/rate", "golang.org/x/oauth2", "github.com/coreos/go-oidc/v3/oidc"},
 		why:      "the endpoints ask the node over an interface of their own",
 	},
 	{

@@ -15,11 +15,12 @@ import (
 type backupHandler struct{ *router }
 
 // Backup implements management.Source.
-func (s backupHandler) Backup(request *controlv1.BackupRequest, stream controlv1.ControlService_BackupServer) error {
+func (s backupHandler) Backup(request *controlv1.BackupRequest, stream controlv1.ControlService_BackupServer) (err error) {
 	if err := s.checkHasAllMessages(stream.Context()); err != nil {
 		return err
 	}
 	s.log.Info("an operator takes a backup", "by", Text(request.Who))
+	defer s.audit(stream.Context(), change(request.Who, "backup"))(&err)
 	to := bufio.NewWriterSize(backupStream{stream}, 256<<10)
 	if err := s.node.WriteBackup(stream.Context(), to); err != nil {
 		return err

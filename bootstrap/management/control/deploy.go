@@ -72,7 +72,10 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 		out.Warnings = append(out.Warnings, Text(warning))
 	}
 	if !request.DryRun {
-		s.logCommand(request.Who, fmt.Sprintf("deploy (release %.12s)", out.Digest))
+		command := fmt.Sprintf("deploy (release %.12s)", out.Digest)
+		s.logCommand(request.Who, command)
+		end := s.trail.Begin(ctx, change(request.Who, command))
+		defer func() { end(out.Fault == "", "") }()
 	}
 	out.Fault = deployFaults[s.roll(ctx, request, out, ReloadTimeout(len(own.Workflows), s.stopTimeout))]
 	switch cfg := s.engine.Config(); {

@@ -31,14 +31,16 @@ func (s *electionHandler) Handover(ctx context.Context, request *controlv1.Hando
 }
 
 // handover resigns the role of this node.
-func (s *electionHandler) handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
+func (s *electionHandler) handover(ctx context.Context, request *controlv1.HandoverRequest) (_ *controlv1.HandoverResponse, err error) {
 	if request.TimeoutNanos < 0 {
 		return nil, status.Error(codes.InvalidArgument, "the timeout is negative")
 	}
 	if master := s.otherMaster(); request.OfMaster && s.node.HasElection() && master != "" {
 		return nil, &notMasterError{master}
 	}
-	s.logCommand(request.Who, strings.TrimSpace("handover "+request.To))
+	command := strings.TrimSpace("handover " + request.To)
+	s.logCommand(request.Who, command)
+	defer s.audit(ctx, change(request.Who, command))(&err)
 	done, err := s.node.Host().Handover(ctx, host.HandoverRequest{
 		To: request.To, Wait: successorWait, Timeout: time.Duration(request.TimeoutNanos), Reason: "asked for with bootstrap handover",
 	})
@@ -52,7 +54,7 @@ func (s *electionHandler) handover(ctx context.Context, request *controlv1.Hando
 }
 
 // Pause implements management.Source. The election plugin broadcasts the pause; this node logs the operator's name.
-func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseRequest) (*controlv1.PauseResponse, error) {
+func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseRequest) (_ *controlv1.PauseResponse, err error) {
 	command := "resume"
 	if request.On {
 		command = "pause"
@@ -64,6 +66,7 @@ func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseReq
 	if err != nil {
 		return nil, err
 	}
+	defer s.audit(ctx, change(request.Who, command))(&err)
 	if err := failover.Pause(ctx, request.On); err != nil {
 		return nil, grpcError(err)
 	}
@@ -107,7 +110,7 @@ func waitUntilConfirmed(ctx context.Context, failover contract.Failover, delay t
 }
 
 // ChangeMembers implements management.Source.
-func (s *electionHandler) ChangeMembers(ctx context.Context, request *controlv1.ChangeMembersRequest) (*controlv1.ChangeMembersResponse, error) {
+func (s *electionHandler) ChangeMembers(ctx context.Context, request *controlv1.ChangeMembersRequest) (_ *controlv1.ChangeMembersResponse, err error) {
 	if request.Add == "" && request.Remove == "" {
 		return nil, status.Error(codes.InvalidArgument, "name a node to add or to remove")
 	}
@@ -122,12 +125,23 @@ func (s *electionHandler) ChangeMembers(ctx context.Context, request *controlv1.
 	default:
 		return nil, status.Errorf(codes.FailedPrecondition, "only the master can change the voters, and that is %s; ask there", role.MasterID)
 	}
+	defer s.audit(ctx, change(request.Who, membersCommand(request)))(&err)
 	voters, err := failover.ChangeMembers(ctx, contract.MembersChange{Remove: request.Remove, Add: request.Add})
 	if err != nil {
 		return nil, grpcError(err)
 	}
 	s.log.Warn("the voters have been changed", "removed", request.Remove, "added", request.Add, "voters", strings.Join(voters, " "))
 	return &controlv1.ChangeMembersResponse{Voters: voters}, nil
+}
+
+func membersCommand(request *controlv1.ChangeMembersRequest) string {
+	switch {
+	case request.Remove == "":
+		return "members add " + request.Add
+	case request.Add == "":
+		return "members remove " + request.Remove
+	}
+	return "members replace " + request.Remove + " " + request.Add
 }
 
 // failover returns the election's plugin.

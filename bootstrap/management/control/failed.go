@@ -91,12 +91,13 @@ func (s *failedHandler) RetryFailed(ctx context.Context, request *controlv1.Retr
 }
 
 // retryFailed sends a failed message through its workflow again, if this node is the master.
-func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error) {
+func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (_ *controlv1.RetryFailedResponse, err error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
 	}
 	s.logCommand(request.Who, "failed retry "+ShellWord(request.MessageId))
+	defer s.audit(ctx, s.records.messageChange(ctx, request.Who, "failed retry", request.MessageId, ""))(&err)
 	if request.TimeoutNanos > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(request.TimeoutNanos))
@@ -141,7 +142,7 @@ func (s *failedHandler) retryFirst(ctx context.Context, request *controlv1.Retry
 	return &controlv1.RetryFailedBatchResponse{Results: []*controlv1.RetryFailedResult{result}}, nil
 }
 
-func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (_ *controlv1.RetryFailedBatchResponse, err error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -158,6 +159,7 @@ func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1
 	}()
 	ids := request.MessageIds
 	s.logCommand(request.Who, fmt.Sprintf("failed retry %s (the first of up to %d)", ShellWord(ids[0]), len(ids)))
+	defer s.audit(ctx, change(request.Who, "failed retry --all", ids...))(&err)
 	out, began := &controlv1.RetryFailedBatchResponse{}, time.Now()
 	for i, r := range a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos)) {
 		if errors.Is(r.Refused, adapter.ErrNotRunning) {
@@ -190,12 +192,15 @@ func (s *failedHandler) editFailed(ctx context.Context, request *controlv1.EditF
 		return nil, err
 	}
 	s.logCommand(request.Who, fmt.Sprintf("edit part %d of the failed message %s", request.Part+1, ShellWord(request.MessageId)))
+	end := func(*error) {}
 	payload, err := a.EditFailed(ctx, request.MessageId, int(request.Part), request.Content, func(payload []byte) error {
 		if request.Revision != "" && request.Revision != revision(payload) {
 			return errEditConflict
 		}
+		end = s.audit(ctx, s.editChange(ctx, request, payload))
 		return nil
 	})
+	end(&err)
 	if err != nil {
 		return nil, failedError(err)
 	}
@@ -217,12 +222,13 @@ func (s *failedHandler) DropFailed(ctx context.Context, request *controlv1.DropF
 }
 
 // dropFailed deletes a failed message, if this node is the master.
-func (s *failedHandler) dropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
+func (s *failedHandler) dropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (_ *controlv1.DropFailedResponse, err error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
 	}
 	s.logCommand(request.Who, "failed drop "+ShellWord(request.MessageId))
+	defer s.audit(ctx, s.records.messageChange(ctx, request.Who, "failed drop", request.MessageId, ""))(&err)
 	began := time.Now()
 	if err := a.DropFailed(ctx, request.MessageId); err != nil {
 		return nil, failedError(err)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -27,6 +28,7 @@ type router struct {
 	node   Node
 	engine Engine
 	log    *slog.Logger
+	trail  *audit.Trail
 	// uplink is nil unless the node is a worker.
 	uplink Uplink
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -83,7 +84,7 @@ func (s *historyHandler) ResendHistory(ctx context.Context, request *historyv1.R
 }
 
 // resend sends a copy of a message through its workflow, if this node is the master.
-func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
+func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHistoryRequest) (_ *historyv1.ResendHistoryResponse, err error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
@@ -101,6 +102,7 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 		return nil, status.Error(codes.FailedPrecondition, missing)
 	}
 	s.logCommand(request.Who, "history resend "+ShellWord(request.MessageId))
+	defer s.audit(ctx, s.messageChange(ctx, request.Who, "history resend", request.MessageId, ""))(&err)
 	began := time.Now()
 	id, err := a.Resend(ctx, original.Message.Workflow, original.Message.MessageId, payload)
 	if err != nil {
@@ -111,13 +113,27 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 	return &historyv1.ResendHistoryResponse{MessageId: id}, nil
 }
 
-// EraseHistory implements management.Source. The log does not repeat the key or the id.
-func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.EraseHistoryRequest) (*historyv1.EraseHistoryResponse, error) {
-	if s.history == nil {
-		return nil, errNoHistory
+// EraseHistory implements management.Source. Neither the log nor the audit trail repeats the key or the id.
+func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.EraseHistoryRequest) (_ *historyv1.EraseHistoryResponse, err error) {
+	if (request.Key == "") == (request.MessageId == "") {
+		return nil, historyError(fmt.Errorf("%w: want either a business key or the id of a message", history.ErrInvalid))
 	}
 	s.logCommand(request.Who, "history erase")
+	defer s.audit(ctx, change(request.Who, "history erase"))(&err)
+	warnings := []string{"a worker cannot erase values from the audit trail; repeat this on a node that is not a worker"}
+	if s.uplink == nil {
+		if err := s.eraseAudit(ctx, request); err != nil {
+			return nil, historyError(err)
+		}
+		warnings = s.trail.Sync(ctx)
+	}
+	if s.history == nil {
+		return nil, status.Error(codes.FailedPrecondition, status.Convert(errNoHistory).Message()+"; only the audit trail was searched")
+	}
 	response, err := s.history.Erase(ctx, request)
+	if err == nil && (len(response.Warnings) == 0 || s.uplink != nil) { // otherwise they name the same nodes
+		response.Warnings = append(response.Warnings, warnings...)
+	}
 	return response, historyError(err)
 }
 

@@ -348,11 +348,12 @@ func (s *inflightHandler) ReleaseInflight(ctx context.Context, request *controlv
 }
 
 // releaseInflight has a held message processed, if this node is the master.
-func (s *inflightHandler) releaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
+func (s *inflightHandler) releaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (_ *controlv1.ReleaseInflightResponse, err error) {
 	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
 	}
+	defer s.audit(ctx, s.records.messageChange(ctx, request.Who, "inflight release", request.MessageId, ""))(&err)
 	ctx, cancel := context.WithTimeout(ctx, ReleaseTimeout+wait)
 	defer cancel()
 	began := time.Now()
@@ -374,11 +375,12 @@ func (s *inflightHandler) DropInflight(ctx context.Context, request *controlv1.D
 }
 
 // dropInflight removes a message in flight, if this node is the master.
-func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
+func (s *inflightHandler) dropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (_ *controlv1.DropInflightResponse, err error) {
 	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
 	}
+	defer s.audit(ctx, s.records.messageChange(ctx, request.Who, "inflight drop", request.MessageId, request.Reason))(&err)
 	// The result matters only for a message that the engine does not have.
 	asking, stop := context.WithTimeout(ctx, lookupTimeout)
 	defer stop()
@@ -417,7 +419,8 @@ func (s *inflightHandler) failInflight(ctx context.Context, request *controlv1.F
 	return s.failIn(ctx, a, request)
 }
 
-func (s *inflightHandler) failIn(ctx context.Context, a *adapter.Adapter, request *controlv1.FailInflightRequest) (*controlv1.FailInflightResponse, error) {
+func (s *inflightHandler) failIn(ctx context.Context, a *adapter.Adapter, request *controlv1.FailInflightRequest) (_ *controlv1.FailInflightResponse, err error) {
+	defer s.audit(ctx, s.records.messageChange(ctx, request.Who, "inflight fail", request.MessageId, request.Reason))(&err)
 	s.logCommand(request.Who, "inflight fail "+ShellWord(request.MessageId))
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(request.WaitNanos), 10*time.Second))
 	defer cancel()

@@ -43,11 +43,31 @@ type reloadHandler struct {
 }
 
 // Reload implements management.Source.
-func (s *reloadHandler) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+func (s *reloadHandler) Reload(ctx context.Context, request *controlv1.ReloadRequest) (out *controlv1.ReloadResponse, err error) {
 	if waits := s.node.Starting(); waits != "" { // another node has forwarded the request
 		return nil, status.Errorf(codes.FailedPrecondition, "this node is starting, and cannot do that yet: %s", waits)
 	}
+	if !request.DryRun {
+		command := "reload"
+		if request.Previous {
+			command += " --previous"
+		}
+		end := s.trail.Begin(ctx, change(request.Who, command))
+		defer func() { end(err == nil, reloaded(out)) }()
+	}
 	return s.engine.Reload(ctx, request)
+}
+
+// reloaded describes the result of a reload for the audit trail.
+func reloaded(r *controlv1.ReloadResponse) string {
+	if r == nil {
+		return ""
+	}
+	text := fmt.Sprintf("release %.12s replaces %.12s", r.Digest, r.DigestBefore)
+	if workflows := slices.Concat(r.Changed, r.Added, r.Removed); len(workflows) > 0 {
+		text += "; workflows: " + strings.Join(workflows, ", ")
+	}
+	return auditText(text)
 }
 
 // ReloadCluster implements management.Source. Once the first node is reloaded, it continues when the caller disconnects.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -29,6 +30,7 @@ var handlers = func() map[protoreflect.FullName]handler {
 		proto.MessageName(&controlv1.ExchangeHealthRequest{}):  handle((*Service).exchangeHealth),
 		proto.MessageName(&controlv1.ExchangeReleaseRequest{}): handle((*Service).exchangeRelease),
 		proto.MessageName(&historyv1.ExchangeRequest{}):        handle((*Service).exchangeHistory),
+		proto.MessageName(&auditv1.ExchangeAuditRequest{}):     handle((*Service).exchangeAudit),
 	}
 	methods := controlv1.File_understudy_control_v1_control_proto.Services().ByName("ControlService").Methods()
 	for _, method := range controlv1.ControlService_ServiceDesc.Methods {

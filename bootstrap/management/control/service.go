@@ -2,7 +2,8 @@
 // and over HTTP; this package runs them, or forwards them to the master.
 //
 // A new command needs an rpc in control.proto, a method of a handler, and a subcommand in package cli. To make it forwardable, also add its
-// request and response to ForwardedRequest and ForwardedResponse in control.proto, and call runOnMaster in the method.
+// request and response to ForwardedRequest and ForwardedResponse in control.proto, and call runOnMaster in the method. A command that changes
+// something calls audit.
 package control
 
 import (
@@ -92,5 +93,6 @@ func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.
 	s.workflowHandler = &workflowHandler{router: r, stopTimeout: cfg.StopTimeout}
 	s.deployHandler = &deployHandler{router: r, store: release.Store{DataDir: cfg.DataDir}, stopTimeout: cfg.StopTimeout, workflows: s.workflowHandler}
 	s.reloadHandler = &reloadHandler{r, cfg.StopTimeout, s.workflowHandler}
+	r.trail = s.newTrail(cfg)
 	return s
 }

@@ -53,12 +53,13 @@ func (s *workflowHandler) ControlWorkflows(ctx context.Context, request *control
 }
 
 // controlWorkflows starts or stops workflows, if this node is the master.
-func (s *workflowHandler) controlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
+func (s *workflowHandler) controlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (_ *controlv1.ControlWorkflowsResponse, err error) {
 	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
 	}
 	s.logCommand(request.Who, workflowCommand(request))
+	defer s.audit(ctx, change(request.Who, workflowCommand(request)))(&err)
 	timeout := s.stopTimeout
 	if request.TimeoutNanos > 0 {
 		timeout = time.Duration(request.TimeoutNanos)

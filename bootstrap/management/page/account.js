@@ -1,21 +1,24 @@
 // Logging in and out.
 import { get, post } from './api.js';
 import { buttons, closeButton, closeDialog, mainButton, onSubmit, openDialog, report } from './dialog.js';
-import { action, element, field, name, paragraph } from './elements.js';
+import { action, element, field, name, paragraph, styled } from './elements.js';
 import { visible } from './text.js';
 
 let state = { operator: '', possible: false };
 let changes = 0; // counts logins and logouts, so that an earlier response does not undo one
 
-export const operatorName = () => state.operator;
+// operatorName is the user's name if the user may see and change messages. The node enforces the roles; the page only hides what would fail.
+export const operatorName = () => (['operator', 'administrator'].includes(state.role) ? state.operator : '');
+export const isAdministrator = () => state.role === 'administrator';
 
 // loginHint says what a login would add.
 export const loginHint = (purpose) => !state.operator && paragraph('quiet', state.possible ? `Log in to ${purpose}.` : `To ${purpose}, set management.token.file and log in.`);
 
 function show(now) {
   state = now;
+  document.body.classList.toggle('administrator', isAdministrator());
   const account = document.getElementById('account');
-  const content = state.operator ? [name(state.operator), action('Log out', 'logout')] : state.possible ? [action('Log in', 'login')] : [];
+  const content = state.operator ? [name(state.operator), styled('quiet', state.role), action('Log out', 'logout')] : state.possible ? [action('Log in', 'login')] : [];
   if (account.textContent !== content.map((part) => part.textContent).join('')) account.replaceChildren(...content);
 }
 
@@ -35,7 +38,8 @@ async function change(path, body, refresh) {
 export function logIn(_, refresh) {
   const token = element('input', { name: 'token', type: 'password', autocomplete: 'current-password', required: '' });
   const fault = element('p', { class: 'bad', role: 'alert' });
-  const form = openDialog('Log in', field('Your token, from the token file of this node', token), fault, buttons(closeButton('Cancel'), mainButton('Log in')));
+  const sso = state.sso && paragraph('', element('a', { href: '../login/oidc' }, 'Log in with single sign-on'));
+  const form = openDialog('Log in', sso, field('Your token, from the token file of this node', token), fault, buttons(closeButton('Cancel'), mainButton('Log in')));
   onSubmit(form, () => change('login', { token: token.value }, refresh).then(closeDialog, (error) => {
     fault.textContent = visible(error.message);
     token.select();

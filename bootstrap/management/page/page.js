@@ -1,7 +1,8 @@
 // The page polls its node for JSON, builds the current view from it, and changes only what differs in the document.
-import { operatorName, refreshAccount } from './account.js';
+import { isAdministrator, operatorName, refreshAccount } from './account.js';
 import { followButtons } from './actions.js';
 import { get } from './api.js';
+import { auditView } from './audit.js';
 import { clusterOf, hasMessages, waitingCount } from './cluster.js';
 import { element, name, paragraph, section, styled, update } from './elements.js';
 import { failedView } from './failed.js';
@@ -18,7 +19,7 @@ const statusInterval = 2000; // milliseconds
 const listInterval = 6000; // lists cost the nodes more
 
 // A view has load(context), which fetches its data, and draw(context, data). The context has cluster, at, operator and parameters.
-const views = new Map([['', overview], ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView]]);
+const views = new Map([['', overview], ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView], ['audit', auditView]]);
 
 let status = null; // cluster and at, of the last response
 let loaded = null; // the data of a view: hash, operator, at, clusterState, and data or fault
@@ -41,7 +42,7 @@ function tabs(route) {
   const waiting = waitingCount(cluster);
   return element('nav', { id: 'tabs', 'aria-label': 'Views' }, element('div', { class: 'bar' }, tab('', 'Overview'),
     hasMessages(cluster.own) && [tab('failed', 'Failed', waiting > 0 && styled('count', waiting.toLocaleString('en'))), tab('inflight', 'In flight'), tab('history', 'History')],
-    !cluster.own.alone && tab('takeovers', 'Takeovers'), current !== '' && verdictBadge(cluster)));
+    !cluster.own.alone && tab('takeovers', 'Takeovers'), isAdministrator() && tab('audit', 'Audit'), current !== '' && verdictBadge(cluster)));
 }
 
 function draw() {

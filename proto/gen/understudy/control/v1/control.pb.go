@@ -9,9 +9,10 @@
 package controlv1
 
 import (
-	v13 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
-	v11 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
-	v12 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
+	v11 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
+	v14 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
+	v12 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
+	v13 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 	v1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -56,6 +57,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_ReloadCluster
 	//	*ForwardedRequest_ExchangeHistory
 	//	*ForwardedRequest_ResendHistory
+	//	*ForwardedRequest_ExchangeAudit
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -314,6 +316,15 @@ func (x *ForwardedRequest) GetResendHistory() *v1.ResendHistoryRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetExchangeAudit() *v11.ExchangeAuditRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ExchangeAudit); ok {
+			return x.ExchangeAudit
+		}
+	}
+	return nil
+}
+
 type isForwardedRequest_Request interface {
 	isForwardedRequest_Request()
 }
@@ -414,6 +425,10 @@ type ForwardedRequest_ResendHistory struct {
 	ResendHistory *v1.ResendHistoryRequest `protobuf:"bytes,51,opt,name=resend_history,json=resendHistory,proto3,oneof"`
 }
 
+type ForwardedRequest_ExchangeAudit struct {
+	ExchangeAudit *v11.ExchangeAuditRequest `protobuf:"bytes,55,opt,name=exchange_audit,json=exchangeAudit,proto3,oneof"`
+}
+
 func (*ForwardedRequest_ReleaseInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropInflight) isForwardedRequest_Request() {}
@@ -462,6 +477,8 @@ func (*ForwardedRequest_ExchangeHistory) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ResendHistory) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ExchangeAudit) isForwardedRequest_Request() {}
+
 // ForwardedResponse is that node's answer: an error with its code, or one of the others.
 type ForwardedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -493,6 +510,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_ReloadCluster
 	//	*ForwardedResponse_ExchangeHistory
 	//	*ForwardedResponse_ResendHistory
+	//	*ForwardedResponse_ExchangeAudit
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -765,6 +783,15 @@ func (x *ForwardedResponse) GetResendHistory() *v1.ResendHistoryResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetExchangeAudit() *v11.ExchangeAuditResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ExchangeAudit); ok {
+			return x.ExchangeAudit
+		}
+	}
+	return nil
+}
+
 type isForwardedResponse_Response interface {
 	isForwardedResponse_Response()
 }
@@ -865,6 +892,10 @@ type ForwardedResponse_ResendHistory struct {
 	ResendHistory *v1.ResendHistoryResponse `protobuf:"bytes,51,opt,name=resend_history,json=resendHistory,proto3,oneof"`
 }
 
+type ForwardedResponse_ExchangeAudit struct {
+	ExchangeAudit *v11.ExchangeAuditResponse `protobuf:"bytes,55,opt,name=exchange_audit,json=exchangeAudit,proto3,oneof"`
+}
+
 func (*ForwardedResponse_ReleaseInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_DropInflight) isForwardedResponse_Response() {}
@@ -912,6 +943,8 @@ func (*ForwardedResponse_ReloadCluster) isForwardedResponse_Response() {}
 func (*ForwardedResponse_ExchangeHistory) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ResendHistory) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ExchangeAudit) isForwardedResponse_Response() {}
 
 // A message that waits for an operator.
 type FailedMessage struct {
@@ -2778,7 +2811,7 @@ type ListInflightResponse struct {
 	MasterId string `protobuf:"bytes,3,opt,name=master_id,json=masterId,proto3" json:"master_id,omitempty"`
 	// This node has a mirror; where in the log it is, and whether it lacks nothing that is committed.
 	Mirror   bool          `protobuf:"varint,4,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Position *v11.Position `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
+	Position *v12.Position `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	InSync   bool          `protobuf:"varint,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
 	// In the order of reception.
 	Messages []*InflightMessage `protobuf:"bytes,7,rep,name=messages,proto3" json:"messages,omitempty"`
@@ -2848,7 +2881,7 @@ func (x *ListInflightResponse) GetMirror() bool {
 	return false
 }
 
-func (x *ListInflightResponse) GetPosition() *v11.Position {
+func (x *ListInflightResponse) GetPosition() *v12.Position {
 	if x != nil {
 		return x.Position
 	}
@@ -4680,9 +4713,9 @@ func (x *HandoverRequest) GetOfMaster() bool {
 type HandoverResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The term that was given up, who leads now, and in which term.
-	Term    *v11.Term `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
+	Term    *v12.Term `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
 	To      string    `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	NewTerm *v11.Term `protobuf:"bytes,3,opt,name=new_term,json=newTerm,proto3" json:"new_term,omitempty"`
+	NewTerm *v12.Term `protobuf:"bytes,3,opt,name=new_term,json=newTerm,proto3" json:"new_term,omitempty"`
 	// How long finishing what was under way took, and how long after the resignation the other one led.
 	DrainNanos    int64 `protobuf:"varint,4,opt,name=drain_nanos,json=drainNanos,proto3" json:"drain_nanos,omitempty"`
 	TakeoverNanos int64 `protobuf:"varint,5,opt,name=takeover_nanos,json=takeoverNanos,proto3" json:"takeover_nanos,omitempty"`
@@ -4724,7 +4757,7 @@ func (*HandoverResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
-func (x *HandoverResponse) GetTerm() *v11.Term {
+func (x *HandoverResponse) GetTerm() *v12.Term {
 	if x != nil {
 		return x.Term
 	}
@@ -4738,7 +4771,7 @@ func (x *HandoverResponse) GetTo() string {
 	return ""
 }
 
-func (x *HandoverResponse) GetNewTerm() *v11.Term {
+func (x *HandoverResponse) GetNewTerm() *v12.Term {
 	if x != nil {
 		return x.NewTerm
 	}
@@ -4839,7 +4872,7 @@ type PauseResponse struct {
 	// Whose word that is.
 	PausedBy string `protobuf:"bytes,2,opt,name=paused_by,json=pausedBy,proto3" json:"paused_by,omitempty"`
 	// The nodes that have not confirmed it within two delays, and how long they have not been heard.
-	Unconfirmed   []*v12.HeardAge `protobuf:"bytes,3,rep,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Unconfirmed   []*v13.HeardAge `protobuf:"bytes,3,rep,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4888,7 +4921,7 @@ func (x *PauseResponse) GetPausedBy() string {
 	return ""
 }
 
-func (x *PauseResponse) GetUnconfirmed() []*v12.HeardAge {
+func (x *PauseResponse) GetUnconfirmed() []*v13.HeardAge {
 	if x != nil {
 		return x.Unconfirmed
 	}
@@ -4898,8 +4931,10 @@ func (x *PauseResponse) GetUnconfirmed() []*v12.HeardAge {
 type ChangeMembersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of both may be empty. With both, remove comes first.
-	Remove        string `protobuf:"bytes,1,opt,name=remove,proto3" json:"remove,omitempty"`
-	Add           string `protobuf:"bytes,2,opt,name=add,proto3" json:"add,omitempty"`
+	Remove string `protobuf:"bytes,1,opt,name=remove,proto3" json:"remove,omitempty"`
+	Add    string `protobuf:"bytes,2,opt,name=add,proto3" json:"add,omitempty"`
+	// The operator.
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4944,6 +4979,13 @@ func (x *ChangeMembersRequest) GetRemove() string {
 func (x *ChangeMembersRequest) GetAdd() string {
 	if x != nil {
 		return x.Add
+	}
+	return ""
+}
+
+func (x *ChangeMembersRequest) GetWho() string {
+	if x != nil {
+		return x.Who
 	}
 	return ""
 }
@@ -5980,9 +6022,11 @@ func (x *PluginStatus) GetBuiltIn() bool {
 }
 
 type RestartPluginRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Force bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// The operator.
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6029,6 +6073,13 @@ func (x *RestartPluginRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *RestartPluginRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
 }
 
 type RestartPluginResponse struct {
@@ -6279,8 +6330,8 @@ type StatusResponse struct {
 	UptimeNanos int64                  `protobuf:"varint,5,opt,name=uptime_nanos,json=uptimeNanos,proto3" json:"uptime_nanos,omitempty"`
 	// What the node does now: starting, standing by, promoted, running, stopping, or why it cannot.
 	Phase             string              `protobuf:"bytes,6,opt,name=phase,proto3" json:"phase,omitempty"`
-	Role              v12.Role            `protobuf:"varint,7,opt,name=role,proto3,enum=understudy.failover.v1.Role" json:"role,omitempty"`
-	Term              *v11.Term           `protobuf:"bytes,8,opt,name=term,proto3" json:"term,omitempty"`
+	Role              v13.Role            `protobuf:"varint,7,opt,name=role,proto3,enum=understudy.failover.v1.Role" json:"role,omitempty"`
+	Term              *v12.Term           `protobuf:"bytes,8,opt,name=term,proto3" json:"term,omitempty"`
 	MasterId          string              `protobuf:"bytes,9,opt,name=master_id,json=masterId,proto3" json:"master_id,omitempty"`
 	Reason            string              `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
 	RoleSinceNanos    int64               `protobuf:"varint,11,opt,name=role_since_nanos,json=roleSinceNanos,proto3" json:"role_since_nanos,omitempty"`
@@ -6290,8 +6341,8 @@ type StatusResponse struct {
 	AdapterState      string              `protobuf:"bytes,15,opt,name=adapter_state,json=adapterState,proto3" json:"adapter_state,omitempty"`
 	Workflows         []*WorkflowStatus   `protobuf:"bytes,16,rep,name=workflows,proto3" json:"workflows,omitempty"`
 	Plugins           []*PluginStatus     `protobuf:"bytes,17,rep,name=plugins,proto3" json:"plugins,omitempty"`
-	Election          *v12.StatusResponse `protobuf:"bytes,18,opt,name=election,proto3" json:"election,omitempty"`
-	Mirror            *v13.StatusResponse `protobuf:"bytes,19,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Election          *v13.StatusResponse `protobuf:"bytes,18,opt,name=election,proto3" json:"election,omitempty"`
+	Mirror            *v14.StatusResponse `protobuf:"bytes,19,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	Warnings          []string            `protobuf:"bytes,20,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	StepEvents        uint64              `protobuf:"varint,21,opt,name=step_events,json=stepEvents,proto3" json:"step_events,omitempty"`
 	StepEventsDropped uint64              `protobuf:"varint,22,opt,name=step_events_dropped,json=stepEventsDropped,proto3" json:"step_events_dropped,omitempty"`
@@ -6409,14 +6460,14 @@ func (x *StatusResponse) GetPhase() string {
 	return ""
 }
 
-func (x *StatusResponse) GetRole() v12.Role {
+func (x *StatusResponse) GetRole() v13.Role {
 	if x != nil {
 		return x.Role
 	}
-	return v12.Role(0)
+	return v13.Role(0)
 }
 
-func (x *StatusResponse) GetTerm() *v11.Term {
+func (x *StatusResponse) GetTerm() *v12.Term {
 	if x != nil {
 		return x.Term
 	}
@@ -6486,14 +6537,14 @@ func (x *StatusResponse) GetPlugins() []*PluginStatus {
 	return nil
 }
 
-func (x *StatusResponse) GetElection() *v12.StatusResponse {
+func (x *StatusResponse) GetElection() *v13.StatusResponse {
 	if x != nil {
 		return x.Election
 	}
 	return nil
 }
 
-func (x *StatusResponse) GetMirror() *v13.StatusResponse {
+func (x *StatusResponse) GetMirror() *v14.StatusResponse {
 	if x != nil {
 		return x.Mirror
 	}
@@ -6971,7 +7022,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xaa\x0f\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xfe\x0f\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12Q\n" +
@@ -7001,8 +7052,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05pause\x18G \x01(\v2#.understudy.control.v1.PauseRequestH\x00R\x05pause\x12T\n" +
 	"\x0ereload_cluster\x18H \x01(\v2+.understudy.control.v1.ReloadClusterRequestH\x00R\rreloadCluster\x12S\n" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
-	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistoryB\t\n" +
-	"\arequest\"\xee\x0f\n" +
+	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistory\x12R\n" +
+	"\x0eexchange_audit\x187 \x01(\v2).understudy.audit.v1.ExchangeAuditRequestH\x00R\rexchangeAuditB\t\n" +
+	"\arequest\"\xc3\x10\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -7034,7 +7086,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05pause\x18G \x01(\v2$.understudy.control.v1.PauseResponseH\x00R\x05pause\x12U\n" +
 	"\x0ereload_cluster\x18H \x01(\v2,.understudy.control.v1.ReloadClusterResponseH\x00R\rreloadCluster\x12T\n" +
 	"\x10exchange_history\x182 \x01(\v2'.understudy.history.v1.ExchangeResponseH\x00R\x0fexchangeHistory\x12U\n" +
-	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistoryB\n" +
+	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistory\x12S\n" +
+	"\x0eexchange_audit\x187 \x01(\v2*.understudy.audit.v1.ExchangeAuditResponseH\x00R\rexchangeAuditB\n" +
 	"\n" +
 	"\bresponse\"\x8a\x04\n" +
 	"\rFailedMessage\x12\x1d\n" +
@@ -7365,10 +7418,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rPauseResponse\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\x12\x1b\n" +
 	"\tpaused_by\x18\x02 \x01(\tR\bpausedBy\x12B\n" +
-	"\vunconfirmed\x18\x03 \x03(\v2 .understudy.failover.v1.HeardAgeR\vunconfirmed\"@\n" +
+	"\vunconfirmed\x18\x03 \x03(\v2 .understudy.failover.v1.HeardAgeR\vunconfirmed\"R\n" +
 	"\x14ChangeMembersRequest\x12\x16\n" +
 	"\x06remove\x18\x01 \x01(\tR\x06remove\x12\x10\n" +
-	"\x03add\x18\x02 \x01(\tR\x03add\"/\n" +
+	"\x03add\x18\x02 \x01(\tR\x03add\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"/\n" +
 	"\x15ChangeMembersResponse\x12\x16\n" +
 	"\x06voters\x18\x01 \x03(\tR\x06voters\".\n" +
 	"\rStatusRequest\x12\x1d\n" +
@@ -7467,10 +7521,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"stateNanos\x12\x1a\n" +
 	"\breplaced\x18\f \x01(\bR\breplaced\x12\x12\n" +
 	"\x04path\x18\r \x01(\tR\x04path\x12\x19\n" +
-	"\bbuilt_in\x18\x0e \x01(\bR\abuiltIn\"@\n" +
+	"\bbuilt_in\x18\x0e \x01(\bR\abuiltIn\"R\n" +
 	"\x14RestartPluginRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\xae\x01\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"\xae\x01\n" +
 	"\x15RestartPluginResponse\x12;\n" +
 	"\x06before\x18\x01 \x01(\v2#.understudy.control.v1.PluginStatusR\x06before\x129\n" +
 	"\x05after\x18\x02 \x01(\v2#.understudy.control.v1.PluginStatusR\x05after\x12\x1d\n" +
@@ -7567,7 +7622,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xd6\x14\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xb2\x15\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -7592,7 +7647,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rSearchHistory\x12+.understudy.history.v1.SearchHistoryRequest\x1a,.understudy.history.v1.SearchHistoryResponse\x12d\n" +
 	"\vShowHistory\x12).understudy.history.v1.ShowHistoryRequest\x1a*.understudy.history.v1.ShowHistoryResponse\x12j\n" +
 	"\rResendHistory\x12+.understudy.history.v1.ResendHistoryRequest\x1a,.understudy.history.v1.ResendHistoryResponse\x12g\n" +
-	"\fEraseHistory\x12*.understudy.history.v1.EraseHistoryRequest\x1a+.understudy.history.v1.EraseHistoryResponse\x12s\n" +
+	"\fEraseHistory\x12*.understudy.history.v1.EraseHistoryRequest\x1a+.understudy.history.v1.EraseHistoryResponse\x12Z\n" +
+	"\tListAudit\x12%.understudy.audit.v1.ListAuditRequest\x1a&.understudy.audit.v1.ListAuditResponse\x12s\n" +
 	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
@@ -7615,105 +7671,109 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 
 var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_understudy_control_v1_control_proto_goTypes = []any{
-	(*ForwardedRequest)(nil),         // 0: understudy.control.v1.ForwardedRequest
-	(*ForwardedResponse)(nil),        // 1: understudy.control.v1.ForwardedResponse
-	(*FailedMessage)(nil),            // 2: understudy.control.v1.FailedMessage
-	(*ListFailedRequest)(nil),        // 3: understudy.control.v1.ListFailedRequest
-	(*FailedCause)(nil),              // 4: understudy.control.v1.FailedCause
-	(*ListFailedResponse)(nil),       // 5: understudy.control.v1.ListFailedResponse
-	(*ShowFailedRequest)(nil),        // 6: understudy.control.v1.ShowFailedRequest
-	(*MessagePart)(nil),              // 7: understudy.control.v1.MessagePart
-	(*ShowFailedResponse)(nil),       // 8: understudy.control.v1.ShowFailedResponse
-	(*RetryFailedRequest)(nil),       // 9: understudy.control.v1.RetryFailedRequest
-	(*RetryFailedResponse)(nil),      // 10: understudy.control.v1.RetryFailedResponse
-	(*RetryFailedBatchRequest)(nil),  // 11: understudy.control.v1.RetryFailedBatchRequest
-	(*RetryFailedBatchResponse)(nil), // 12: understudy.control.v1.RetryFailedBatchResponse
-	(*RetryFailedResult)(nil),        // 13: understudy.control.v1.RetryFailedResult
-	(*EditFailedRequest)(nil),        // 14: understudy.control.v1.EditFailedRequest
-	(*EditFailedResponse)(nil),       // 15: understudy.control.v1.EditFailedResponse
-	(*DropFailedRequest)(nil),        // 16: understudy.control.v1.DropFailedRequest
-	(*DropFailedResponse)(nil),       // 17: understudy.control.v1.DropFailedResponse
-	(*AdoptFailedRequest)(nil),       // 18: understudy.control.v1.AdoptFailedRequest
-	(*Share)(nil),                    // 19: understudy.control.v1.Share
-	(*SharedWorkflow)(nil),           // 20: understudy.control.v1.SharedWorkflow
-	(*ReportShareRequest)(nil),       // 21: understudy.control.v1.ReportShareRequest
-	(*ReportShareResponse)(nil),      // 22: understudy.control.v1.ReportShareResponse
-	(*AdoptFailedResponse)(nil),      // 23: understudy.control.v1.AdoptFailedResponse
-	(*InflightMessage)(nil),          // 24: understudy.control.v1.InflightMessage
-	(*ListInflightRequest)(nil),      // 25: understudy.control.v1.ListInflightRequest
-	(*ListInflightResponse)(nil),     // 26: understudy.control.v1.ListInflightResponse
-	(*ShowInflightRequest)(nil),      // 27: understudy.control.v1.ShowInflightRequest
-	(*InflightStep)(nil),             // 28: understudy.control.v1.InflightStep
-	(*ShowInflightResponse)(nil),     // 29: understudy.control.v1.ShowInflightResponse
-	(*ReleaseInflightRequest)(nil),   // 30: understudy.control.v1.ReleaseInflightRequest
-	(*ReleaseInflightResponse)(nil),  // 31: understudy.control.v1.ReleaseInflightResponse
-	(*DropInflightRequest)(nil),      // 32: understudy.control.v1.DropInflightRequest
-	(*DropInflightResponse)(nil),     // 33: understudy.control.v1.DropInflightResponse
-	(*FailInflightRequest)(nil),      // 34: understudy.control.v1.FailInflightRequest
-	(*FailInflightResponse)(nil),     // 35: understudy.control.v1.FailInflightResponse
-	(*BackupRequest)(nil),            // 36: understudy.control.v1.BackupRequest
-	(*BackupResponse)(nil),           // 37: understudy.control.v1.BackupResponse
-	(*ControlWorkflowsRequest)(nil),  // 38: understudy.control.v1.ControlWorkflowsRequest
-	(*ControlWorkflowsResponse)(nil), // 39: understudy.control.v1.ControlWorkflowsResponse
-	(*ReloadRequest)(nil),            // 40: understudy.control.v1.ReloadRequest
-	(*ReloadClusterRequest)(nil),     // 41: understudy.control.v1.ReloadClusterRequest
-	(*ReloadClusterResponse)(nil),    // 42: understudy.control.v1.ReloadClusterResponse
-	(*NodeReload)(nil),               // 43: understudy.control.v1.NodeReload
-	(*ReloadResponse)(nil),           // 44: understudy.control.v1.ReloadResponse
-	(*DeployRequest)(nil),            // 45: understudy.control.v1.DeployRequest
-	(*DeployResponse)(nil),           // 46: understudy.control.v1.DeployResponse
-	(*ReleaseStatus)(nil),            // 47: understudy.control.v1.ReleaseStatus
-	(*ExchangeReleaseRequest)(nil),   // 48: understudy.control.v1.ExchangeReleaseRequest
-	(*ExchangeReleaseResponse)(nil),  // 49: understudy.control.v1.ExchangeReleaseResponse
-	(*ReleaseRecord)(nil),            // 50: understudy.control.v1.ReleaseRecord
-	(*HandoverRequest)(nil),          // 51: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),         // 52: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),             // 53: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),            // 54: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),     // 55: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),    // 56: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),            // 57: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),               // 58: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),         // 59: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),        // 60: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),           // 61: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                  // 62: understudy.control.v1.Account
-	(*StepTotals)(nil),               // 63: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),               // 64: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),              // 65: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),            // 66: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),             // 67: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),     // 68: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),    // 69: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),            // 70: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                   // 71: understudy.control.v1.Figure
-	(*StatusResponse)(nil),           // 72: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),           // 73: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),          // 74: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),           // 75: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),              // 76: understudy.control.v1.AgentEvents
-	nil,                              // 77: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                              // 78: understudy.control.v1.Figure.LabelsEntry
-	(*ExchangeHealthRequest)(nil),    // 79: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),       // 80: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),  // 81: understudy.history.v1.ResendHistoryRequest
-	(*ExchangeHealthResponse)(nil),   // 82: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),      // 83: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil), // 84: understudy.history.v1.ResendHistoryResponse
-	(*v1.Key)(nil),                   // 85: understudy.history.v1.Key
-	(*v11.Position)(nil),             // 86: understudy.cluster.v1.Position
-	(*v11.Term)(nil),                 // 87: understudy.cluster.v1.Term
-	(*v12.HeardAge)(nil),             // 88: understudy.failover.v1.HeardAge
-	(v12.Role)(0),                    // 89: understudy.failover.v1.Role
-	(*v12.StatusResponse)(nil),       // 90: understudy.failover.v1.StatusResponse
-	(*v13.StatusResponse)(nil),       // 91: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 92: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),  // 93: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),    // 94: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),   // 95: understudy.history.v1.EraseHistoryRequest
-	(*v1.SearchHistoryResponse)(nil), // 96: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),   // 97: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),  // 98: understudy.history.v1.EraseHistoryResponse
+	(*ForwardedRequest)(nil),          // 0: understudy.control.v1.ForwardedRequest
+	(*ForwardedResponse)(nil),         // 1: understudy.control.v1.ForwardedResponse
+	(*FailedMessage)(nil),             // 2: understudy.control.v1.FailedMessage
+	(*ListFailedRequest)(nil),         // 3: understudy.control.v1.ListFailedRequest
+	(*FailedCause)(nil),               // 4: understudy.control.v1.FailedCause
+	(*ListFailedResponse)(nil),        // 5: understudy.control.v1.ListFailedResponse
+	(*ShowFailedRequest)(nil),         // 6: understudy.control.v1.ShowFailedRequest
+	(*MessagePart)(nil),               // 7: understudy.control.v1.MessagePart
+	(*ShowFailedResponse)(nil),        // 8: understudy.control.v1.ShowFailedResponse
+	(*RetryFailedRequest)(nil),        // 9: understudy.control.v1.RetryFailedRequest
+	(*RetryFailedResponse)(nil),       // 10: understudy.control.v1.RetryFailedResponse
+	(*RetryFailedBatchRequest)(nil),   // 11: understudy.control.v1.RetryFailedBatchRequest
+	(*RetryFailedBatchResponse)(nil),  // 12: understudy.control.v1.RetryFailedBatchResponse
+	(*RetryFailedResult)(nil),         // 13: understudy.control.v1.RetryFailedResult
+	(*EditFailedRequest)(nil),         // 14: understudy.control.v1.EditFailedRequest
+	(*EditFailedResponse)(nil),        // 15: understudy.control.v1.EditFailedResponse
+	(*DropFailedRequest)(nil),         // 16: understudy.control.v1.DropFailedRequest
+	(*DropFailedResponse)(nil),        // 17: understudy.control.v1.DropFailedResponse
+	(*AdoptFailedRequest)(nil),        // 18: understudy.control.v1.AdoptFailedRequest
+	(*Share)(nil),                     // 19: understudy.control.v1.Share
+	(*SharedWorkflow)(nil),            // 20: understudy.control.v1.SharedWorkflow
+	(*ReportShareRequest)(nil),        // 21: understudy.control.v1.ReportShareRequest
+	(*ReportShareResponse)(nil),       // 22: understudy.control.v1.ReportShareResponse
+	(*AdoptFailedResponse)(nil),       // 23: understudy.control.v1.AdoptFailedResponse
+	(*InflightMessage)(nil),           // 24: understudy.control.v1.InflightMessage
+	(*ListInflightRequest)(nil),       // 25: understudy.control.v1.ListInflightRequest
+	(*ListInflightResponse)(nil),      // 26: understudy.control.v1.ListInflightResponse
+	(*ShowInflightRequest)(nil),       // 27: understudy.control.v1.ShowInflightRequest
+	(*InflightStep)(nil),              // 28: understudy.control.v1.InflightStep
+	(*ShowInflightResponse)(nil),      // 29: understudy.control.v1.ShowInflightResponse
+	(*ReleaseInflightRequest)(nil),    // 30: understudy.control.v1.ReleaseInflightRequest
+	(*ReleaseInflightResponse)(nil),   // 31: understudy.control.v1.ReleaseInflightResponse
+	(*DropInflightRequest)(nil),       // 32: understudy.control.v1.DropInflightRequest
+	(*DropInflightResponse)(nil),      // 33: understudy.control.v1.DropInflightResponse
+	(*FailInflightRequest)(nil),       // 34: understudy.control.v1.FailInflightRequest
+	(*FailInflightResponse)(nil),      // 35: understudy.control.v1.FailInflightResponse
+	(*BackupRequest)(nil),             // 36: understudy.control.v1.BackupRequest
+	(*BackupResponse)(nil),            // 37: understudy.control.v1.BackupResponse
+	(*ControlWorkflowsRequest)(nil),   // 38: understudy.control.v1.ControlWorkflowsRequest
+	(*ControlWorkflowsResponse)(nil),  // 39: understudy.control.v1.ControlWorkflowsResponse
+	(*ReloadRequest)(nil),             // 40: understudy.control.v1.ReloadRequest
+	(*ReloadClusterRequest)(nil),      // 41: understudy.control.v1.ReloadClusterRequest
+	(*ReloadClusterResponse)(nil),     // 42: understudy.control.v1.ReloadClusterResponse
+	(*NodeReload)(nil),                // 43: understudy.control.v1.NodeReload
+	(*ReloadResponse)(nil),            // 44: understudy.control.v1.ReloadResponse
+	(*DeployRequest)(nil),             // 45: understudy.control.v1.DeployRequest
+	(*DeployResponse)(nil),            // 46: understudy.control.v1.DeployResponse
+	(*ReleaseStatus)(nil),             // 47: understudy.control.v1.ReleaseStatus
+	(*ExchangeReleaseRequest)(nil),    // 48: understudy.control.v1.ExchangeReleaseRequest
+	(*ExchangeReleaseResponse)(nil),   // 49: understudy.control.v1.ExchangeReleaseResponse
+	(*ReleaseRecord)(nil),             // 50: understudy.control.v1.ReleaseRecord
+	(*HandoverRequest)(nil),           // 51: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),          // 52: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),              // 53: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),             // 54: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),      // 55: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),     // 56: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),             // 57: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),                // 58: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),          // 59: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),         // 60: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),            // 61: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                   // 62: understudy.control.v1.Account
+	(*StepTotals)(nil),                // 63: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),                // 64: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),               // 65: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),             // 66: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),              // 67: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),      // 68: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),     // 69: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),             // 70: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                    // 71: understudy.control.v1.Figure
+	(*StatusResponse)(nil),            // 72: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),            // 73: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),           // 74: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),            // 75: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),               // 76: understudy.control.v1.AgentEvents
+	nil,                               // 77: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                               // 78: understudy.control.v1.Figure.LabelsEntry
+	(*ExchangeHealthRequest)(nil),     // 79: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 80: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 81: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 82: understudy.audit.v1.ExchangeAuditRequest
+	(*ExchangeHealthResponse)(nil),    // 83: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 84: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 85: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 86: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 87: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 88: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 89: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 90: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 91: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 92: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 93: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 94: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 95: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 96: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 97: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 98: understudy.audit.v1.ListAuditRequest
+	(*v1.SearchHistoryResponse)(nil),  // 99: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 100: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 101: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 102: understudy.audit.v1.ListAuditResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -7740,135 +7800,139 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	41,  // 21: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
 	80,  // 22: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
 	81,  // 23: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	31,  // 24: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 25: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	35,  // 26: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
-	10,  // 27: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 28: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 29: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 30: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	72,  // 31: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	60,  // 32: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 33: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 34: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	52,  // 35: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	39,  // 36: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	23,  // 37: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 38: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 39: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	44,  // 40: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	49,  // 41: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	82,  // 42: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 43: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	54,  // 44: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	42,  // 45: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	83,  // 46: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	84,  // 47: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	85,  // 48: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 49: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 50: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	77,  // 51: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 52: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 53: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 54: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 55: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 56: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 57: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	86,  // 58: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 59: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 60: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 61: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 62: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	61,  // 63: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	43,  // 64: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	44,  // 65: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	43,  // 66: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	50,  // 67: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	50,  // 68: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	44,  // 69: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	87,  // 70: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	87,  // 71: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	88,  // 72: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	72,  // 73: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	66,  // 74: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	65,  // 75: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	62,  // 76: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	64,  // 77: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	67,  // 78: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	67,  // 79: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	78,  // 80: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	89,  // 81: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	87,  // 82: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	61,  // 83: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	67,  // 84: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	90,  // 85: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	91,  // 86: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	70,  // 87: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	47,  // 88: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	63,  // 89: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	58,  // 90: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	71,  // 91: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	92,  // 92: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 93: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	75,  // 94: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	76,  // 95: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	57,  // 96: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	51,  // 97: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	53,  // 98: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	55,  // 99: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 100: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 101: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 102: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 103: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 104: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 105: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 106: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 107: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 108: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 109: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 110: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 111: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	93,  // 112: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	94,  // 113: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	81,  // 114: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	95,  // 115: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	38,  // 116: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	68,  // 117: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	40,  // 118: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	41,  // 119: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	45,  // 120: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	73,  // 121: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	72,  // 122: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	52,  // 123: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	54,  // 124: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	56,  // 125: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 126: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 127: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 128: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 129: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 130: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 131: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 132: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 133: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 134: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 135: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 136: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 137: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	96,  // 138: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	97,  // 139: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	84,  // 140: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	98,  // 141: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	39,  // 142: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	69,  // 143: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	44,  // 144: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	42,  // 145: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	46,  // 146: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	74,  // 147: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	122, // [122:148] is the sub-list for method output_type
-	96,  // [96:122] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	82,  // 24: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	31,  // 25: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 26: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 27: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 28: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 29: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 30: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 31: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	72,  // 32: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	60,  // 33: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 34: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 35: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	52,  // 36: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 37: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	23,  // 38: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 39: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 40: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	44,  // 41: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	49,  // 42: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	83,  // 43: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 44: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	54,  // 45: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	42,  // 46: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	84,  // 47: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	85,  // 48: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	86,  // 49: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	87,  // 50: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 51: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 52: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	77,  // 53: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 54: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 55: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 56: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 57: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 58: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 59: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	88,  // 60: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 61: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 62: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 63: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 64: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	61,  // 65: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	43,  // 66: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	44,  // 67: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	43,  // 68: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	50,  // 69: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	50,  // 70: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	44,  // 71: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	89,  // 72: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	89,  // 73: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	90,  // 74: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	72,  // 75: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	66,  // 76: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	65,  // 77: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	62,  // 78: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	64,  // 79: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	67,  // 80: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	67,  // 81: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	78,  // 82: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	91,  // 83: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	89,  // 84: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	61,  // 85: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	67,  // 86: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	92,  // 87: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	93,  // 88: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	70,  // 89: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	47,  // 90: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	63,  // 91: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	58,  // 92: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	71,  // 93: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	94,  // 94: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 95: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	75,  // 96: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	76,  // 97: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	57,  // 98: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	51,  // 99: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	53,  // 100: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	55,  // 101: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 102: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 103: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 104: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 105: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 106: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 107: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 108: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 109: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 110: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 111: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 112: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 113: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	95,  // 114: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	96,  // 115: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	81,  // 116: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	97,  // 117: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	98,  // 118: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 119: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	68,  // 120: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	40,  // 121: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	41,  // 122: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	45,  // 123: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	73,  // 124: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	72,  // 125: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	52,  // 126: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	54,  // 127: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	56,  // 128: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 129: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 130: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 131: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 132: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 133: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 134: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 135: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 136: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 137: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 138: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 139: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 140: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	99,  // 141: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	100, // 142: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	85,  // 143: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	101, // 144: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	102, // 145: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 146: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	69,  // 147: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	44,  // 148: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	42,  // 149: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	46,  // 150: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	74,  // 151: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	125, // [125:152] is the sub-list for method output_type
+	98,  // [98:125] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -7902,6 +7966,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_ReloadCluster)(nil),
 		(*ForwardedRequest_ExchangeHistory)(nil),
 		(*ForwardedRequest_ResendHistory)(nil),
+		(*ForwardedRequest_ExchangeAudit)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForwardedResponse_ReleaseInflight)(nil),
@@ -7928,6 +7993,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_ReloadCluster)(nil),
 		(*ForwardedResponse_ExchangeHistory)(nil),
 		(*ForwardedResponse_ResendHistory)(nil),
+		(*ForwardedResponse_ExchangeAudit)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}

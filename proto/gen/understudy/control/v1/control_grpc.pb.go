@@ -10,6 +10,7 @@ package controlv1
 
 import (
 	context "context"
+	v11 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 	v1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
@@ -42,6 +43,7 @@ const (
 	ControlService_ShowHistory_FullMethodName      = "/understudy.control.v1.ControlService/ShowHistory"
 	ControlService_ResendHistory_FullMethodName    = "/understudy.control.v1.ControlService/ResendHistory"
 	ControlService_EraseHistory_FullMethodName     = "/understudy.control.v1.ControlService/EraseHistory"
+	ControlService_ListAudit_FullMethodName        = "/understudy.control.v1.ControlService/ListAudit"
 	ControlService_ControlWorkflows_FullMethodName = "/understudy.control.v1.ControlService/ControlWorkflows"
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
@@ -101,6 +103,8 @@ type ControlServiceClient interface {
 	ResendHistory(ctx context.Context, in *v1.ResendHistoryRequest, opts ...grpc.CallOption) (*v1.ResendHistoryResponse, error)
 	// EraseHistory removes the records of messages, and returns when the nodes that are alive have confirmed that.
 	EraseHistory(ctx context.Context, in *v1.EraseHistoryRequest, opts ...grpc.CallOption) (*v1.EraseHistoryResponse, error)
+	// ListAudit lists the changes that people have made on any node.
+	ListAudit(ctx context.Context, in *v11.ListAuditRequest, opts ...grpc.CallOption) (*v11.ListAuditResponse, error)
 	// ControlWorkflows starts or stops workflows of the running adapter, on the master as Handover.
 	ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
@@ -333,6 +337,16 @@ func (c *controlServiceClient) EraseHistory(ctx context.Context, in *v1.EraseHis
 	return out, nil
 }
 
+func (c *controlServiceClient) ListAudit(ctx context.Context, in *v11.ListAuditRequest, opts ...grpc.CallOption) (*v11.ListAuditResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v11.ListAuditResponse)
+	err := c.cc.Invoke(ctx, ControlService_ListAudit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlWorkflowsResponse)
@@ -444,6 +458,8 @@ type ControlServiceServer interface {
 	ResendHistory(context.Context, *v1.ResendHistoryRequest) (*v1.ResendHistoryResponse, error)
 	// EraseHistory removes the records of messages, and returns when the nodes that are alive have confirmed that.
 	EraseHistory(context.Context, *v1.EraseHistoryRequest) (*v1.EraseHistoryResponse, error)
+	// ListAudit lists the changes that people have made on any node.
+	ListAudit(context.Context, *v11.ListAuditRequest) (*v11.ListAuditResponse, error)
 	// ControlWorkflows starts or stops workflows of the running adapter, on the master as Handover.
 	ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
@@ -526,6 +542,9 @@ func (UnimplementedControlServiceServer) ResendHistory(context.Context, *v1.Rese
 }
 func (UnimplementedControlServiceServer) EraseHistory(context.Context, *v1.EraseHistoryRequest) (*v1.EraseHistoryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EraseHistory not implemented")
+}
+func (UnimplementedControlServiceServer) ListAudit(context.Context, *v11.ListAuditRequest) (*v11.ListAuditResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListAudit not implemented")
 }
 func (UnimplementedControlServiceServer) ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ControlWorkflows not implemented")
@@ -919,6 +938,24 @@ func _ControlService_EraseHistory_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_ListAudit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v11.ListAuditRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ListAudit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ListAudit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ListAudit(ctx, req.(*v11.ListAuditRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_ControlWorkflows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ControlWorkflowsRequest)
 	if err := dec(in); err != nil {
@@ -1109,6 +1146,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EraseHistory",
 			Handler:    _ControlService_EraseHistory_Handler,
+		},
+		{
+			MethodName: "ListAudit",
+			Handler:    _ControlService_ListAudit_Handler,
 		},
 		{
 			MethodName: "ControlWorkflows",

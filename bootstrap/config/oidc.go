@@ -1,0 +1,60 @@
+package config
+
+import (
+	"net"
+	"net/url"
+	"strings"
+)
+
+const (
+	oidcPrefix = "management.oidc."
+	issuerKey  = oidcPrefix + "issuer"
+)
+
+// OIDC holds the properties management.oidc.*, with absolute paths. The zero value means that there is no login by OpenID Connect.
+type OIDC struct {
+	Issuer, ClientID, SecretFile, CAFile string
+	URL                                  string
+	Scopes                               []string
+	GroupsClaim                          string
+	Viewers, Operators, Administrators   []string
+}
+
+func (l *loader) oidc() {
+	issuer, given := l.given(issuerKey)
+	if !given {
+		return
+	}
+	list := func(key string) (items []string) {
+		for item := range strings.SplitSeq(l.value(oidcPrefix+key), ",") {
+			if item = strings.TrimSpace(item); item != "" {
+				items = append(items, item)
+			}
+		}
+		return items
+	}
+	o := OIDC{
+		Issuer: l.value(issuerKey), ClientID: l.value(oidcPrefix + "client.id"), URL: l.value(oidcPrefix + "url"),
+		SecretFile: l.readable(oidcPrefix+"client.secret.file", "", ""), CAFile: l.readable(oidcPrefix+"ca.file", "", ""),
+		Scopes: list("scopes"), GroupsClaim: l.value(oidcPrefix + "groups.claim"),
+		Viewers: list("viewers"), Operators: list("operators"), Administrators: list("administrators"),
+	}
+	for _, key := range []string{issuerKey, oidcPrefix + "url"} {
+		if s, given := l.given(key); given && !isConfidentialURL(l.value(key)) {
+			l.faultIn(s, key, "want a URL that begins with https://, or with http:// for a loopback address")
+		}
+	}
+	if o.ClientID == "" {
+		l.faultIn(issuer, issuerKey, "%sclient.id is not set", oidcPrefix)
+	}
+	if len(o.Viewers)+len(o.Operators)+len(o.Administrators) == 0 {
+		l.faultIn(issuer, issuerKey, "no group has a role; set %[1]sviewers, %[1]soperators or %[1]sadministrators", oidcPrefix)
+	}
+	l.config.OIDC = o
+}
+
+// isConfidentialURL reports whether other machines cannot read the requests to a URL.
+func isConfidentialURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Host != "" && (u.Scheme == "https" || u.Scheme == "http" && onLoopback(net.JoinHostPort(u.Hostname(), "0")))
+}

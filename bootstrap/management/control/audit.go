@@ -1,0 +1,166 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/audit"
+	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/internal/redact"
+	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// Every command that changes something calls audit, on the node that makes the change and before it does so.
+
+// AuditFolder, in the data folder, has the audit trail.
+const AuditFolder = "audit"
+
+// keysTimeout is how long a change waits for the history to supply the business keys of its message.
+const keysTimeout = time.Second
+
+func (s *Service) newTrail(cfg *config.Config) *audit.Trail {
+	return audit.New(audit.Options{
+		Dir: filepath.Join(cfg.DataDir, AuditFolder), Node: s.nodeID, MaxAge: cfg.AuditMaxAge, Log: s.log, UploadOnly: len(cfg.Worker.URLs) > 0,
+		Peers: func(ctx context.Context) []string {
+			alive, _ := s.HistoryPeers(ctx)
+			return alive
+		},
+		Ask: func(ctx context.Context, node string, request *auditv1.ExchangeAuditRequest) (*auditv1.ExchangeAuditResponse, error) {
+			// A forwarded change is copied too. An exchange causes no further request, so this cannot loop.
+			response, err := askNode[*auditv1.ExchangeAuditResponse](context.WithValue(ctx, forwardedKey{}, nil), s.router, node, request)
+			if err != nil {
+				return nil, errors.New(Text(status.Convert(err).Message()))
+			}
+			return response, nil
+		},
+	})
+}
+
+// RunAudit maintains the audit trail until ctx ends.
+func (s *Service) RunAudit(ctx context.Context) { s.trail.Run(ctx) }
+
+// ListAudit implements management.Source.
+func (s *Service) ListAudit(ctx context.Context, request *auditv1.ListAuditRequest) (*auditv1.ListAuditResponse, error) {
+	return s.trail.List(ctx, request)
+}
+
+func (s *Service) exchangeAudit(ctx context.Context, request *auditv1.ExchangeAuditRequest) (*auditv1.ExchangeAuditResponse, error) {
+	return s.trail.Exchange(ctx, request)
+}
+
+// RestartPlugin implements management.Source.
+func (s *Service) RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (_ *controlv1.RestartPluginResponse, err error) {
+	defer s.audit(ctx, change(request.Who, "plugins restart "+ShellWord(request.Name)))(&err)
+	return s.node.RestartPlugin(ctx, request)
+}
+
+// audit records a change that is about to be made. end records its outcome; it takes a pointer so that it can be deferred.
+func (s *router) audit(ctx context.Context, entry *auditv1.Entry) (end func(*error)) {
+	ended := s.trail.Begin(ctx, entry)
+	return func(err *error) { ended(*err == nil, "") }
+}
+
+// change describes a change. Erasure does not cover command, so that must contain nothing from a message.
+func change(who, command string, messageIDs ...string) *auditv1.Entry {
+	entry := &auditv1.Entry{Who: cmp.Or(auditText(who), "an unnamed operator"), Command: auditText(command)}
+	for _, id := range messageIDs {
+		entry.Messages = append(entry.Messages, &auditv1.Subject{MessageId: auditText(id)})
+	}
+	return entry
+}
+
+// auditText bounds a text from a request, so that the entry of the largest batch can be sent to other nodes.
+func auditText(text string) string { return Text(redact.Shorten(text, 500)) }
+
+// messageChange describes a change of one message. It includes the business keys, so that an erasure finds the entry after the history of
+// the message has expired.
+func (s *historyHandler) messageChange(ctx context.Context, who, command, id, reason string) *auditv1.Entry {
+	entry := change(who, command, id)
+	if entry.Reason = auditText(reason); s.history == nil {
+		return entry
+	}
+	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
+	defer cancel()
+	shown, _, _ := s.history.Show(ctx, id, false) // the workflow may keep no history
+	summary, subject := shown.GetMessage(), entry.Messages[0]
+	subject.ParentId = cmp.Or(summary.GetParentId(), summary.GetOriginalId())
+	for _, key := range summary.GetKeys() {
+		for _, value := range key.Values {
+			subject.Keys = append(subject.Keys, key.Name+"="+value)
+		}
+	}
+	return entry
+}
+
+// editChange describes an edit of a failed message that has this payload so far.
+func (s *failedHandler) editChange(ctx context.Context, request *controlv1.EditFailedRequest, payload []byte) *auditv1.Entry {
+	entry := s.records.messageChange(ctx, request.Who, "failed edit", request.MessageId, "")
+	if parts, _ := failedstore.Parts(payload); int64(request.Part) < int64(len(parts)) { // otherwise the edit fails
+		entry.Edits = []*auditv1.Edit{audit.Difference(request.Part, parts[request.Part].Content, request.Content)}
+		parts[request.Part].Content = request.Content
+		entry.Id = editID(request.MessageId, parts)
+	}
+	return entry
+}
+
+// AuditFileEdit records that the files of a failed message have been edited, unless that edit is already in the trail.
+func (s *failedHandler) AuditFileEdit(ctx context.Context, f *ports.Failed) {
+	parts, _ := failedstore.Parts(f.Payload) // the store has just encoded it
+	s.trail.Detected(ctx, editID(f.MessageID, parts), func() *auditv1.Entry {
+		entry := s.records.messageChange(ctx, timeline.FileEditor, "failed edit", f.MessageID, "")
+		contents := make([][]byte, len(parts))
+		for i, part := range parts {
+			contents[i] = part.Content
+		}
+		entry.Edits = audit.Contents(contents)
+		return entry
+	})
+}
+
+// editID identifies an edit by its result. The engine reports the edits of EditFailed too, and reports each edit again in later terms.
+func editID(messageID string, parts []failedstore.Part) uint64 {
+	hash := sha256.New()
+	for _, part := range parts {
+		fmt.Fprintf(hash, "%q %x %q\n", messageID, sha256.Sum256(part.Content), part.Metadata)
+	}
+	return binary.BigEndian.Uint64(hash.Sum(nil))
+}
+
+// eraseAudit erases the values of messages from this node's audit trail. It comes before the erasure of the history, which has the ids
+// of the messages with a key.
+func (s *historyHandler) eraseAudit(ctx context.Context, request *historyv1.EraseHistoryRequest) error {
+	names := []string{cmp.Or(request.Key, request.MessageId)}
+	if s.history == nil {
+		return s.trail.Erase(ctx, names...)
+	}
+	search := &historyv1.SearchHistoryRequest{ParentId: request.MessageId, Limit: 1000}
+	if request.Key != "" {
+		search.Keys = []string{request.Key}
+	}
+	for {
+		found, err := s.history.Search(ctx, search)
+		if err != nil {
+			return err
+		}
+		for _, m := range found.Messages {
+			names = append(names, m.MessageId)
+		}
+		if err := s.trail.Erase(ctx, names...); err != nil || found.Cursor == "" {
+			return err
+		}
+		names, search.Cursor = nil, found.Cursor
+	}
+}

@@ -1,0 +1,246 @@
+package management
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/internal/textfile"
+)
+
+// The login by OpenID Connect is the authorization code flow with PKCE. The provider is contacted only during such a login, so its outage
+// affects neither tokens, nor sessions, nor the start of a node. The node keeps nothing for a login that has begun: the browser has the
+// PKCE verifier in a cookie, and the state and the nonce are hashes of it.
+
+const (
+	oidcPath     = "/login/oidc"
+	callbackPath = oidcPath + "/callback"
+	// providerTimeout bounds the requests to the provider for one step of a login, and loginTime is how long the user has for the login.
+	providerTimeout, loginTime = 10 * time.Second, 10 * time.Minute
+)
+
+// OIDCOptions are the properties management.oidc.*. Without an Issuer there is no such login.
+type OIDCOptions struct {
+	Issuer, ClientID, SecretFile, CAFile string
+	// URL is where browsers reach the endpoint; empty to take it from the request.
+	URL         string
+	Scopes      []string
+	GroupsClaim string
+	// These are the groups that have each role.
+	Viewers, Operators, Administrators []string
+}
+
+// client reads the files, so that a new secret needs no restart. The error begins with the property that is at fault.
+func (o OIDCOptions) client() (client *http.Client, secret string, err error) {
+	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	if o.CAFile != "" {
+		if secure.RootCAs, err = certs.LoadPool(o.CAFile); err != nil {
+			return nil, "", fmt.Errorf("management.oidc.ca.file: %w", err)
+		}
+	}
+	if o.SecretFile != "" {
+		if secret, err = readSecret(o.SecretFile); err != nil {
+			return nil, "", fmt.Errorf("management.oidc.client.secret.file: %w", err)
+		}
+	}
+	return &http.Client{
+		Timeout: providerTimeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true},
+	}, secret, nil
+}
+
+func readSecret(path string) (string, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return "", err
+	}
+	if err := textfile.CheckPrivate(info, path); err != nil {
+		return "", err
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		text, err = textfile.UTF8(text)
+	}
+	return strings.TrimSpace(string(text)), err
+}
+
+// roleOf returns the highest role of any of the groups.
+func (o OIDCOptions) roleOf(groups []string) (highest role) {
+	for r, granted := range map[role][]string{roleViewer: o.Viewers, roleOperator: o.Operators, roleAdministrator: o.Administrators} {
+		if slices.ContainsFunc(groups, func(group string) bool { return slices.Contains(granted, group) }) {
+			highest = max(highest, r)
+		}
+	}
+	return highest
+}
+
+// oidcLogin serves the two steps of a login.
+type oidcLogin struct {
+	OIDCOptions
+	login *login
+}
+
+func serveOIDC(rs *routes, options OIDCOptions) {
+	o := oidcLogin{options, rs.login}
+	rs.open("GET "+oidcPath, o.begin)
+	rs.open("GET "+callbackPath, o.finish)
+}
+
+// provider is the OpenID provider, as its discovery document describes it.
+type provider struct {
+	*oidc.Provider
+	config oauth2.Config
+	client *http.Client
+}
+
+func (o oidcLogin) discover(ctx context.Context, host string) (*provider, error) {
+	client, secret, err := o.client()
+	if err != nil {
+		return nil, err
+	}
+	found, err := oidc.NewProvider(oidc.ClientContext(ctx, client), o.Issuer)
+	if err != nil {
+		return nil, err
+	}
+	base := "http://" + host // the provider accepts only the addresses that are registered with it
+	if o.login.secure {
+		base = "https://" + host
+	}
+	return &provider{found, oauth2.Config{
+		ClientID: o.ClientID, ClientSecret: secret, Endpoint: found.Endpoint(), Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...),
+		RedirectURL: strings.TrimSuffix(cmp.Or(o.URL, base), "/") + callbackPath,
+	}, client}, nil
+}
+
+func derive(purpose, verifier string) string {
+	sum := sha256.Sum256([]byte(purpose + " " + verifier))
+	return hex.EncodeToString(sum[:])
+}
+
+func (o oidcLogin) cookieName() string { return o.login.cookie + "-oidc" }
+
+// setVerifier sets a cookie that, unlike that of the session, is sent with the redirect from the provider's site.
+func (o oidcLogin) setVerifier(w http.ResponseWriter, verifier string, maxAge int) {
+	w.Header().Set("Cache-Control", "no-store")
+	http.SetCookie(w, &http.Cookie{
+		Name: o.cookieName(), Value: verifier, Path: "/", MaxAge: maxAge, HttpOnly: true, Secure: o.login.secure, SameSite: http.SameSiteLaxMode,
+	})
+}
+
+// begin sends the browser to the provider.
+func (o oidcLogin) begin(w http.ResponseWriter, r *http.Request) {
+	p, err := o.discover(r.Context(), r.Host)
+	if err != nil {
+		o.fail(w, r, err)
+		return
+	}
+	verifier := oauth2.GenerateVerifier()
+	o.setVerifier(w, verifier, int(loginTime.Seconds()))
+	address := p.config.AuthCodeURL(derive("state", verifier), oidc.Nonce(derive("nonce", verifier)), oauth2.S256ChallengeOption(verifier))
+	http.Redirect(w, r, address, http.StatusFound)
+}
+
+// finish begins a session for the browser that returns from the provider.
+func (o oidcLogin) finish(w http.ResponseWriter, r *http.Request) {
+	verifier, err := r.Cookie(o.cookieName())
+	if err != nil || r.URL.Query().Get("state") != derive("state", verifier.Value) {
+		http.Error(w, "this login has expired, or was begun in another browser or on another node; log in again", http.StatusBadRequest)
+		return
+	}
+	o.setVerifier(w, "", -1)
+	who, groups, err := o.authenticate(r, verifier.Value)
+	if err != nil {
+		o.fail(w, r, err)
+		return
+	}
+	if who.role = o.roleOf(groups); who.role == roleAnybody {
+		o.login.log.Warn("a user of the OpenID provider has no role", "user", who.name, "claim", o.GroupsClaim, "groups", groups)
+		http.Error(w, who.name+" is in no group that has a role here; the node's log lists the groups that the provider sent", http.StatusForbidden)
+		return
+	}
+	o.login.begin(w, r, who)
+	w.Header().Set("Location", "../.."+PagePath) // relative, for a proxy that serves the node below a path
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+func (o oidcLogin) fail(w http.ResponseWriter, r *http.Request, err error) {
+	o.login.log.Warn("a login by OpenID Connect has failed", "from", r.RemoteAddr, "error", err)
+	http.Error(w, "the login at the OpenID provider failed, and the node's log has the reason; try again, or log in with a token", http.StatusBadGateway)
+}
+
+// authenticate exchanges the code in a request for the user and the user's groups.
+func (o oidcLogin) authenticate(r *http.Request, verifier string) (who operator, groups []string, err error) {
+	query := r.URL.Query()
+	if query.Has("error") {
+		return who, nil, fmt.Errorf("the provider reports %.100q: %.300q", query.Get("error"), query.Get("error_description"))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), providerTimeout)
+	defer cancel()
+	p, err := o.discover(ctx, r.Host)
+	if err != nil {
+		return who, nil, err
+	}
+	user, err := p.redeem(ctx, query.Get("code"), verifier, o.GroupsClaim)
+	if err != nil {
+		return who, nil, err
+	}
+	who.subject = cmp.Or(user.texts("sub")...)
+	who.name = cmp.Or(slices.Concat(user.texts("preferred_username"), user.texts("email"), user.texts("sub"))...)
+	return who, user.texts(o.GroupsClaim), nil
+}
+
+// redeem returns the claims of the verified ID token for a code. If they lack the groups, it adds those of the UserInfo endpoint.
+func (p *provider) redeem(ctx context.Context, code, verifier, groupsClaim string) (user claims, err error) {
+	ctx = oidc.ClientContext(ctx, p.client)
+	token, err := p.config.Exchange(ctx, code, oauth2.VerifierOption(verifier))
+	if err != nil {
+		return nil, err
+	}
+	signed, _ := token.Extra("id_token").(string)
+	id, err := p.Verifier(&oidc.Config{ClientID: p.config.ClientID}).Verify(ctx, signed)
+	if err != nil {
+		return nil, err
+	}
+	if id.Nonce != derive("nonce", verifier) || id.Subject == "" {
+		return nil, errors.New("the ID token belongs to another login, or has no subject")
+	}
+	if err := id.Claims(&user); err != nil || user[groupsClaim] != nil || p.UserInfoEndpoint() == "" {
+		return user, err
+	}
+	info, err := p.UserInfo(ctx, oauth2.StaticTokenSource(token))
+	if err != nil {
+		return nil, err
+	}
+	if info.Subject != id.Subject {
+		return nil, errors.New("the UserInfo endpoint describes another user than the ID token")
+	}
+	err = info.Claims(&user)
+	return user, err
+}
+
+type claims map[string]json.RawMessage
+
+// texts returns a claim that is a string or a list of strings, and nil for any other.
+func (c claims) texts(name string) (list []string) {
+	if json.Unmarshal(c[name], &list) == nil {
+		return list
+	}
+	var one string
+	if json.Unmarshal(c[name], &one) == nil {
+		return []string{one}
+	}
+	return nil
+}

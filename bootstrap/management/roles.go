@@ -1,0 +1,77 @@
+package management
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+)
+
+// role is what a client may do. From roleViewer on, a role includes the rights of those before it.
+type role int
+
+const (
+	// roleAnybody needs no login: the state of the cluster, without anything from the content of messages.
+	roleAnybody role = iota
+	// roleWorker may also make the requests of a worker node.
+	roleWorker
+	// roleViewer may search by business key, and sees keys and the answers of receivers.
+	roleViewer
+	// roleOperator sees payloads and error texts, and may retry, edit and drop messages.
+	roleOperator
+	// roleAdministrator may control the cluster and its workflows, erase records, and read the audit trail.
+	roleAdministrator
+)
+
+var roleNames = []string{"", "worker", "viewer", "operator", "administrator"}
+
+func (r role) String() string { return roleNames[r] }
+
+func parseRole(name string) (r role, ok bool) {
+	r = role(slices.Index(roleNames, name))
+	return r, r > roleAnybody
+}
+
+// includes reports whether r has the rights of another role.
+func (r role) includes(other role) bool {
+	if other == roleWorker {
+		return r == roleWorker || r == roleAdministrator
+	}
+	return r >= other
+}
+
+// require refuses an operator who lacks a role.
+func (o operator) require(needed role) *refusal {
+	if o.role.includes(needed) {
+		return nil
+	}
+	return &refusal{code: http.StatusForbidden, text: fmt.Sprintf("this requires the role %s, and %s has the role %s", needed, o.name, o.role)}
+}
+
+// routes is the only way to add a path to the endpoint, so every path names the role that it requires.
+type routes struct {
+	mux   *http.ServeMux
+	login *login
+	// patterns lists what has been added.
+	patterns []string
+}
+
+// open adds a path that needs no login. If its answer depends on the client's role, the handler asks login.
+func (rs *routes) open(pattern string, serve http.HandlerFunc) {
+	rs.patterns = append(rs.patterns, pattern)
+	rs.mux.HandleFunc(pattern, serve)
+}
+
+// restricted adds a path that requires a role.
+func (rs *routes) restricted(pattern string, needed role, serve func(http.ResponseWriter, *http.Request, operator)) {
+	rs.open(pattern, func(w http.ResponseWriter, r *http.Request) {
+		who, refused := rs.login.identify(r, true)
+		if refused == nil {
+			refused = who.require(needed)
+		}
+		if refused != nil {
+			refused.write(w)
+			return
+		}
+		serve(w, r, who)
+	})
+}

@@ -1,0 +1,204 @@
+package management
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// guarded has the content "Smith" in all its error texts, and the business key 4711. Its other commands fail as not implemented.
+type guarded struct{ quoting }
+
+type unimplemented struct {
+	controlv1.UnimplementedControlServiceServer
+}
+
+func (unimplemented) Starting() string { return "" }
+func (unimplemented) Probe() Probe     { return Probe{} }
+
+func (unimplemented) Takeovers(context.Context, *controlv1.TakeoversRequest) (*controlv1.TakeoversResponse, error) {
+	return &controlv1.TakeoversResponse{}, nil
+}
+
+func (guarded) ServeWorker(_ context.Context, _ string, request []byte) ([]byte, error) {
+	return request, nil
+}
+
+func order() *historyv1.Summary {
+	return &historyv1.Summary{Keys: []*historyv1.Key{{Values: []string{"4711"}}}, Error: quotingError}
+}
+
+func (guarded) SearchHistory(context.Context, *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	return &historyv1.SearchHistoryResponse{Messages: []*historyv1.Summary{order()}}, nil
+}
+
+func (guarded) ShowHistory(context.Context, *historyv1.ShowHistoryRequest) (*historyv1.ShowHistoryResponse, error) {
+	return &historyv1.ShowHistoryResponse{Message: order(), Related: []*historyv1.Summary{order()}, Events: []*historyv1.Event{{Error: "Smith", Detail: "Smith"}}}, nil
+}
+
+// The clients that have a right. The token of "old" has no role in its line, and "nobody" sends no token.
+const (
+	administrators = "old administrator"
+	operatorsUp    = administrators + " operator"
+	viewersUp      = operatorsUp + " viewer"
+	everybody      = viewersUp + " worker nobody"
+)
+
+func among(clients, client string) bool { return slices.Contains(strings.Fields(clients), client) }
+
+func withRoles(t *testing.T) HTTPOptions {
+	t.Helper()
+	text := "old old" + secret + "\n"
+	for _, name := range roleNames[1:] {
+		text += name + " " + name + secret + " " + name + "\n"
+	}
+	provider := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(provider.Close)
+	options := HTTPOptions{TokenFile: filepath.Join(t.TempDir(), "tokens"), OIDC: OIDCOptions{Issuer: provider.URL}}
+	if err := os.WriteFile(options.TokenFile, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return options
+}
+
+func requestAs(client, route, body string) *http.Request {
+	method, path, _ := strings.Cut(route, " ")
+	request := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
+	request.Header.Set("Content-Type", "application/json")
+	if client != "nobody" {
+		request.Header.Set("Authorization", "Bearer "+client+secret)
+	}
+	return request
+}
+
+func answerOf(handler http.Handler, request *http.Request) *httptest.ResponseRecorder {
+	answer := httptest.NewRecorder()
+	handler.ServeHTTP(answer, request)
+	return answer
+}
+
+func encoded(request *controlv1.ForwardedRequest) string {
+	text, _ := proto.Marshal(request)
+	return string(text)
+}
+
+func TestEveryRouteWithEveryRole(t *testing.T) {
+	rights := map[string][]string{
+		everybody: {
+			"GET /", "GET /ui/", "GET /login", "POST /login", "POST /logout", "GET /login/oidc", "GET /login/oidc/callback",
+			"GET /status", "GET /status?of=cluster", "GET /failed", "GET /inflight", "GET /inflight/active", "GET /takeovers",
+			"GET /history", "GET /history/show?id=m",
+		},
+		viewersUp: {"GET /history?key=order=4711"},
+		operatorsUp: {
+			"GET /failed/list", "GET /failed/show", "GET /inflight/show", "GET /history/show?id=m&payload=true", "POST /history/resend",
+			"POST /failed/retry", "POST /failed/retry-batch", "POST /failed/edit", "POST /failed/drop",
+			"POST /inflight/release", "POST /inflight/fail", "POST /inflight/drop",
+		},
+		administrators: {
+			"POST /handover", "POST /pause", "POST /resume", "POST /workflow/stop", "POST /workflow/start", "POST /history/erase", "GET /audit",
+		},
+		administrators + " worker": {"POST /worker"},
+	}
+	for path := range probes {
+		rights[everybody] = append(rights[everybody], "GET "+path, "OPTIONS "+path)
+	}
+	bodies := map[string]string{
+		"POST /worker": encoded(&controlv1.ForwardedRequest{Request: &controlv1.ForwardedRequest_ReportShare{ReportShare: &controlv1.ReportShareRequest{}}}),
+	}
+	options, source, log := withRoles(t), guarded{quoting{unimplemented{}}}, slog.New(slog.DiscardHandler)
+	handler, all := httpHandler(options, source, log), newRoutes(options, source, log)
+	untested := all.patterns
+	for allowed, list := range rights {
+		for _, route := range list {
+			_, pattern := all.mux.Handler(requestAs("nobody", route, ""))
+			if untested = slices.DeleteFunc(untested, func(p string) bool { return p == pattern }); pattern == "" {
+				t.Errorf("%s does not exist", route)
+			}
+			for client := range strings.FieldsSeq(everybody) {
+				inSession := requestAs("nobody", route, bodies[route])
+				if client != "nobody" {
+					inSession.Header.Set("Cookie", logInAs(handler, client))
+				}
+				checkAnswer(t, route, client, among(allowed, client), answerOf(handler, inSession))
+				checkAnswer(t, route, client, among(allowed, client), answerOf(handler, requestAs(client, route, bodies[route])))
+			}
+		}
+	}
+	if len(untested) > 0 {
+		t.Errorf("add these routes to the test: %q", untested)
+	}
+}
+
+func logInAs(handler http.Handler, client string) (cookie string) {
+	cookie, _, _ = strings.Cut(answerOf(handler, requestAs("nobody", "POST /login", `{"token": "`+client+secret+`"}`)).Header().Get("Set-Cookie"), ";")
+	return cookie
+}
+
+func checkAnswer(t *testing.T, route, client string, allowed bool, answer *httptest.ResponseRecorder) {
+	t.Helper()
+	refused, text := answer.Code == http.StatusUnauthorized || answer.Code == http.StatusForbidden, answer.Body.String()
+	if refused == allowed || refused && (answer.Code == http.StatusUnauthorized) != (client == "nobody") {
+		t.Errorf("%s as %s: %d %s", route, client, answer.Code, text)
+	}
+	for value, readers := range map[string]string{"Smith": operatorsUp, "4711": viewersUp} {
+		sees, may := strings.Contains(text, value), among(readers, client)
+		if sees && !may || !sees && may && allowed && strings.HasPrefix(route, "GET /history") {
+			t.Errorf("%s as %s: sees %s: %v", route, client, value, sees)
+		}
+	}
+}
+
+func TestSessionFollowsTheRoleOfItsToken(t *testing.T) {
+	options := withRoles(t)
+	handler := httpHandler(options, unimplemented{}, slog.New(slog.DiscardHandler))
+	request := requestAs("nobody", "POST /pause", "{}")
+	request.Header.Set("Cookie", logInAs(handler, "old"))
+	if err := os.WriteFile(options.TokenFile, []byte("old old"+secret+" viewer"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if answer := answerOf(handler, request); answer.Code != http.StatusForbidden {
+		t.Errorf("%d %s", answer.Code, answer.Body)
+	}
+}
+
+func TestWorkerCannotSendCommands(t *testing.T) {
+	handler := httpHandler(withRoles(t), guarded{}, slog.New(slog.DiscardHandler))
+	check := func(request *controlv1.ForwardedRequest, forWorkers bool) {
+		t.Helper()
+		for client, want := range map[string]bool{"worker": forWorkers, "old": true} {
+			answer := answerOf(handler, requestAs(client, "POST /worker", encoded(request)))
+			if (answer.Code == http.StatusOK) != want || want && request.GetPause() != nil && !strings.Contains(answer.Body.String(), "with the token of old") {
+				t.Errorf("%v as %s: %d %s", request, client, answer.Code, answer.Body)
+			}
+		}
+	}
+	fields := new(controlv1.ForwardedRequest).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		request := &controlv1.ForwardedRequest{}
+		request.ProtoReflect().Mutable(fields.Get(i))
+		check(request, among("report_share adopt_failed exchange_audit", string(fields.Get(i).Name())))
+		if history := request.GetExchangeHistory(); history != nil {
+			history.UploadOnly = true
+			check(request, true)
+		}
+		if trail := request.GetExchangeAudit(); trail != nil {
+			trail.Wanted = &auditv1.Day{}
+			check(request, false)
+			trail.Wanted, trail.Entries = nil, []*auditv1.Entry{{Erases: [][]byte{{1}}}}
+			check(request, false)
+		}
+	}
+}
