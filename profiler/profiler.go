@@ -96,6 +96,10 @@ type StepEvent struct {
 	DurationNanos int64
 	// Term is the term in which the step ran, number:node; empty on a node without an election.
 	Term string
+	// ParentID is the StepInstanceID of the step around a nested service or a branch, and else empty. Both steps have the same Order.
+	ParentID string
+	// Span is zero unless an agent has an Interest with Traces.
+	Span Span
 }
 
 // Sink takes finished steps. Record never blocks and may be called from several goroutines; what finds no

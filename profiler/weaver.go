@@ -16,6 +16,10 @@ type Interest struct {
 	Messages *MessageInterest
 	// Observes: the agent never refuses a lifecycle change, so that its Hook need not wait for it.
 	Observes bool
+	// Traces: the agent exports spans, so each step gets a Span, which its receiver gets as traceparent. Sample is the fraction that is
+	// sampled of the messages that arrive without a trace.
+	Traces bool
+	Sample float64
 }
 
 // WovenAgent is an agent as the weaver needs it.

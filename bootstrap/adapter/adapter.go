@@ -20,6 +20,8 @@ import (
 
 // Options are the limits that the adapter file does not set. The zero value means the defaults.
 type Options struct {
+	// Tracer is nil unless an agent exports spans.
+	Tracer *profiler.Tracer
 	// AllNodes makes the adapter that each node runs regardless of its role; see allnodes.go.
 	AllNodes bool
 	// Cluster is what distinguishes the keys of this cluster from those of others.

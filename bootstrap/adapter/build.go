@@ -136,7 +136,7 @@ func (b *builder) service(parent *node, c ports.Spec) worker.Service {
 		return worker.Service{}
 	}
 	n.release = guarded(c, "close", s.Close)
-	return worker.Service{Service: s, Step: b.step(n, c.Type)}
+	return worker.Service{Service: s, Step: b.componentStep(n, c)}
 }
 
 func (b *builder) producer(parent *node, c ports.Spec) worker.Producer {
@@ -147,7 +147,7 @@ func (b *builder) producer(parent *node, c ports.Spec) worker.Producer {
 		return worker.Producer{}
 	}
 	n.open, n.release = guarded(c, "open", p.Open), guarded(c, "close", p.Close)
-	return worker.Producer{Producer: p, Step: b.step(n, c.Type)}
+	return worker.Producer{Producer: p, Step: b.componentStep(n, c)}
 }
 
 // errorHandler is an on-error as it was built. producer is zero unless cfg has one.

@@ -52,7 +52,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	if w.Policy.Source.Waits() {
 		w.Credentials, w.Policy.Public = worker.Inspect(b.factory, cfg, onErrors)
 	}
-	w.Tracker = b.tracker(cfg)
+	w.Tracker, w.Tracer = b.tracker(cfg), b.options.Tracer
 	labelSteps(w)
 	return &workflow{Workflow: w, node: n}
 }
@@ -73,7 +73,7 @@ func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
 
 // labelSteps completes the step events and counters. Their order is that of a message: the workflow, its services, its producer, an on-error.
 func labelSteps(w *worker.Workflow) {
-	label := func(s *worker.Step, order int) { s.Probe.Event.WorkflowID, s.Probe.Event.Order = w.Config.ID, order }
+	label := func(s *worker.Step, order int) { bindStep(w, s, order) }
 	label(&w.Step, 1)
 	for i := range w.Services {
 		label(&w.Services[i].Step, 2+i)

@@ -41,8 +41,11 @@ const (
 	instanceTimeoutKey = "failover.instance.timeout.seconds"
 )
 
-// failoverFactoryClass is what every Interlok installation with failover has in its profiler's file.
-const failoverFactoryClass = "com.adaptris.failover.plugin.FailoverInterlokPluginFactory"
+// factoryClasses has the plugin for each of Interlok's plugin factories.
+var factoryClasses = map[string]string{
+	"com.adaptris.failover.plugin.FailoverInterlokPluginFactory": "failover",
+	"com.adaptris.monitor.agent.InterlokMonitorPluginFactory":    "metrics",
+}
 
 // namespaces are Understudy's key prefixes: an unknown key in one of them is a typing error, or meant for another version. All other keys
 // belong to other software (a start script, a plugin, a JVM) and pass without a warning, unless they closely resemble one of ours.
@@ -139,16 +142,13 @@ func (l *loader) warnAlias(e entry, name string) {
 	l.warnAt(e.from, e.key, "read as %s%s", name, aliasNote(e.key))
 }
 
-// renameFactories gives the failover factory's Java class its plugin's name.
+// renameFactories gives the Java class of a factory its plugin's name.
 func (l *loader) renameFactories(e entry, value string) string {
-	if !strings.Contains(value, failoverFactoryClass) {
-		return value
-	}
 	names := strings.Split(value, ",")
 	for i, n := range names {
-		if strings.TrimSpace(n) == failoverFactoryClass {
-			names[i] = "failover"
-			l.warnAt(e.from, e.key, "%s is read as failover", failoverFactoryClass)
+		if class := strings.TrimSpace(n); factoryClasses[class] != "" {
+			names[i] = factoryClasses[class]
+			l.warnAt(e.from, e.key, "%s is read as %s", class, names[i])
 		}
 	}
 	return joinNames(names)

@@ -122,6 +122,9 @@ func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profi
 	}
 	options.Memory, options.MaxMirrored, options.Recorder = e.assembly.budget, e.setup.maxMirrored(), e.recorder()
 	options.RestartDrain = e.setup.cfg.StopTimeout
+	if weaver != nil {
+		options.Tracer = weaver.Tracer(e.setup.cluster())
+	}
 	a, err := adapter.New(cfg, guarded, weaver, e.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))

@@ -35,6 +35,7 @@ func encodePart(part *component.Message) (*componentv1.Part, error) {
 		Content: part.Content, Metadata: metadata, Id: []byte(part.ID), Key: []byte(part.Key), Index: int64(part.Index), Total: int64(part.Total),
 		Term: encodeTerm(part.Term), PossibleDuplicate: part.PossibleDuplicate, Origin: int64(part.Origin),
 		Field: []byte(part.Field), Failure: encodeFailure(part.Err), Receipt: encodeReceipt(part.Receipt),
+		TraceParent: []byte(part.Trace.Parent), TraceState: []byte(part.Trace.State),
 	}
 	if len(part.Evaluated) > 0 {
 		out.Evaluated = make(map[string]*componentv1.Evaluation, len(part.Evaluated))
@@ -62,6 +63,7 @@ func decodePart(part *componentv1.Part) *component.Message {
 		Content: part.GetContent(), Metadata: decodeFields(part.GetMetadata()), ID: string(part.GetId()), Key: string(part.GetKey()),
 		Index: int(part.GetIndex()), Total: int(part.GetTotal()), Term: decodeTerm(part.GetTerm()), PossibleDuplicate: part.GetPossibleDuplicate(),
 		Origin: int(part.GetOrigin()), Field: string(part.GetField()), Err: decodeFailure(part.GetFailure()), Receipt: decodeReceipt(part.GetReceipt()),
+		Trace: component.TraceContext{Parent: string(part.GetTraceParent()), State: string(part.GetTraceState())},
 	}
 	if len(part.GetEvaluated()) > 0 {
 		out.Evaluated = make(map[string]component.Evaluation, len(part.GetEvaluated()))

@@ -45,7 +45,7 @@ func TestPartsArriveUnchanged(t *testing.T) {
 			Content: []byte("\x00\xff"), Metadata: map[string]any{"\xff": values}, ID: "i\xff", Key: "k\xff", Index: 1, Total: 2,
 			Term: component.Term{Number: 3, Node: "n"}, PossibleDuplicate: true, Origin: 4, Field: "f", Err: &remoteError{text: "e\xff"},
 			Evaluated: map[string]component.Evaluation{"a.b": {Values: values, Err: component.Content(&remoteError{text: "null"})}},
-			Receipt:   &component.Receipt{Accepted: 5, Exposed: 6},
+			Receipt:   &component.Receipt{Accepted: 5, Exposed: 6}, Trace: component.TraceContext{Parent: "p", State: "s\xff"},
 		}
 		allSet(t, *full, "Stream", "Answer") // a stream is refused, and an answer belongs to the result of Produce
 		parts := []*component.Message{full, component.NewMessage(nil), component.NewMessage([]byte{})}

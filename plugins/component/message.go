@@ -37,6 +37,9 @@ type Message struct {
 	Term Term
 	// PossibleDuplicate is set if an earlier attempt may have reached the receiver.
 	PossibleDuplicate bool
+	// Trace is for the receiver, in place of any such headers in the metadata. A consumer that does not turn headers into metadata may set
+	// it on the first part.
+	Trace TraceContext
 	// Evaluated has the results of the options of type [TypeTemplate] and [TypeExpressions], by option name. The name of a nested
 	// option is its path, joined with dots. See [Message.Text] and [Message.Values].
 	Evaluated map[string]Evaluation

@@ -79,6 +79,10 @@ type Interest struct {
 	Messages *profiler.MessageInterest
 	// Observes: the agent never refuses a lifecycle change. Before and After are called in their order, and nothing waits for them.
 	Observes bool
+	// Traces: the agent exports spans, so each step gets a Span, which its receiver gets as traceparent. Sample is the fraction that is
+	// sampled of the messages that arrive without a trace.
+	Traces bool
+	Sample float64
 }
 
 // Manifest is an agent's answer to Premain.

@@ -44,7 +44,7 @@ func toManifest(m Manifest) *profilerv1.PremainResponse {
 	for _, i := range m.Interests {
 		out.Interests = append(out.Interests, &profilerv1.Interest{
 			Kind: profilerv1.Kind(i.Kind), Lifecycle: i.Lifecycle, Steps: i.Steps, Totals: i.Totals, Messages: toMessageInterest(i.Messages),
-			Observes: i.Observes,
+			Observes: i.Observes, Traces: i.Traces, Sample: i.Sample,
 		})
 	}
 	return out
@@ -55,7 +55,7 @@ func fromManifest(m *profilerv1.PremainResponse) Manifest {
 	for _, i := range m.GetInterests() {
 		out.Interests = append(out.Interests, Interest{
 			Kind: clusterproto.Enum[profiler.Kind](i.GetKind()), Lifecycle: i.GetLifecycle(), Steps: i.GetSteps(), Totals: i.GetTotals(),
-			Messages: fromMessageInterest(i.GetMessages()), Observes: i.GetObserves(),
+			Messages: fromMessageInterest(i.GetMessages()), Observes: i.GetObserves(), Traces: i.GetTraces(), Sample: i.GetSample(),
 		})
 	}
 	return out
@@ -81,7 +81,10 @@ func toSteps(events []profiler.StepEvent) []*profilerv1.StepEvent {
 		out[i] = &profilerv1.StepEvent{
 			MessageId: validText(e.MessageID), StepName: e.StepName, StepInstanceId: e.StepInstanceID, WorkflowId: e.WorkflowID,
 			StepType: profilerv1.Kind(e.StepType), Order: toInt32(e.Order), StartUnixNanos: e.StartUnixNano, DurationNanos: e.DurationNanos,
-			Failed: e.Failed, Term: e.Term,
+			Failed: e.Failed, Term: e.Term, ParentId: e.ParentID, SpanId: e.Span.ID, ParentSpanId: e.Span.Parent, Sampled: e.Span.Sampled,
+		}
+		if e.Span.TraceID != [16]byte{} {
+			out[i].TraceId = e.Span.TraceID[:]
 		}
 	}
 	return out
@@ -94,8 +97,10 @@ func fromSteps(events []*profilerv1.StepEvent) []profiler.StepEvent {
 			MessageID: e.GetMessageId(), StepName: e.GetStepName(), StepInstanceID: e.GetStepInstanceId(),
 			WorkflowID: e.GetWorkflowId(), StepType: clusterproto.Enum[profiler.Kind](e.GetStepType()),
 			Order: int(e.GetOrder()), StartUnixNano: e.GetStartUnixNanos(), DurationNanos: e.GetDurationNanos(),
-			Failed: e.GetFailed(), Term: e.GetTerm(),
+			Failed: e.GetFailed(), Term: e.GetTerm(), ParentID: e.GetParentId(),
+			Span: profiler.Span{ID: e.GetSpanId(), Parent: e.GetParentSpanId(), Sampled: e.GetSampled()},
 		}
+		copy(out[i].Span.TraceID[:], e.GetTraceId())
 	}
 	return out
 }

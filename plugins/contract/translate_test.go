@@ -69,6 +69,12 @@ func fill(v reflect.Value, rng *rand.Rand) {
 		for i := range v.NumField() {
 			fill(v.Field(i), rng)
 		}
+	case reflect.Array:
+		for i := range v.Len() {
+			fill(v.Index(i), rng)
+		}
+	case reflect.Float64:
+		v.SetFloat(rng.Float64())
 	case reflect.String:
 		v.SetString([]string{"", "a", "orders-1", "päth/ü", "7:x"}[rng.Intn(5)])
 	case reflect.Bool:

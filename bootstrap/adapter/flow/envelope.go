@@ -22,6 +22,8 @@ type Envelope struct {
 	Edit       string `json:"edit,omitempty"`
 	// Stored has the digests that the parts had when the message was stored. They reveal an edit.
 	Stored []ports.Digest `json:"stored,omitempty"`
+	// Trace is the trace context of the sender.
+	Trace component.TraceContext `json:"trace,omitzero"`
 	Past
 }
 

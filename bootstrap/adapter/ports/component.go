@@ -23,6 +23,8 @@ type Delivery struct {
 	// Fault, if not nil, is why the message must not be processed without a decision of the operator. The message fails with it before
 	// its first step, and goes to the on-error like any other.
 	Fault error
+	// Trace is the trace context of the sender. If it is empty, the engine looks for one in the metadata.
+	Trace component.TraceContext
 	// Notes are added to the history of the message.
 	Notes []string
 	// Settle is called once to end the delivery. nil acknowledges it; an error returns it to the source, which redelivers it if it can (see

@@ -6,42 +6,52 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Probe reports the steps of one component to the agents. Without a sink it costs a comparison.
+// Probe reports the steps of one component to the profile and to the agents. Timing and Sink may be nil.
 type Probe struct {
-	Sink profiler.Sink
+	Timing *Timing
+	Sink   profiler.Sink
 	// Event has the fields that are the same for every message.
 	Event profiler.StepEvent
 }
 
-// Stopwatch times the steps of one message. It reads the date once, and after that the monotonic clock alone, which takes half as long.
+// Stopwatch times the steps of one message.
 type Stopwatch struct {
 	MessageID, Term string
-	base            time.Time
+	// Span is the parent of the steps. It is zero unless an agent traces.
+	Span profiler.Span
 }
 
-// Start returns the time at which a step begins, for Stop.
-func (w *Stopwatch) Start(p *Probe) time.Duration {
-	switch {
-	case p.Sink == nil:
-		return 0
-	case w.base.IsZero():
-		w.base = time.Now()
-		return 0
+// Lap is a step that has begun.
+type Lap struct {
+	start time.Duration
+	// Span is that of the step or, if no agent gets its event, of its parent.
+	Span profiler.Span
+}
+
+// Start begins a step.
+func (w *Stopwatch) Start(p *Probe) Lap { return Lap{start: Now(), Span: p.Within(w.Span)} }
+
+// Within returns the Lap.Span of a step with this parent.
+func (p *Probe) Within(parent profiler.Span) profiler.Span {
+	if p.Sink == nil {
+		return parent
 	}
-	return time.Since(w.base)
+	return parent.Child()
 }
 
-// Stop reports a step.
-func (w *Stopwatch) Stop(p *Probe, start time.Duration, failed bool) {
-	if p.Sink != nil {
-		w.record(p, start, failed)
+// Stop reports a step, and returns its duration.
+func (w *Stopwatch) Stop(p *Probe, lap Lap, failed bool) time.Duration {
+	took := Now() - lap.start
+	if p.Timing.Add(took, failed); p.Sink != nil {
+		w.record(p, lap, took, failed)
 	}
+	return took
 }
 
-func (w *Stopwatch) record(p *Probe, start time.Duration, failed bool) {
+func (w *Stopwatch) record(p *Probe, lap Lap, took time.Duration, failed bool) {
 	defer func() { _ = recover() }() // a sink that panics must not stop the message
-	event := p.Event
-	event.MessageID, event.Term, event.Failed = w.MessageID, w.Term, failed
-	event.StartUnixNano, event.DurationNanos = w.base.UnixNano()+int64(start), int64(time.Since(w.base)-start)
+	event, now := p.Event, time.Now()
+	event.MessageID, event.Term, event.Failed, event.Span = w.MessageID, w.Term, failed, lap.Span
+	event.StartUnixNano, event.DurationNanos = now.UnixNano()-int64(now.Sub(epoch)-lap.start), int64(took)
 	p.Sink.Record(event)
 }

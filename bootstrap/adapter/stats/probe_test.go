@@ -23,7 +23,7 @@ func sinks() map[string]profiler.Sink {
 func BenchmarkJoinpoint(b *testing.B) {
 	for name, sink := range sinks() {
 		b.Run(name, func(b *testing.B) {
-			j := &Probe{Sink: sink, Event: profiler.StepEvent{StepName: "mapping", StepInstanceID: "stamp", StepType: profiler.KindService}}
+			j := &Probe{Timing: &Timing{}, Sink: sink, Event: profiler.StepEvent{StepName: "mapping", StepInstanceID: "stamp", StepType: profiler.KindService}}
 			w := Stopwatch{MessageID: "id"}
 			b.ReportAllocs()
 			for range b.N { // b.Loop would forbid the inlining that makes bare cheap
@@ -35,7 +35,7 @@ func BenchmarkJoinpoint(b *testing.B) {
 
 func TestJoinpointDoesNotAllocate(t *testing.T) {
 	for name, sink := range sinks() {
-		j := &Probe{Sink: sink}
+		j := &Probe{Timing: &Timing{}, Sink: sink}
 		w := Stopwatch{MessageID: "id"}
 		if n := testing.AllocsPerRun(100, func() {
 			w.Stop(j, w.Start(j), false)

@@ -12,6 +12,10 @@ import (
 
 // Workflow is what a workflow has counted through all its restarts. It is safe for concurrent use.
 type Workflow struct {
+	// Latency has the time of each message from when a worker takes it.
+	Latency Timing
+	Waits   [waits]Timing
+
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
 
 	working     atomic.Int64
@@ -24,6 +28,8 @@ type Workflow struct {
 	queued      atomic.Int64
 	// lastMessage is when the newest message arrived, in Unix nanoseconds.
 	lastMessage atomic.Int64
+	// began is the time of the first Configure, likewise.
+	began atomic.Int64
 }
 
 // Counts are the figures of a workflow at one moment.
@@ -65,7 +71,11 @@ type Unconnected struct {
 func (w *Workflow) Configure(length time.Duration, slices int) {
 	w.times.configure(length, slices)
 	w.hour.begin(time.Now())
+	w.began.CompareAndSwap(0, time.Now().UnixNano())
 }
+
+// Began returns when counting began.
+func (w *Workflow) Began() time.Time { return time.Unix(0, w.began.Load()) }
 
 // Delivered counts a message from the source.
 func (w *Workflow) Delivered(now time.Time) {
@@ -211,6 +221,7 @@ func (w *Workflow) account() Account {
 
 // Step counts the results of a consumer, a service or a producer. It is safe for concurrent use. A nil Step counts nothing.
 type Step struct {
+	Timing       Timing
 	done, errors atomic.Uint64
 	lastError    atomic.Pointer[string]
 }

@@ -37,7 +37,7 @@ func (t *task) perform(request flow.Request) flow.Event {
 			return e
 		}
 	}
-	e := t.dispatch(request)
+	e := t.timed(request)
 	if order := t.failing(); order != nil {
 		e, _ = t.failAsOrdered(order, request, e)
 	}

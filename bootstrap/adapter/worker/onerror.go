@@ -61,7 +61,7 @@ func (p produceCall) serveAndProduce(ctx context.Context, given ports.Batch) err
 		r := flow.Serve{Identity: p.order.Identity, Naming: byNumber(p.order.Format, s.ID)}
 		r.Attempt = ports.Attempt{MessageID: p.order.ID, Step: s.ID, Repeated: p.order.Duplicate, Term: p.loop.term.name}
 		r.Identity.Scope = r.Identity.Scope.Within(s.ID)
-		made, err := process(ctx, s.Service, r, batches, false)
+		made, err := process(p.observed(ctx, &s.Step, start), s.Service, r, batches, false)
 		if err == nil && len(made.Failed) > 0 {
 			err = made.Reason()
 		}

@@ -14,6 +14,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	switch r := request.(type) {
 	case flow.Load:
 		defer t.showBookmark()
+		defer t.joinTrace()
 		return t.load(r)
 	case flow.Keep:
 		return t.content.keep()
@@ -148,7 +149,7 @@ func (t *task) closeSpan(e flow.Close) {
 	l := t.loop
 	switch e.Span {
 	case flow.SpanWork:
-		t.watch.Stop(&l.Workflow.Step.Probe, t.workStart, e.Failed)
+		t.stopWork(e.Failed)
 		if e.Left && l.Workflow.Config.Pool == 1 && l.receiving.Err() != nil {
 			l.blocked.Store(true)
 		}

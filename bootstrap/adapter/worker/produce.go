@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -26,7 +27,10 @@ func (p produceCall) produce() flow.Event {
 	}
 	p.progress.producing.Store(true)
 	var e flow.Event
-	switch err := p.produceOnce(ports.WithCall(w.ctx, p.describe)); {
+	start := stats.Now()
+	err := p.produceOnce(p.observed(ports.WithCall(w.ctx, p.describe), &p.producer.Step, p.produceStart))
+	p.producer.Writes.Add(stats.Now()-start, err != nil)
+	switch {
 	case errors.Is(err, component.ErrNotSent):
 		e = p.interruptionOr(halted(l.stopping()))
 	case err != nil:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
 // serve performs flow.Serve.
@@ -27,7 +28,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 		return failed(&flow.Failure{Step: s.ID, Err: err})
 	}
 	t.progress.setStep(&s.ID)
-	start := t.watch.Start(&s.Probe)
+	t.serveStart = t.watch.Start(&s.Probe)
 	undivided := r.Naming.ByContent && c.batches[0].Name(0) == 0
 	made, err := t.process(r, c.batches, c.shared)
 	if undivided && made.Parts > 1 {
@@ -37,7 +38,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 		made.Failed = nil // failed parts continue with their errors on them
 	}
 	t.progress.setStep(nil)
-	t.watch.Stop(&s.Probe, start, err != nil || len(made.Failed) > 0)
+	t.watch.Stop(&s.Probe, t.serveStart, err != nil || len(made.Failed) > 0)
 	c.draft = made
 	switch {
 	case err != nil:
@@ -58,7 +59,8 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft,
 		r.Attempt = ports.Attempt{}
 	}
 	r.Attempt.Repeated = r.Attempt.Repeated || t.mayPrecedeRestore()
-	return process(t.source.response.in(t.worker.ctx), w.Services[r.Service].Service, r, batches, shared)
+	s := &w.Services[r.Service]
+	return process(t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart), s.Service, r, batches, shared)
 }
 
 // servePart performs flow.ServePart.
@@ -68,7 +70,9 @@ func (t *task) servePart(r flow.ServePart) flow.Event {
 	}
 	r.Attempt.Before += r.Part.Index
 	part := []ports.Batch{t.content.failedPart(r.Part.Number)}
+	start := stats.Now()
 	made, err := t.process(r.Serve, part, false)
+	t.loop.Workflow.Services[r.Service].Probe.Timing.Add(stats.Now()-start, err != nil || len(made.Failed) > 0)
 	if err == nil && len(made.Failed) == 0 {
 		t.content.draft.replace(r.Part.Number, made.batches)
 		return flow.Event{}
@@ -124,7 +128,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	part.SetMeta(ports.MetaMessageID, id)
 	child := l.newTask(id)
 	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, t.content.step
-	child.content.envelope = t.content.envelope
+	child.content.envelope, child.watch.Span = t.content.envelope, t.watch.Span
 	child.progress.setReceived(t.progress.received())
 	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)

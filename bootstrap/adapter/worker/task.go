@@ -2,7 +2,6 @@ package worker
 
 import (
 	"crypto/rand"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -50,11 +49,12 @@ type task struct {
 
 // spans is what the open spans of a message need for their end.
 type spans struct {
-	work                    stats.Work
-	watch                   stats.Stopwatch
-	workStart, produceStart time.Duration
-	producer                *Producer
-	endTrial                func()
+	work                                stats.Work
+	watch                               stats.Stopwatch
+	workStart, serveStart, produceStart stats.Lap
+	nested                              *nestedTimes
+	producer                            *Producer
+	endTrial                            func()
 }
 
 func (l *Loop) newTask(id string) *task {

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -120,6 +121,7 @@ func (w *worker) take() (t *task) {
 		default:
 		}
 	}
+	defer w.loop.Workflow.Stats.Waited(stats.WaitSource, stats.Now())
 	select {
 	case t = <-q.fed:
 	case t = <-q.injected:

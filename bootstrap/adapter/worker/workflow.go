@@ -35,7 +35,8 @@ type Workflow struct {
 	// Responds says that a step or an on-error may make a response, KeepsOriginal that an on-error wants the message as it was received.
 	Responds, KeepsOriginal bool
 	Credentials             Credentials
-	// Tracker may be nil.
+	// Tracer and Tracker may be nil.
+	Tracer  *profiler.Tracer
 	Tracker ports.Tracker
 }
 
@@ -47,6 +48,11 @@ type Step struct {
 	Counts *stats.Step
 	// Hook is asked before each step; nil if no agent wants that.
 	Hook profiler.MessageHook
+	// Writes times the calls of a producer. Its Probe spans all attempts for a message, and the pauses between them.
+	Writes  *stats.Timing
+	Outline ports.Outline
+	// Nested has the steps inside the component by their ids; nil if there are none.
+	Nested map[string]*NestedStep
 }
 
 // Service is a service as a workflow uses it.

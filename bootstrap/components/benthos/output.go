@@ -206,6 +206,11 @@ func (p *Producer) begin(ctx context.Context, output *stream, batch ports.Batch)
 	if p.traits.stopsOnCancel {
 		messages = message.Awaited(ctx, messages)
 	}
+	if trace := ports.TraceOf(ctx); trace.Parent != "" {
+		for i, m := range messages {
+			messages[i] = m.WithContext(ports.WithTrace(m.Context(), trace)) //nolint:contextcheck // parts have contexts of their own
+		}
+	}
 	if p.traits.repacks {
 		messages = message.Repacked(messages)
 	}

@@ -88,6 +88,9 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 	if e.boolean("continue-on-fail", false) && catches {
 		steps = ignoringFailure(steps)
 	}
+	if !isList {
+		nameSteps(e.id(), steps)
+	}
 	if len(steps) > 0 && (!isList || steps[0].id == "") {
 		steps[0].id = e.id()
 	}
@@ -95,6 +98,27 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 		recordLocations(s, e, steps)
 	}
 	return steps
+}
+
+// nameSteps gives the name of a service to the step that does its work. The id stays with the first step, even if that only prepares the
+// work, because messages in flight refer to it.
+func nameSteps(id string, steps []step) {
+	if id == "" || len(steps) < 2 {
+		return
+	}
+	main := slices.IndexFunc(steps, func(one step) bool { return one.kind != "message_id" && one.kind != "mapping" })
+	if main < 0 {
+		main = max(0, slices.IndexFunc(steps, func(one step) bool { return one.kind == "mapping" }))
+	}
+	for i := range steps {
+		switch one := &steps[i]; {
+		case one.name != "" || i > 0 && one.id != "" && one.id != id: // it belongs to a service inside of this one
+		case i == main:
+			one.name = id
+		default:
+			one.name = fmt.Sprintf("%s-%d", id, i+1)
+		}
+	}
 }
 
 // mappingOf is mapping as a list, which is empty without lines.

@@ -99,6 +99,9 @@ func topLevel(parent *element, steps []step) []*object {
 			}
 			o.set("id", taken.add(id))
 		}
+		if st.name != st.id {
+			o.comment = nameComment(st.name)
+		}
 		services = append(services, o.set(st.kind, st.config))
 	}
 	return services

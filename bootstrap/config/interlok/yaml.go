@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -80,11 +81,21 @@ func (o *object) setIf(condition bool, key string, value any) *object {
 
 // step is one service of a workflow, or one processor inside another.
 type step struct {
-	// id is the unique-id in Interlok. It becomes the id of a workflow's service, and a comment on a nested one.
+	// id is the unique-id in Interlok. It becomes the id of a workflow's service.
 	id string
+	// name is what profiles call the step, if that is not its id; see nameSteps.
+	name string
 	// kind is the component, such as "mapping", and config its settings.
 	kind   string
 	config any
+}
+
+// nameComment returns the comment that names a step for profiles, metrics and traces.
+func nameComment(name string) string {
+	if name == "" {
+		return ""
+	}
+	return "step: " + ids{}.add(name)
 }
 
 // mapping returns a step that runs these lines of Bloblang. Unless they assign root, the content stays byte for byte.
@@ -121,7 +132,7 @@ func node(value any) *yaml.Node {
 		return v
 	case step:
 		o := fields(v.kind, v.config)
-		o.comment = strings.Join(strings.Fields(v.id), " ")
+		o.comment = nameComment(cmp.Or(v.name, v.id))
 		return node(o)
 	case []step:
 		return sequence(v)

@@ -71,13 +71,14 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	}
 	p.outbox = newOutbox(newSpans(cfg, premain, p.version), exporter, p.log)
 	p.log.Info("steps are exported as spans", "endpoint", redact.URL(cfg.endpoint.String()), "protocol", "otlp/"+cfg.protocol, "sample", cfg.sample)
-	return contract.Manifest{Name: name, Version: p.version, Interests: interests()}, nil
+	return contract.Manifest{Name: name, Version: p.version, Interests: interests(cfg.sample)}, nil
 }
 
 // interests returns an interest in each kind of component that has steps.
-func interests() []contract.Interest {
+func interests(sample float64) []contract.Interest {
 	return []contract.Interest{
-		{Kind: profiler.KindWorkflow, Steps: true}, {Kind: profiler.KindService, Steps: true}, {Kind: profiler.KindProducer, Steps: true},
+		{Kind: profiler.KindWorkflow, Steps: true, Traces: true, Sample: sample},
+		{Kind: profiler.KindService, Steps: true}, {Kind: profiler.KindProducer, Steps: true},
 	}
 }
 

@@ -1,7 +1,6 @@
 package tracer
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
@@ -39,30 +38,27 @@ const maxOpen = 100_000
 
 // spans makes spans of step events. It is used by one goroutine.
 type spans struct {
-	cluster  string
+	tracer   profiler.Tracer
 	resource *resource.Resource
 	scope    instrumentation.Scope
-	// limit is the sampling rate, expressed as an upper bound for the first half of a trace id.
-	limit uint64
 	// open holds the span ids of unfinished messages, which their steps need as parent ids. order lists them by age.
-	open  map[messageKey]trace.SpanID
+	open  map[messageKey]uint64
 	order []messageKey
 }
 
 type messageKey struct{ workflow, message string }
 
 func newSpans(cfg config, premain contract.Premain, version string) *spans {
-	s := &spans{
-		cluster: premain.Cluster, scope: instrumentation.Scope{Name: "github.com/understudy-ha/understudy/plugins/trace", Version: version},
-		open: map[messageKey]trace.SpanID{},
+	return &spans{
+		tracer: profiler.Tracer{Cluster: premain.Cluster, Sample: cfg.sample},
+		scope:  instrumentation.Scope{Name: "github.com/understudy-ha/understudy/plugins/trace", Version: version},
+		open:   map[messageKey]uint64{},
 		resource: resource.NewSchemaless(
 			attribute.String("service.name", cfg.service), attribute.String("service.namespace", premain.Cluster),
 			// The instance id stays the same across restarts, unlike the role and the term.
 			attribute.String("service.instance.id", premain.NodeID),
 		),
 	}
-	s.limit = uint64(cfg.sample * (1 << 63))
-	return s
 }
 
 // of makes the spans of a batch. A message that is not sampled has none.
@@ -70,23 +66,31 @@ func (s *spans) of(events []profiler.StepEvent) []sdktrace.ReadOnlySpan {
 	out := make([]sdktrace.ReadOnlySpan, 0, len(events))
 	for i := range events {
 		e := &events[i]
-		id := s.traceID(e.MessageID)
-		if binary.BigEndian.Uint64(id[8:])>>1 >= s.limit {
-			continue
+		at := e.Span
+		if at.ID == 0 {
+			at = s.place(e)
 		}
-		out = append(out, s.span(e, id))
+		if at.Sampled {
+			out = append(out, s.span(e, at))
+		}
 	}
 	return out
 }
 
-// traceID derives the trace id from the message id, so that spans before and after a takeover are in one trace.
-func (s *spans) traceID(message string) trace.TraceID {
-	sum := sha256.Sum256([]byte(s.cluster + "\x00" + message))
-	return trace.TraceID(sum[:16])
+// place makes up the span of an event from a host up to 0.3.0, which assigns none.
+func (s *spans) place(e *profiler.StepEvent) profiler.Span {
+	at, key := s.tracer.Trace(e.MessageID), messageKey{e.WorkflowID, e.MessageID}
+	if !at.Sampled {
+		return at
+	}
+	if at.ID = s.message(key); e.StepType != profiler.KindWorkflow {
+		return at.Child()
+	}
+	s.forget(key)
+	return at
 }
 
-func (s *spans) span(e *profiler.StepEvent, id trace.TraceID) sdktrace.ReadOnlySpan {
-	key := messageKey{e.WorkflowID, e.MessageID}
+func (s *spans) span(e *profiler.StepEvent, at profiler.Span) sdktrace.ReadOnlySpan {
 	stub := tracetest.SpanStub{
 		StartTime: time.Unix(0, e.StartUnixNano), EndTime: time.Unix(0, end(e)),
 		Resource: s.resource, InstrumentationScope: s.scope, Attributes: attributes(e),
@@ -94,10 +98,11 @@ func (s *spans) span(e *profiler.StepEvent, id trace.TraceID) sdktrace.ReadOnlyS
 	if e.Failed {
 		stub.Status = sdktrace.Status{Code: codes.Error, Description: "the step failed; the node's log has the error"}
 	}
-	message := s.message(key)
+	if stub.SpanContext = spanContext(at.TraceID, at.ID); at.Parent != 0 {
+		stub.Parent = spanContext(at.TraceID, at.Parent).WithRemote(e.StepType == profiler.KindWorkflow)
+	}
 	if e.StepType == profiler.KindWorkflow {
-		s.forget(key)
-		stub.Name, stub.SpanKind, stub.SpanContext = "message "+text(e.WorkflowID), trace.SpanKindConsumer, spanContext(id, message)
+		stub.Name, stub.SpanKind = "message "+text(e.WorkflowID), trace.SpanKindConsumer
 		return stub.Snapshot()
 	}
 	stub.Name = e.StepType.String() + " " + text(e.StepInstanceID)
@@ -105,7 +110,6 @@ func (s *spans) span(e *profiler.StepEvent, id trace.TraceID) sdktrace.ReadOnlyS
 	if e.StepType == profiler.KindProducer {
 		stub.SpanKind = trace.SpanKindProducer
 	}
-	stub.SpanContext, stub.Parent = spanContext(id, newSpanID()), spanContext(id, message)
 	return stub.Snapshot()
 }
 
@@ -119,14 +123,14 @@ func end(e *profiler.StepEvent) int64 {
 }
 
 // message is the id of the message's span, which is drawn at its first step: a redelivered message gets a new one.
-func (s *spans) message(key messageKey) trace.SpanID {
+func (s *spans) message(key messageKey) uint64 {
 	if id, known := s.open[key]; known {
 		return id
 	}
 	if len(s.order) >= 2*maxOpen {
 		s.tidy()
 	}
-	id := newSpanID()
+	id := rand.Uint64() | 1
 	// An event's strings are pieces of its whole batch, which must not be kept for one id.
 	key.workflow, key.message = strings.Clone(key.workflow), strings.Clone(key.message)
 	s.open[key], s.order = id, append(s.order, key)
@@ -164,15 +168,10 @@ func attributes(e *profiler.StepEvent) []attribute.KeyValue {
 	return append(out, attrRole.String(contract.RoleMaster.String()), attrTerm.String(text(e.Term)))
 }
 
-func spanContext(id trace.TraceID, span trace.SpanID) trace.SpanContext {
+func spanContext(id trace.TraceID, number uint64) trace.SpanContext {
+	var span trace.SpanID
+	binary.BigEndian.PutUint64(span[:], number)
 	return trace.NewSpanContext(trace.SpanContextConfig{TraceID: id, SpanID: span, TraceFlags: trace.FlagsSampled})
-}
-
-func newSpanID() (id trace.SpanID) {
-	for !id.IsValid() {
-		binary.BigEndian.PutUint64(id[:], rand.Uint64())
-	}
-	return id
 }
 
 // text returns valid UTF-8, because one invalid string would fail the whole batch.

@@ -212,6 +212,9 @@ func (e *encoder) setProperties(message *amqp.Message, part *component.Message) 
 			return fmt.Errorf("property %w", err)
 		}
 	}
+	for name, value := range part.Trace.Headers() {
+		properties[name] = value
+	}
 	message.ApplicationProperties = properties
 	return nil
 }

@@ -112,6 +112,9 @@ func (p *Producer) message(part *component.Message, format component.Format) (*n
 		}
 	}
 	header := headers(part, p.config.Metadata, p.config.TrimHeaders)
+	for name, value := range part.Trace.Headers() {
+		header.Set(name, value)
+	}
 	if part.ID != "" {
 		header.Set(HeaderMessageID, component.HeaderID(part.ID, false))
 		header.Set(jetstream.MsgIDHeader, component.HeaderID(keyOf(part, format), false))

@@ -118,6 +118,10 @@ func (f recordFormat) headers(part *component.Message) (headers []kgo.RecordHead
 			add(name, value)
 		}
 	}
+	for name, value := range part.Trace.Headers() {
+		headers = slices.DeleteFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == name })
+		add(name, value)
+	}
 	add("Understudy-Message-Id", part.ID)
 	add("Understudy-Key", part.Key)
 	if !part.Term.IsZero() {

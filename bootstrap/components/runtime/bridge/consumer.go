@@ -46,6 +46,9 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
 	delivery.Redelivered = from.Redelivered
+	if len(from.Parts) > 0 && from.Parts[0] != nil {
+		delivery.Trace = from.Parts[0].Trace
+	}
 	if reserved, is := from.Reservation.(*budget.Reservation); is {
 		delivery.Memory = reserved
 	} else if from.Reservation != nil {

@@ -97,6 +97,9 @@ func (s *Service) Run(
 	if err != nil {
 		return nil, s.failure(err)
 	}
+	for i, part := range parts {
+		part.Trace = traceOf(ctx, given[i])
+	}
 	h := s.in.newHost(ctx, given)
 	results, err := s.step.Process(h.attach(ctx), parts)
 	reportAnswers(ctx, parts)

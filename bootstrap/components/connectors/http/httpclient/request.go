@@ -97,6 +97,9 @@ func (c *Client) setHeaders(request *http.Request, messages []*component.Message
 			request.Header.Add(key, value)
 		}
 	}
+	for name, value := range messages[0].Trace.Headers() {
+		request.Header.Set(name, value)
+	}
 	for name, text := range c.headers {
 		value, err := component.Render(request.Context(), text, messages)
 		if err != nil {

@@ -28,6 +28,7 @@ type metadata struct {
 	values map[string]string
 	// credentials are the names of the values that are credentials of the sender.
 	credentials []string
+	trace       component.TraceContext
 }
 
 // selection is what becomes metadata of a request, and under which names.
@@ -66,6 +67,9 @@ func readSelection(options *component.Config) selection {
 // describe makes metadata of a request: its headers, query, variables of the path and cookies. The later ones win.
 func (s *selection) describe(request *http.Request) *metadata {
 	m := &metadata{values: map[string]string{"http_server_user_agent": request.UserAgent()}}
+	if parents := request.Header.Values(component.HeaderTraceParent); len(parents) == 1 {
+		m.trace = component.TraceContext{Parent: parents[0], State: strings.Join(request.Header.Values(component.HeaderTraceState), ",")}
+	}
 	for name, values := range request.Header {
 		if !s.headers || len(values) == 0 {
 			continue
@@ -155,6 +159,7 @@ func (m *metadata) size() (bytes int64) {
 // message returns a part of the request as a message.
 func (m *metadata) message(part httpbody.Part) *component.Message {
 	made := component.NewMessage(part.Content)
+	made.Trace = m.trace
 	for name, value := range m.values {
 		made.Metadata[name] = value
 	}

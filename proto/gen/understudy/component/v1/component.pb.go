@@ -2476,6 +2476,8 @@ type Part struct {
 	Field             []byte                 `protobuf:"bytes,11,opt,name=field,proto3" json:"field,omitempty"`
 	Failure           *Failure               `protobuf:"bytes,12,opt,name=failure,proto3" json:"failure,omitempty"`
 	Receipt           *Receipt               `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	TraceParent       []byte                 `protobuf:"bytes,20,opt,name=trace_parent,json=traceParent,proto3" json:"trace_parent,omitempty"`
+	TraceState        []byte                 `protobuf:"bytes,21,opt,name=trace_state,json=traceState,proto3" json:"trace_state,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2597,6 +2599,20 @@ func (x *Part) GetFailure() *Failure {
 func (x *Part) GetReceipt() *Receipt {
 	if x != nil {
 		return x.Receipt
+	}
+	return nil
+}
+
+func (x *Part) GetTraceParent() []byte {
+	if x != nil {
+		return x.TraceParent
+	}
+	return nil
+}
+
+func (x *Part) GetTraceState() []byte {
+	if x != nil {
+		return x.TraceState
 	}
 	return nil
 }
@@ -3408,7 +3424,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\vredelivered\x18\x10 \x01(\bR\vredelivered\x12\x1a\n" +
 	"\bresponds\x18\x11 \x01(\bR\bresponds\"<\n" +
 	"\x05Parts\x123\n" +
-	"\x05parts\x18\x01 \x03(\v2\x1d.understudy.component.v1.PartR\x05parts\"\xf2\x04\n" +
+	"\x05parts\x18\x01 \x03(\v2\x1d.understudy.component.v1.PartR\x05parts\"\xb6\x05\n" +
 	"\x04Part\x12\x1d\n" +
 	"\acontent\x18\x01 \x01(\fH\x00R\acontent\x88\x01\x01\x12:\n" +
 	"\bmetadata\x18\x02 \x03(\v2\x1e.understudy.component.v1.FieldR\bmetadata\x12\x0e\n" +
@@ -3423,7 +3439,10 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	" \x01(\x03R\x06origin\x12\x14\n" +
 	"\x05field\x18\v \x01(\fR\x05field\x12:\n" +
 	"\afailure\x18\f \x01(\v2 .understudy.component.v1.FailureR\afailure\x12:\n" +
-	"\areceipt\x18\r \x01(\v2 .understudy.component.v1.ReceiptR\areceipt\x1aa\n" +
+	"\areceipt\x18\r \x01(\v2 .understudy.component.v1.ReceiptR\areceipt\x12!\n" +
+	"\ftrace_parent\x18\x14 \x01(\fR\vtraceParent\x12\x1f\n" +
+	"\vtrace_state\x18\x15 \x01(\fR\n" +
+	"traceState\x1aa\n" +
 	"\x0eEvaluatedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x129\n" +
 	"\x05value\x18\x02 \x01(\v2#.understudy.component.v1.EvaluationR\x05value:\x028\x01B\n" +

@@ -599,7 +599,11 @@ type Interest struct {
 	Totals bool `protobuf:"varint,5,opt,name=totals,proto3" json:"totals,omitempty"`
 	// The agent never refuses a lifecycle change: the host calls Before and After in their order, and does not wait for them. A host that does
 	// not know this field waits.
-	Observes      bool `protobuf:"varint,6,opt,name=observes,proto3" json:"observes,omitempty"`
+	Observes bool `protobuf:"varint,6,opt,name=observes,proto3" json:"observes,omitempty"`
+	// The agent exports spans: the host gives each step a span id, and sends it to receivers as traceparent.
+	Traces bool `protobuf:"varint,7,opt,name=traces,proto3" json:"traces,omitempty"`
+	// With traces, the fraction that is sampled of the messages that arrive without a trace.
+	Sample        float64 `protobuf:"fixed64,8,opt,name=sample,proto3" json:"sample,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -674,6 +678,20 @@ func (x *Interest) GetObserves() bool {
 		return x.Observes
 	}
 	return false
+}
+
+func (x *Interest) GetTraces() bool {
+	if x != nil {
+		return x.Traces
+	}
+	return false
+}
+
+func (x *Interest) GetSample() float64 {
+	if x != nil {
+		return x.Sample
+	}
+	return 0
 }
 
 // MessageInterest says how an agent wants to be asked about messages.
@@ -1068,7 +1086,14 @@ type StepEvent struct {
 	DurationNanos  int64                  `protobuf:"varint,8,opt,name=duration_nanos,json=durationNanos,proto3" json:"duration_nanos,omitempty"`
 	Failed         bool                   `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`
 	// The mastership in which the step ran, number:node; empty on a node without an election.
-	Term          string `protobuf:"bytes,10,opt,name=term,proto3" json:"term,omitempty"`
+	Term string `protobuf:"bytes,10,opt,name=term,proto3" json:"term,omitempty"`
+	// The step_instance_id of the step around a nested service or a branch; else empty.
+	ParentId string `protobuf:"bytes,11,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
+	// The span of the step (W3C Trace Context), if an agent has an interest with traces.
+	TraceId       []byte `protobuf:"bytes,12,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId        uint64 `protobuf:"fixed64,13,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	ParentSpanId  uint64 `protobuf:"fixed64,14,opt,name=parent_span_id,json=parentSpanId,proto3" json:"parent_span_id,omitempty"`
+	Sampled       bool   `protobuf:"varint,15,opt,name=sampled,proto3" json:"sampled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1171,6 +1196,41 @@ func (x *StepEvent) GetTerm() string {
 		return x.Term
 	}
 	return ""
+}
+
+func (x *StepEvent) GetParentId() string {
+	if x != nil {
+		return x.ParentId
+	}
+	return ""
+}
+
+func (x *StepEvent) GetTraceId() []byte {
+	if x != nil {
+		return x.TraceId
+	}
+	return nil
+}
+
+func (x *StepEvent) GetSpanId() uint64 {
+	if x != nil {
+		return x.SpanId
+	}
+	return 0
+}
+
+func (x *StepEvent) GetParentSpanId() uint64 {
+	if x != nil {
+		return x.ParentSpanId
+	}
+	return 0
+}
+
+func (x *StepEvent) GetSampled() bool {
+	if x != nil {
+		return x.Sampled
+	}
+	return false
 }
 
 type StepsRequest struct {
@@ -1556,14 +1616,16 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\x0eadapter_digest\x18\x06 \x01(\tR\radapterDigest\x1a=\n" +
 	"\x0fPropertiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe9\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x02\n" +
 	"\bInterest\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.understudy.profiler.v1.KindR\x04kind\x12\x1c\n" +
 	"\tlifecycle\x18\x02 \x01(\bR\tlifecycle\x12\x14\n" +
 	"\x05steps\x18\x03 \x01(\bR\x05steps\x12C\n" +
 	"\bmessages\x18\x04 \x01(\v2'.understudy.profiler.v1.MessageInterestR\bmessages\x12\x16\n" +
 	"\x06totals\x18\x05 \x01(\bR\x06totals\x12\x1a\n" +
-	"\bobserves\x18\x06 \x01(\bR\bobserves\"\x88\x01\n" +
+	"\bobserves\x18\x06 \x01(\bR\bobserves\x12\x16\n" +
+	"\x06traces\x18\a \x01(\bR\x06traces\x12\x16\n" +
+	"\x06sample\x18\b \x01(\x01R\x06sample\"\x88\x01\n" +
 	"\x0fMessageInterest\x12\x18\n" +
 	"\apayload\x18\x01 \x01(\bR\apayload\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x126\n" +
@@ -1587,7 +1649,7 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\fAfterRequest\x12?\n" +
 	"\tjoinpoint\x18\x01 \x01(\v2!.understudy.profiler.v1.JoinpointR\tjoinpoint\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\x0f\n" +
-	"\rAfterResponse\"\xe0\x02\n" +
+	"\rAfterResponse\"\xf1\x03\n" +
 	"\tStepEvent\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1b\n" +
@@ -1601,7 +1663,12 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\x0eduration_nanos\x18\b \x01(\x03R\rdurationNanos\x12\x16\n" +
 	"\x06failed\x18\t \x01(\bR\x06failed\x12\x12\n" +
 	"\x04term\x18\n" +
-	" \x01(\tR\x04term\"{\n" +
+	" \x01(\tR\x04term\x12\x1b\n" +
+	"\tparent_id\x18\v \x01(\tR\bparentId\x12\x19\n" +
+	"\btrace_id\x18\f \x01(\fR\atraceId\x12\x17\n" +
+	"\aspan_id\x18\r \x01(\x06R\x06spanId\x12$\n" +
+	"\x0eparent_span_id\x18\x0e \x01(\x06R\fparentSpanId\x12\x18\n" +
+	"\asampled\x18\x0f \x01(\bR\asampled\"{\n" +
 	"\fStepsRequest\x129\n" +
 	"\x06events\x18\x01 \x03(\v2!.understudy.profiler.v1.StepEventR\x06events\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\x04R\adropped\x12\x16\n" +

@@ -1,0 +1,160 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// This file times the nested steps and the waits of a message, and places its steps in a trace.
+
+// NestedStep is a service or a branch inside a component.
+type NestedStep struct {
+	Probe stats.Probe
+	// Label is its name in the history. It is empty for a step that has others inside it.
+	Label string
+}
+
+// receivedTrace returns the trace context of a delivery's sender.
+func receivedTrace(d *ports.Delivery) component.TraceContext {
+	return cmp.Or(ports.ValidTrace(d.Trace), ports.TraceInMetadata(d.Batch.Meta))
+}
+
+// joinTrace gives a message that has its envelope a span, if an agent traces.
+func (t *task) joinTrace() {
+	w := t.loop.Workflow
+	if w.Tracer != nil && t.watch.Span == (profiler.Span{}) {
+		t.watch.Span = w.Step.Probe.Within(cmp.Or(profiler.ParseTraceParent(t.content.envelope.Trace.Parent), w.Tracer.Trace(t.id)))
+	}
+}
+
+// stopWork reports the pass of the message through its workflow.
+func (t *task) stopWork(failed bool) {
+	t.workStart.Span = t.watch.Span // it was not known at the start
+	t.watch.Stop(&t.loop.Workflow.Step.Probe, t.workStart, failed)
+}
+
+// observed returns the context for a call of a service or a producer.
+func (t *task) observed(ctx context.Context, step *Step, lap stats.Lap) context.Context {
+	if step.Nested != nil && t.trail != nil && t.nested == nil {
+		t.nested = &nestedTimes{}
+	}
+	return observer{watch: t.watch, steps: step.Nested, trace: t.content.envelope.Trace, times: t.nested}.within(ctx, lap.Span)
+}
+
+// observer implements ports.Observer for the steps inside one span. It does not refer to its task, which it may outlive.
+type observer struct {
+	watch stats.Stopwatch
+	steps map[string]*NestedStep
+	trace component.TraceContext
+	times *nestedTimes
+}
+
+// within returns the context of a step. Without a span, its receiver gets the trace context of the sender.
+func (o observer) within(ctx context.Context, span profiler.Span) context.Context {
+	if o.watch.Span = span; span.ID != 0 {
+		o.trace.Parent = span.TraceParent()
+	}
+	if o.steps != nil {
+		ctx = ports.WithObserver(ctx, new(o))
+	}
+	return ports.WithTrace(ctx, o.trace)
+}
+
+// Enter implements ports.Observer.
+func (o *observer) Enter(ctx context.Context, id string, _ ports.Batch) (context.Context, func([]ports.Batch, error)) {
+	step := o.steps[id]
+	if step == nil {
+		return ctx, func([]ports.Batch, error) {}
+	}
+	lap := o.watch.Start(&step.Probe)
+	if lap.Span != o.watch.Span {
+		ctx = o.within(ctx, lap.Span)
+	}
+	return ctx, func(_ []ports.Batch, failure error) {
+		o.times.add(step.Label, o.watch.Stop(&step.Probe, lap, failure != nil), failure != nil)
+	}
+}
+
+// nestedTimes sums up the nested steps of one call for the history, because a split may pass a step thousands of times. It may be nil.
+type nestedTimes struct {
+	mu    sync.Mutex
+	steps []nestedTime // guarded by mu
+}
+
+type nestedTime struct {
+	label  string
+	took   time.Duration
+	calls  int
+	failed bool
+}
+
+func (n *nestedTimes) add(label string, took time.Duration, failed bool) {
+	if n == nil || label == "" {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	i := slices.IndexFunc(n.steps, func(s nestedTime) bool { return s.label == label })
+	if i < 0 {
+		i, n.steps = len(n.steps), append(n.steps, nestedTime{label: label})
+	}
+	s := &n.steps[i]
+	s.took, s.calls, s.failed = s.took+took, s.calls+1, s.failed || failed
+}
+
+// maxNestedTimes is how many nested steps the history lists for one call.
+const maxNestedTimes = 8
+
+// appendTo moves the slowest steps to the detail of an event.
+func (n *nestedTimes) appendTo(detail string) string {
+	if n == nil {
+		return detail
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	slices.SortStableFunc(n.steps, func(a, b nestedTime) int { return cmp.Compare(b.took, a.took) })
+	separator := "; steps: "
+	for _, s := range n.steps[:min(len(n.steps), maxNestedTimes)] {
+		detail, separator = detail+separator+s.label+" "+s.took.Round(time.Microsecond).String(), ", "
+		if s.calls > 1 {
+			detail += fmt.Sprintf(" in %d calls", s.calls)
+		}
+		if s.failed {
+			detail += " (failed)"
+		}
+	}
+	n.steps = n.steps[:0]
+	return strings.TrimPrefix(detail, "; ")
+}
+
+// timed is dispatch for the profile, in which steps time themselves.
+func (t *task) timed(request flow.Request) flow.Event {
+	var wait stats.Wait
+	switch request.(type) {
+	case flow.Receive, flow.Insert, flow.Save, flow.RecordProducing, flow.ReadReceipt, flow.WriteReceipt, flow.Finish:
+		if wait = stats.WaitMirror; t.loop.term.Unmirrored {
+			return t.dispatch(request)
+		}
+	case flow.Acknowledge:
+		wait = stats.WaitAcknowledgement
+	case flow.Pause:
+		wait = stats.WaitRetry
+	case flow.Store:
+		wait = stats.WaitStore
+	default:
+		return t.dispatch(request)
+	}
+	defer t.loop.Workflow.Stats.Waited(wait, stats.Now())
+	return t.dispatch(request)
+}
