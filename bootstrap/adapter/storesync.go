@@ -152,6 +152,7 @@ func (s *storeSync) withStored(id string, do func(*inflight.Claim)) {
 func (s *storeSync) takeOverStored(entries map[string]*ports.Entry) (settle func()) {
 	succeeds := s.Succeeds
 	if removeFinished := s.adapter.options.RemoveFinished; !s.Unmirrored && removeFinished != nil {
+		_, _ = s.Store.Index(s.Receiving) // the comparison needs a store that has been read; List reports the errors
 		succeeds = removeFinished(s.Receiving) || succeeds
 	}
 	list, err := s.Store.List(s.Receiving)

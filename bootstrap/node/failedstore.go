@@ -34,6 +34,7 @@ func (e *engine) verifyFailed(ctx context.Context, problems *health.Board) {
 			continue
 		case len(due) > 0:
 		case time.Since(began) > verifyInterval:
+			_, _ = store.Index(ctx) // it reads what Open has left; Verify reports the damage
 			due, began = store.Names(), time.Now()
 		default:
 			due = store.Damaged() // the mirror may have a copy by now

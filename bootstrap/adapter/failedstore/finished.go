@@ -41,7 +41,8 @@ type heldMessages struct {
 // Mirror reports which messages are finished and which are held now. before is the held list from the previous call.
 type Mirror func(ctx context.Context, ids []string, before cluster.HeldMessages) (finished []string, held cluster.HeldMessages, err error)
 
-// RemoveFinished removes the messages that the mirror proves to be finished, and returns their ids.
+// RemoveFinished removes the messages that the mirror proves to be finished, and returns their ids. It does nothing until Index has
+// read a large store.
 func (s *Store) RemoveFinished(ctx context.Context, mirror Mirror) (removed []string, err error) {
 	s.comparing.Lock()
 	defer s.comparing.Unlock()
@@ -84,7 +85,9 @@ func (s *Store) MirroredIn() cluster.Term {
 func (s *Store) beginComparison() (ids []string, before cluster.HeldMessages) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.putSince = map[string]bool{}
+	if s.putSince = map[string]bool{}; len(s.unread) > 0 {
+		return nil, s.held
+	}
 	for name := range s.sizes {
 		// Each list reports a record that cannot be read.
 		if f, err := s.listedLocked(name); err == nil && utf8.ValidString(f.MessageID) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -33,6 +34,15 @@ func (s *Store) Index(ctx context.Context) (ports.FailedIndex, error) {
 	defer s.mu.Unlock()
 	if err := s.refreshLocked(); err != nil {
 		return ports.FailedIndex{}, err
+	}
+	for len(s.unread) > 0 {
+		if err := ctx.Err(); err != nil {
+			return ports.FailedIndex{}, fmt.Errorf("the failed-message store is still being read, %d messages are left: %w", len(s.unread), err)
+		}
+		s.readLocked(readPerLock)
+		s.mu.Unlock() // a message that fails now must not wait for all of them
+		runtime.Gosched()
+		s.mu.Lock()
 	}
 	if s.index != nil {
 		return *s.index, nil
@@ -100,13 +110,14 @@ func (s *Store) refreshLocked() error {
 		s.scanned = info.ModTime()
 	}
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() || strings.HasPrefix(e.Name(), temporaryPrefix) })
-	var added []string
+	before := len(s.unread)
 	for _, e := range entries {
 		if _, measured := s.sizes[e.Name()]; !measured {
-			added = append(added, e.Name())
+			s.noteLocked(e.Name(), 0)
+			s.unread = append(s.unread, e.Name())
 		}
 	}
-	s.loadLocked(added)
+	s.readLocked(min(len(s.unread)-before, readAtOnce))
 	if len(entries) == len(s.sizes) {
 		return nil
 	}
@@ -125,8 +136,17 @@ func (s *Store) refreshLocked() error {
 // readers is how many folders are read at once. That uses several processors, and overlaps the waits for a disk whose cache is empty.
 const readers = 8
 
-// loadLocked measures folders and reads their records. Each list reports a record that cannot be read.
-func (s *Store) loadLocked(names []string) {
+// readAtOnce is how many new folders are read as soon as they are found. Index reads the others, readPerLock at a time.
+const readAtOnce, readPerLock = 1000, 32
+
+// readLocked measures up to n unread folders and reads their records. Each list reports a record that cannot be read.
+func (s *Store) readLocked(n int) {
+	left := max(0, len(s.unread)-n)
+	names := slices.DeleteFunc(s.unread[left:], func(name string) bool {
+		_, stored := s.sizes[name]
+		return !stored
+	})
+	s.unread = s.unread[:left]
 	sizes, records := make([]int64, len(names)), make([]*ports.Failed, len(names))
 	var reading sync.WaitGroup
 	for first := range min(readers, len(names)) {

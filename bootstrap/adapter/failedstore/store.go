@@ -49,6 +49,8 @@ type Store struct {
 	total  int64
 	// known has the record of each folder that has been read, so that a list reads no file twice.
 	known map[string]*ports.Failed
+	// unread are folders that have not been read since they were found. Their size counts as 0 meanwhile.
+	unread []string
 	// damaged has the folders whose messages cannot be read.
 	damaged map[string]bool
 	// index is the last list; nil if a message has changed since. scanned is the modification time of dir when its names were last read.
@@ -76,7 +78,8 @@ var _ ports.FailedStore = (*Store)(nil)
 // temporaryPrefix is on the names of folders that are not whole yet.
 const temporaryPrefix = ".new-"
 
-// Open makes the folder if need be, and removes what interrupted writes and removals have left.
+// Open makes the folder if need be, and removes what interrupted writes and removals have left. Of a large store it reads only
+// the names; the first Index reads the rest.
 func Open(dir string, limits Limits) (*Store, error) {
 	return open(dir, limits, createFile)
 }
