@@ -35,8 +35,9 @@ type watch struct {
 	changed chan struct{}
 	// failed has the folders that cannot be watched, "" for those that are too many; only used by the goroutine that lists.
 	failed map[string]bool
-	// closed is guarded by Watcher.changing.
-	closed bool
+	// folders, those that it watches, and closed are guarded by Watcher.changing.
+	folders map[string]bool
+	closed  bool
 }
 
 // newWatch logs the reason and returns nil if the system is out of watches; polling is then used. watcher may be nil.
@@ -59,7 +60,7 @@ func newWatch(watcher *Watcher, log *slog.Logger) *watch {
 		watcher.running.Go(func() { watcher.run(system) })
 	}
 	watcher.users++
-	return &watch{log: log, watcher: watcher, changed: make(chan struct{}, 1), failed: map[string]bool{}}
+	return &watch{log: log, watcher: watcher, changed: make(chan struct{}, 1), failed: map[string]bool{}, folders: map[string]bool{}}
 }
 
 func (w *Watcher) run(system *fsnotify.Watcher) {
@@ -133,7 +134,7 @@ func (w *watch) register(dir string) error {
 	if shared.folders[dir] == nil {
 		shared.folders[dir] = map[*watch]struct{}{}
 	}
-	shared.folders[dir][w] = struct{}{}
+	shared.folders[dir][w], w.folders[dir] = struct{}{}, true
 	return nil
 }
 
@@ -150,8 +151,9 @@ func (w *watch) forgetLocked(keep func(dir string) bool) {
 	shared := w.watcher
 	var unused []string
 	shared.mu.Lock()
-	for dir, watches := range shared.folders {
-		if _, ours := watches[w]; ours && !keep(dir) {
+	for dir := range w.folders {
+		if watches := shared.folders[dir]; !keep(dir) {
+			delete(w.folders, dir)
 			if delete(watches, w); len(watches) == 0 {
 				delete(shared.folders, dir)
 				unused = append(unused, dir)
