@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -68,6 +69,10 @@ func (h *History) Search(ctx context.Context, request *historyv1.SearchHistoryRe
 			out.Warnings = append(out.Warnings, "the search has used up its time; continue with its cursor, or add conditions")
 		}
 		out.Warnings = append(out.Warnings, gaps(view, request.SinceUnixNano, cmp.Or(request.UntilUnixNano, math.MaxInt64))...)
+		names := request.Text != "" || request.File != "" || len(request.Keys)+len(request.Ids) > 0
+		if out.Cursor == "" && (!names || len(out.Messages) == 0) {
+			out.Warnings = append(out.Warnings, evictions(view, request.Workflow, request.SinceUnixNano)...)
+		}
 	})
 	if err != nil {
 		return nil, err
@@ -105,6 +110,20 @@ func gaps(view *store.View, since, until int64) (warnings []string) {
 	return warnings
 }
 
+// evictions returns a warning if a workflow or, with "", any workflow has lost records since a time for lack of space.
+func evictions(view *store.View, workflow string, since int64) []string {
+	var texts []string
+	for name, until := range view.Evicted() {
+		if until >= since && (workflow == "" || name == "" || name == workflow) {
+			texts = append(texts, cmp.Or(name, "any workflow")+" up to "+time.Unix(0, until).Format(time.RFC3339))
+		}
+	}
+	if slices.Sort(texts); len(texts) == 0 {
+		return nil
+	}
+	return []string{"the history is full (history.max.size), and has deleted records of " + strings.Join(texts, ", ")}
+}
+
 // Summaries returns the summaries of the messages that this node has records of, by their ids. It asks no other node, and returns nil if h
 // is nil or cannot be read.
 func (h *History) Summaries(ctx context.Context, ids []string) (summaries map[string]*historyv1.Summary) {
@@ -140,6 +159,7 @@ func (h *History) Show(ctx context.Context, id string, withPayload bool) (out *h
 	warnings, err := h.read(ctx, true, func(view *store.View) {
 		records := recordsOf(view, []string{id})[id]
 		if len(records) == 0 {
+			out.Warnings = evictions(view, "", 0)
 			return
 		}
 		out.Message, out.Events = timeline.Merge(records)
@@ -152,11 +172,11 @@ func (h *History) Show(ctx context.Context, id string, withPayload bool) (out *h
 			payload = payloadOf(view, id)
 		}
 	})
-	switch {
+	switch out.Warnings = append(out.Warnings, warnings...); {
 	case err != nil:
 		return nil, nil, err
-	case out.Message == nil && len(warnings) > 0:
-		return nil, nil, fmt.Errorf("message %q is %w; %s", id, ErrNotFound, warnings[0])
+	case out.Message == nil && len(out.Warnings) > 0:
+		return nil, nil, fmt.Errorf("message %q is %w; %s", id, ErrNotFound, strings.Join(out.Warnings, "; "))
 	case out.Message == nil:
 		return nil, nil, fmt.Errorf("message %q is %w", id, ErrNotFound)
 	}
@@ -165,7 +185,6 @@ func (h *History) Show(ctx context.Context, id string, withPayload bool) (out *h
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%d events in the middle of the timeline are not shown", excess))
 	}
 	shortenKeys(out.Related...)
-	out.Warnings = append(out.Warnings, warnings...)
 	return out, payload, nil
 }
 

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -93,7 +94,11 @@ func (w *writer) flush(ctx context.Context) bool {
 
 func (w *writer) drain() {
 	trails := w.history.queue.swap(w.spare)
-	for _, t := range trails {
+	slices.SortStableFunc(trails, func(a, b *trail) int { return strings.Compare(a.subject.Workflow, b.subject.Workflow) })
+	for i, t := range trails {
+		if i > 0 && t.subject.Workflow != trails[i-1].subject.Workflow { // retention deletes blocks by their workflow
+			w.writeBlock()
+		}
 		p := t.take()
 		w.addTrail(&t.subject, &p)
 	}

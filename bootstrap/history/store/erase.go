@@ -242,6 +242,11 @@ func (s *Store) rewrite(old *Segment, t *targets, messages map[string]bool) erro
 	}
 	s.replacing.Lock()
 	defer s.replacing.Unlock()
+	return s.overwrite(old, segment, content)
+}
+
+// overwrite gives a closed segment new content, which segment describes. The caller holds maintaining and replacing.
+func (s *Store) overwrite(old, segment *Segment, content []byte) error {
 	if err := removeFile(old.path + indexSuffix); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func writeIndex(s *Segment) (*Segment, error) {
 	postings := slices.Clone(s.postings)
 	slices.Sort(postings)
 	summary := &historyv1.IndexSummary{
-		SegmentBytes: uint64(s.size), Postings: uint64(len(postings)), Blocks: uint64(len(s.directory)), Positions: s.last.encode(true),
+		SegmentBytes: uint64(s.size), Postings: uint64(len(postings)), Blocks: uint64(len(s.directory)), Positions: s.last.encode(true), Usage: s.usage,
 		OldestUnixNano: s.Oldest, NewestUnixNano: s.Newest, FirstWrittenUnixNano: s.firstWritten, LastWrittenUnixNano: s.lastWritten,
 	}
 	data := make([]byte, 0, s.diskSize()-s.size+4096)
@@ -70,10 +70,14 @@ func syncLog(s *Segment) error {
 }
 
 func indexedSegment(path string, summary *historyv1.IndexSummary) *Segment {
-	return &Segment{
-		path: path, index: summary, size: int64(summary.SegmentBytes), last: decodePositions(summary.Positions),
+	s := &Segment{
+		path: path, usage: summary.Usage, index: summary, size: int64(summary.SegmentBytes), last: decodePositions(summary.Positions),
 		Oldest: summary.OldestUnixNano, Newest: summary.NewestUnixNano, firstWritten: summary.FirstWrittenUnixNano, lastWritten: summary.LastWrittenUnixNano,
 	}
+	if len(s.usage) == 0 { // written by version 0.3.0
+		s.usage = map[string]int64{"": s.diskSize()}
+	}
+	return s
 }
 
 // loadIndex returns a segment by its index file.

@@ -53,30 +53,6 @@ func (s *Store) closedSegments() (closed []*Segment, total int64) {
 	return closed, total
 }
 
-// enforceLimits deletes the oldest segments.
-func (s *Store) enforceLimits(now time.Time) error {
-	closed, total := s.closedSegments()
-	limit := s.options.MaxSize - s.segmentSize() // room for the open segment to fill up
-	if s.options.LowSpace != nil && s.options.LowSpace() {
-		s.sizeCap = cmp.Or(s.sizeCap, max(total, 2*s.segmentSize()))
-		limit = min(limit, s.sizeCap)
-	} else {
-		s.sizeCap = 0
-	}
-	slices.SortStableFunc(closed, func(a, b *Segment) int { return cmp.Compare(a.lastWritten, b.lastWritten) })
-	for _, segment := range closed {
-		if total <= limit && segment.lastWritten >= s.cutoff(now) {
-			break
-		}
-		if err := segment.remove(); err != nil {
-			return err
-		}
-		total -= segment.diskSize()
-		s.replace(segment, nil)
-	}
-	return nil
-}
-
 // cutoff is the time of writing before which blocks have expired.
 func (s *Store) cutoff(now time.Time) int64 { return now.Add(-s.options.MaxAge).UnixNano() }
 
@@ -102,6 +78,7 @@ func (s *Store) forgetOld(now time.Time) {
 	expired := func(stream uint64, at position) bool { return stream != s.stream && at.written < longAgo }
 	maps.DeleteFunc(s.deleted, expired)
 	maps.DeleteFunc(s.seen, expired)
+	maps.DeleteFunc(s.evicted, func(_ string, until int64) bool { return until < s.cutoff(now) })
 	for i, e := range s.erasures {
 		if e.Applied && len(e.Terms) > 0 && e.UnixNano < min(longAgo, now.Add(-erasureLife).UnixNano()) {
 			s.erasures[i] = withoutContent(e)

@@ -76,7 +76,8 @@ func decodePositions(list []*historyv1.Position) positions {
 	return p
 }
 
-// Segment is a file of frames with its index. A copy stays valid while the original grows, except for last, which needs the store's lock.
+// Segment is a file of frames with its index. A copy stays valid while the original grows, except for last and usage, which need
+// the store's lock.
 type Segment struct {
 	// Oldest and Newest bound the arrivals of its records, in Unix nanoseconds.
 	Oldest, Newest int64
@@ -86,6 +87,8 @@ type Segment struct {
 	size                      int64
 	firstWritten, lastWritten int64
 	last                      positions
+	// usage has the bytes of each workflow, with their index.
+	usage map[string]int64
 	// Either postings and directory are in memory, or index describes the index file. A posting is a term in the upper 32 bits and the
 	// offset of a block in the lower ones.
 	postings  []uint64
@@ -98,7 +101,7 @@ func newSegment(dir string, number uint64) *Segment {
 }
 
 func emptySegment(path string) *Segment {
-	return &Segment{path: path, Oldest: math.MaxInt64, firstWritten: math.MaxInt64, last: positions{}}
+	return &Segment{path: path, Oldest: math.MaxInt64, firstWritten: math.MaxInt64, last: positions{}, usage: map[string]int64{}}
 }
 
 // add indexes a block that the file has.
@@ -112,6 +115,9 @@ func (s *Segment) add(l located) {
 		Offset: uint32(l.offset), Size: uint32(len(l.frame)), Stream: b.Stream, Sequence: b.Sequence,
 		Oldest: b.OldestUnixNano, Newest: b.NewestUnixNano, Written: b.WrittenUnixNano,
 	})
+	if len(b.Terms) > 0 {
+		s.usage[b.Workflow] += int64(len(l.frame) + len(b.Terms)*postingSize + refSize)
+	}
 	for _, term := range b.Terms {
 		s.postings = append(s.postings, uint64(term)<<32|uint64(l.offset))
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -59,7 +60,9 @@ type Store struct {
 	// erasures are in the order of arrival, and are replaced instead of changed. erased covers them.
 	erasures []*historyv1.Erasure
 	erased   positions
-	// version counts the changes of deleted and erasures.
+	// evicted has, for each workflow, the time of writing up to which records were deleted for lack of space.
+	evicted map[string]int64
+	// version counts the changes of deleted, evicted and erasures.
 	version uint64
 	// damaged has the paths of the segments whose index has to be rebuilt.
 	damaged map[string]bool
@@ -69,7 +72,7 @@ type Store struct {
 func Open(options Options) (*Store, error) {
 	s := &Store{
 		options: options, stream: rand.Uint64(), due: make(chan struct{}, 1),
-		seen: positions{}, deleted: positions{}, erased: positions{}, damaged: map[string]bool{},
+		seen: positions{}, deleted: positions{}, erased: positions{}, damaged: map[string]bool{}, evicted: map[string]int64{},
 	}
 	if err := os.MkdirAll(options.Dir, 0o700); err != nil {
 		return nil, err
@@ -107,6 +110,9 @@ func (s *Store) loadSegment(path string) error {
 			return err
 		}
 	}
+	if n := len(s.segments); n > 0 && len(segment.last) > 0 && s.segments[n-1].last.covers(segment.last) {
+		return segment.remove() // a crash has interrupted thin, after it had moved the blocks
+	}
 	s.segments = append(s.segments, segment)
 	s.seen.merge(segment.last)
 	return nil
@@ -136,6 +142,7 @@ func (s *Store) loadState() error {
 	var state historyv1.State
 	if block, _, err := decodeFrame(data); err == nil && state.UnmarshalVT(block.Records) == nil {
 		s.deleted, s.erasures = decodePositions(state.Deleted), state.Erasures
+		maps.Copy(s.evicted, state.EvictedUnixNano)
 	} else {
 		s.options.Log.Warn("the state file of the history is damaged, and is replaced", "file", path)
 		s.version++
@@ -155,7 +162,7 @@ func (s *Store) saveState() error {
 		s.mu.Unlock()
 		return nil
 	}
-	state := &historyv1.State{Deleted: s.deleted.encode(true), Erasures: slices.Clone(s.erasures)}
+	state := &historyv1.State{Deleted: s.deleted.encode(true), Erasures: slices.Clone(s.erasures), EvictedUnixNano: maps.Clone(s.evicted)}
 	s.mu.Unlock()
 	data, err := state.MarshalVT()
 	if err == nil {
@@ -170,9 +177,9 @@ func (s *Store) saveState() error {
 	return err
 }
 
-// Append writes records of this node as one block. It does not keep them, and does not sync the file.
+// Append writes one or more records of this node and of one workflow as a block. It does not keep them, and does not sync the file.
 func (s *Store) Append(records []*historyv1.Record) error {
-	block := &historyv1.Block{Stream: s.stream, WrittenUnixNano: time.Now().UnixNano()}
+	block := &historyv1.Block{Stream: s.stream, Workflow: records[0].Workflow, WrittenUnixNano: time.Now().UnixNano()}
 	if err := pack(block, records); err != nil {
 		return err
 	}

@@ -54,7 +54,9 @@ type Event struct {
 	Detail            string `protobuf:"bytes,16,opt,name=detail,proto3" json:"detail,omitempty"`
 	PossibleDuplicate bool   `protobuf:"varint,17,opt,name=possible_duplicate,json=possibleDuplicate,proto3" json:"possible_duplicate,omitempty"`
 	// The event was reconstructed from the mirror, because the record of the node that received the message is missing.
-	Rebuilt       bool `protobuf:"varint,18,opt,name=rebuilt,proto3" json:"rebuilt,omitempty"`
+	Rebuilt bool `protobuf:"varint,18,opt,name=rebuilt,proto3" json:"rebuilt,omitempty"`
+	// Where a producer has sent the message: its type, and its URL, folder, topic or table as the adapter file has it.
+	Destination   string `protobuf:"bytes,30,opt,name=destination,proto3" json:"destination,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +217,13 @@ func (x *Event) GetRebuilt() bool {
 	return false
 }
 
+func (x *Event) GetDestination() string {
+	if x != nil {
+		return x.Destination
+	}
+	return ""
+}
+
 // Fate counts the parts that were produced, filtered, and so on.
 type Fate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -346,8 +355,12 @@ type Summary struct {
 	// The message that this one was split off.
 	ParentId string `protobuf:"bytes,13,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
 	// The message that this one is a copy of.
-	OriginalId    string `protobuf:"bytes,14,opt,name=original_id,json=originalId,proto3" json:"original_id,omitempty"`
-	HasPayload    bool   `protobuf:"varint,15,opt,name=has_payload,json=hasPayload,proto3" json:"has_payload,omitempty"`
+	OriginalId string `protobuf:"bytes,14,opt,name=original_id,json=originalId,proto3" json:"original_id,omitempty"`
+	HasPayload bool   `protobuf:"varint,15,opt,name=has_payload,json=hasPayload,proto3" json:"has_payload,omitempty"`
+	// The last destination of a producer.
+	Destination string `protobuf:"bytes,30,opt,name=destination,proto3" json:"destination,omitempty"`
+	// Set if the request names a value of a business key, and the history has recorded what became of the parts with that value.
+	Item          *Item `protobuf:"bytes,31,opt,name=item,proto3" json:"item,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -487,6 +500,124 @@ func (x *Summary) GetHasPayload() bool {
 	return false
 }
 
+func (x *Summary) GetDestination() string {
+	if x != nil {
+		return x.Destination
+	}
+	return ""
+}
+
+func (x *Summary) GetItem() *Item {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
+// Item is what became of the parts of a message that have one value of a business key, such as one order of a file.
+type Item struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// The outcome of these parts; partial if only some of them were delivered.
+	Outcome string `protobuf:"bytes,3,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// The step that has delivered, filtered or failed them.
+	Step        string `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
+	Destination string `protobuf:"bytes,5,opt,name=destination,proto3" json:"destination,omitempty"`
+	Answer      string `protobuf:"bytes,6,opt,name=answer,proto3" json:"answer,omitempty"`
+	Error       string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	// The messages that these parts have become, if they were split off. At most 100.
+	MessageIds    []string `protobuf:"bytes,8,rep,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Item) Reset() {
+	*x = Item{}
+	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Item) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Item) ProtoMessage() {}
+
+func (x *Item) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Item.ProtoReflect.Descriptor instead.
+func (*Item) Descriptor() ([]byte, []int) {
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Item) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Item) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *Item) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *Item) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *Item) GetDestination() string {
+	if x != nil {
+		return x.Destination
+	}
+	return ""
+}
+
+func (x *Item) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *Item) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *Item) GetMessageIds() []string {
+	if x != nil {
+		return x.MessageIds
+	}
+	return nil
+}
+
 // A message must match all fields that are set. Texts match exactly.
 type SearchHistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -516,7 +647,7 @@ type SearchHistoryRequest struct {
 
 func (x *SearchHistoryRequest) Reset() {
 	*x = SearchHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -528,7 +659,7 @@ func (x *SearchHistoryRequest) String() string {
 func (*SearchHistoryRequest) ProtoMessage() {}
 
 func (x *SearchHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -541,7 +672,7 @@ func (x *SearchHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHistoryRequest.ProtoReflect.Descriptor instead.
 func (*SearchHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{4}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SearchHistoryRequest) GetText() string {
@@ -643,7 +774,7 @@ type SearchHistoryResponse struct {
 
 func (x *SearchHistoryResponse) Reset() {
 	*x = SearchHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -655,7 +786,7 @@ func (x *SearchHistoryResponse) String() string {
 func (*SearchHistoryResponse) ProtoMessage() {}
 
 func (x *SearchHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -668,7 +799,7 @@ func (x *SearchHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHistoryResponse.ProtoReflect.Descriptor instead.
 func (*SearchHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{5}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SearchHistoryResponse) GetMessages() []*Summary {
@@ -703,14 +834,16 @@ type ShowHistoryRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// Also return the payload, if it was kept.
-	Payload       bool `protobuf:"varint,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	Payload bool `protobuf:"varint,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	// A value of one of its business keys, for Summary.item.
+	Value         string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShowHistoryRequest) Reset() {
 	*x = ShowHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +855,7 @@ func (x *ShowHistoryRequest) String() string {
 func (*ShowHistoryRequest) ProtoMessage() {}
 
 func (x *ShowHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +868,7 @@ func (x *ShowHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowHistoryRequest.ProtoReflect.Descriptor instead.
 func (*ShowHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{6}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ShowHistoryRequest) GetMessageId() string {
@@ -752,6 +885,13 @@ func (x *ShowHistoryRequest) GetPayload() bool {
 	return false
 }
 
+func (x *ShowHistoryRequest) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 type Part struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Content       []byte                 `protobuf:"bytes,1,opt,name=content,proto3" json:"content,omitempty"`
@@ -762,7 +902,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +914,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +927,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{7}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Part) GetContent() []byte {
@@ -821,7 +961,7 @@ type ShowHistoryResponse struct {
 
 func (x *ShowHistoryResponse) Reset() {
 	*x = ShowHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -833,7 +973,7 @@ func (x *ShowHistoryResponse) String() string {
 func (*ShowHistoryResponse) ProtoMessage() {}
 
 func (x *ShowHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -846,7 +986,7 @@ func (x *ShowHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowHistoryResponse.ProtoReflect.Descriptor instead.
 func (*ShowHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{8}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ShowHistoryResponse) GetMessage() *Summary {
@@ -909,7 +1049,7 @@ type ResendHistoryRequest struct {
 
 func (x *ResendHistoryRequest) Reset() {
 	*x = ResendHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1061,7 @@ func (x *ResendHistoryRequest) String() string {
 func (*ResendHistoryRequest) ProtoMessage() {}
 
 func (x *ResendHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1074,7 @@ func (x *ResendHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendHistoryRequest.ProtoReflect.Descriptor instead.
 func (*ResendHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{9}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResendHistoryRequest) GetMessageId() string {
@@ -961,7 +1101,7 @@ type ResendHistoryResponse struct {
 
 func (x *ResendHistoryResponse) Reset() {
 	*x = ResendHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1113,7 @@ func (x *ResendHistoryResponse) String() string {
 func (*ResendHistoryResponse) ProtoMessage() {}
 
 func (x *ResendHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1126,7 @@ func (x *ResendHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendHistoryResponse.ProtoReflect.Descriptor instead.
 func (*ResendHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{10}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResendHistoryResponse) GetMessageId() string {
@@ -1010,7 +1150,7 @@ type EraseHistoryRequest struct {
 
 func (x *EraseHistoryRequest) Reset() {
 	*x = EraseHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1162,7 @@ func (x *EraseHistoryRequest) String() string {
 func (*EraseHistoryRequest) ProtoMessage() {}
 
 func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1175,7 @@ func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseHistoryRequest.ProtoReflect.Descriptor instead.
 func (*EraseHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{11}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EraseHistoryRequest) GetKey() string {
@@ -1071,7 +1211,7 @@ type EraseHistoryResponse struct {
 
 func (x *EraseHistoryResponse) Reset() {
 	*x = EraseHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1223,7 @@ func (x *EraseHistoryResponse) String() string {
 func (*EraseHistoryResponse) ProtoMessage() {}
 
 func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1236,7 @@ func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseHistoryResponse.ProtoReflect.Descriptor instead.
 func (*EraseHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{12}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EraseHistoryResponse) GetMessages() uint32 {
@@ -1117,7 +1257,7 @@ var File_understudy_history_v1_history_proto protoreflect.FileDescriptor
 
 const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/history/v1/history.proto\x12\x15understudy.history.v1\"\xf2\x03\n" +
+	"#understudy/history/v1/history.proto\x12\x15understudy.history.v1\"\x94\x04\n" +
 	"\x05Event\x12\x1b\n" +
 	"\tunix_nano\x18\x01 \x01(\x03R\bunixNano\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -1139,13 +1279,14 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"related_id\x18\x0f \x01(\tR\trelatedId\x12\x16\n" +
 	"\x06detail\x18\x10 \x01(\tR\x06detail\x12-\n" +
 	"\x12possible_duplicate\x18\x11 \x01(\bR\x11possibleDuplicate\x12\x18\n" +
-	"\arebuilt\x18\x12 \x01(\bR\arebuilt\"0\n" +
+	"\arebuilt\x18\x12 \x01(\bR\arebuilt\x12 \n" +
+	"\vdestination\x18\x1e \x01(\tR\vdestination\"0\n" +
 	"\x04Fate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\"1\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\tR\x06values\"\xd1\x03\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\"\xa4\x04\n" +
 	"\aSummary\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1a\n" +
@@ -1165,7 +1306,19 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\voriginal_id\x18\x0e \x01(\tR\n" +
 	"originalId\x12\x1f\n" +
 	"\vhas_payload\x18\x0f \x01(\bR\n" +
-	"hasPayload\"\xd8\x02\n" +
+	"hasPayload\x12 \n" +
+	"\vdestination\x18\x1e \x01(\tR\vdestination\x12/\n" +
+	"\x04item\x18\x1f \x01(\v2\x1b.understudy.history.v1.ItemR\x04item\"\xcd\x01\n" +
+	"\x04Item\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
+	"\aoutcome\x18\x03 \x01(\tR\aoutcome\x12\x12\n" +
+	"\x04step\x18\x04 \x01(\tR\x04step\x12 \n" +
+	"\vdestination\x18\x05 \x01(\tR\vdestination\x12\x16\n" +
+	"\x06answer\x18\x06 \x01(\tR\x06answer\x12\x14\n" +
+	"\x05error\x18\a \x01(\tR\x05error\x12\x1f\n" +
+	"\vmessage_ids\x18\b \x03(\tR\n" +
+	"messageIds\"\xd8\x02\n" +
 	"\x14SearchHistoryRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
@@ -1184,11 +1337,12 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\bmessages\x18\x01 \x03(\v2\x1e.understudy.history.v1.SummaryR\bmessages\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"M\n" +
+	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"c\n" +
 	"\x12ShowHistoryRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
-	"\apayload\x18\x02 \x01(\bR\apayload\"\xa4\x01\n" +
+	"\apayload\x18\x02 \x01(\bR\apayload\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\"\xa4\x01\n" +
 	"\x04Part\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\x12E\n" +
 	"\bmetadata\x18\x02 \x03(\v2).understudy.history.v1.Part.MetadataEntryR\bmetadata\x1a;\n" +
@@ -1232,37 +1386,39 @@ func file_understudy_history_v1_history_proto_rawDescGZIP() []byte {
 	return file_understudy_history_v1_history_proto_rawDescData
 }
 
-var file_understudy_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_understudy_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_understudy_history_v1_history_proto_goTypes = []any{
 	(*Event)(nil),                 // 0: understudy.history.v1.Event
 	(*Fate)(nil),                  // 1: understudy.history.v1.Fate
 	(*Key)(nil),                   // 2: understudy.history.v1.Key
 	(*Summary)(nil),               // 3: understudy.history.v1.Summary
-	(*SearchHistoryRequest)(nil),  // 4: understudy.history.v1.SearchHistoryRequest
-	(*SearchHistoryResponse)(nil), // 5: understudy.history.v1.SearchHistoryResponse
-	(*ShowHistoryRequest)(nil),    // 6: understudy.history.v1.ShowHistoryRequest
-	(*Part)(nil),                  // 7: understudy.history.v1.Part
-	(*ShowHistoryResponse)(nil),   // 8: understudy.history.v1.ShowHistoryResponse
-	(*ResendHistoryRequest)(nil),  // 9: understudy.history.v1.ResendHistoryRequest
-	(*ResendHistoryResponse)(nil), // 10: understudy.history.v1.ResendHistoryResponse
-	(*EraseHistoryRequest)(nil),   // 11: understudy.history.v1.EraseHistoryRequest
-	(*EraseHistoryResponse)(nil),  // 12: understudy.history.v1.EraseHistoryResponse
-	nil,                           // 13: understudy.history.v1.Part.MetadataEntry
+	(*Item)(nil),                  // 4: understudy.history.v1.Item
+	(*SearchHistoryRequest)(nil),  // 5: understudy.history.v1.SearchHistoryRequest
+	(*SearchHistoryResponse)(nil), // 6: understudy.history.v1.SearchHistoryResponse
+	(*ShowHistoryRequest)(nil),    // 7: understudy.history.v1.ShowHistoryRequest
+	(*Part)(nil),                  // 8: understudy.history.v1.Part
+	(*ShowHistoryResponse)(nil),   // 9: understudy.history.v1.ShowHistoryResponse
+	(*ResendHistoryRequest)(nil),  // 10: understudy.history.v1.ResendHistoryRequest
+	(*ResendHistoryResponse)(nil), // 11: understudy.history.v1.ResendHistoryResponse
+	(*EraseHistoryRequest)(nil),   // 12: understudy.history.v1.EraseHistoryRequest
+	(*EraseHistoryResponse)(nil),  // 13: understudy.history.v1.EraseHistoryResponse
+	nil,                           // 14: understudy.history.v1.Part.MetadataEntry
 }
 var file_understudy_history_v1_history_proto_depIdxs = []int32{
 	1,  // 0: understudy.history.v1.Event.fates:type_name -> understudy.history.v1.Fate
 	2,  // 1: understudy.history.v1.Summary.keys:type_name -> understudy.history.v1.Key
-	3,  // 2: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
-	13, // 3: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
-	3,  // 4: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
-	0,  // 5: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
-	3,  // 6: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
-	7,  // 7: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	4,  // 2: understudy.history.v1.Summary.item:type_name -> understudy.history.v1.Item
+	3,  // 3: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
+	14, // 4: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
+	3,  // 5: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
+	0,  // 6: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
+	3,  // 7: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
+	8,  // 8: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_understudy_history_v1_history_proto_init() }
@@ -1276,7 +1432,7 @@ func file_understudy_history_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_history_v1_history_proto_rawDesc), len(file_understudy_history_v1_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

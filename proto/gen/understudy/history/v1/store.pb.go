@@ -43,9 +43,11 @@ type Record struct {
 	ParentId      string `protobuf:"bytes,12,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
 	OriginalId    string `protobuf:"bytes,13,opt,name=original_id,json=originalId,proto3" json:"original_id,omitempty"`
 	// Chunks with this record's node and received time have the payload.
-	HasPayload    bool   `protobuf:"varint,14,opt,name=has_payload,json=hasPayload,proto3" json:"has_payload,omitempty"`
-	Chunk         *Chunk `protobuf:"bytes,15,opt,name=chunk,proto3" json:"chunk,omitempty"`
-	Gap           *Gap   `protobuf:"bytes,16,opt,name=gap,proto3" json:"gap,omitempty"`
+	HasPayload    bool          `protobuf:"varint,14,opt,name=has_payload,json=hasPayload,proto3" json:"has_payload,omitempty"`
+	Chunk         *Chunk        `protobuf:"bytes,15,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Gap           *Gap          `protobuf:"bytes,16,opt,name=gap,proto3" json:"gap,omitempty"`
+	KeyParts      []*KeyParts   `protobuf:"bytes,17,rep,name=key_parts,json=keyParts,proto3" json:"key_parts,omitempty"`
+	PartResults   []*PartResult `protobuf:"bytes,18,rep,name=part_results,json=partResults,proto3" json:"part_results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,6 +194,177 @@ func (x *Record) GetGap() *Gap {
 	return nil
 }
 
+func (x *Record) GetKeyParts() []*KeyParts {
+	if x != nil {
+		return x.KeyParts
+	}
+	return nil
+}
+
+func (x *Record) GetPartResults() []*PartResult {
+	if x != nil {
+		return x.PartResults
+	}
+	return nil
+}
+
+// KeyParts lists which parts of a message have which values of one of the record's keys. A part keeps its name on all nodes.
+type KeyParts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// Two lists of equal length: the name of a part, and an index into the values of the key.
+	Parts         []uint64 `protobuf:"fixed64,2,rep,packed,name=parts,proto3" json:"parts,omitempty"`
+	Values        []uint32 `protobuf:"varint,3,rep,packed,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyParts) Reset() {
+	*x = KeyParts{}
+	mi := &file_understudy_history_v1_store_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyParts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyParts) ProtoMessage() {}
+
+func (x *KeyParts) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_history_v1_store_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyParts.ProtoReflect.Descriptor instead.
+func (*KeyParts) Descriptor() ([]byte, []int) {
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *KeyParts) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *KeyParts) GetParts() []uint64 {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *KeyParts) GetValues() []uint32 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+// PartResult is how one part has left its message.
+type PartResult struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Part        uint64                 `protobuf:"fixed64,1,opt,name=part,proto3" json:"part,omitempty"`
+	Outcome     string                 `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Step        string                 `protobuf:"bytes,3,opt,name=step,proto3" json:"step,omitempty"`
+	Destination string                 `protobuf:"bytes,4,opt,name=destination,proto3" json:"destination,omitempty"`
+	Answer      string                 `protobuf:"bytes,5,opt,name=answer,proto3" json:"answer,omitempty"`
+	// The message that the part has become, if it was split off.
+	MessageId string `protobuf:"bytes,6,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// The part that a service has merged it into. It then has no outcome of its own.
+	MergedInto    uint64 `protobuf:"fixed64,7,opt,name=merged_into,json=mergedInto,proto3" json:"merged_into,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartResult) Reset() {
+	*x = PartResult{}
+	mi := &file_understudy_history_v1_store_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartResult) ProtoMessage() {}
+
+func (x *PartResult) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_history_v1_store_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartResult.ProtoReflect.Descriptor instead.
+func (*PartResult) Descriptor() ([]byte, []int) {
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PartResult) GetPart() uint64 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *PartResult) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *PartResult) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *PartResult) GetDestination() string {
+	if x != nil {
+		return x.Destination
+	}
+	return ""
+}
+
+func (x *PartResult) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *PartResult) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *PartResult) GetMergedInto() uint64 {
+	if x != nil {
+		return x.MergedInto
+	}
+	return 0
+}
+
 // Chunk is a piece of an encoded message.
 type Chunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -204,7 +377,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[1]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +389,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[1]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +402,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{1}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Chunk) GetOffset() uint64 {
@@ -263,7 +436,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[2]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +448,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[2]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +461,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{2}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Gap) GetEvents() uint64 {
@@ -307,7 +480,7 @@ type Records struct {
 
 func (x *Records) Reset() {
 	*x = Records{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[3]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -319,7 +492,7 @@ func (x *Records) String() string {
 func (*Records) ProtoMessage() {}
 
 func (x *Records) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[3]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -332,7 +505,7 @@ func (x *Records) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Records.ProtoReflect.Descriptor instead.
 func (*Records) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{3}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Records) GetRecords() []*Record {
@@ -354,14 +527,16 @@ type Block struct {
 	// The hashes by which its records are found.
 	Terms []uint32 `protobuf:"fixed32,6,rep,packed,name=terms,proto3" json:"terms,omitempty"`
 	// Records, compressed with S2.
-	Records       []byte `protobuf:"bytes,7,opt,name=records,proto3" json:"records,omitempty"`
+	Records []byte `protobuf:"bytes,7,opt,name=records,proto3" json:"records,omitempty"`
+	// The workflow of all its records. It is empty for gaps, the actions of operators, and the blocks of version 0.3.0.
+	Workflow      string `protobuf:"bytes,8,opt,name=workflow,proto3" json:"workflow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +548,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +561,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{4}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Block) GetStream() uint64 {
@@ -438,6 +613,13 @@ func (x *Block) GetRecords() []byte {
 	return nil
 }
 
+func (x *Block) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
 // Position is the last block or erasure of a stream that a node has seen.
 type Position struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -451,7 +633,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +645,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +658,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{5}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Position) GetStream() uint64 {
@@ -515,13 +697,15 @@ type IndexSummary struct {
 	FirstWrittenUnixNano int64       `protobuf:"varint,9,opt,name=first_written_unix_nano,json=firstWrittenUnixNano,proto3" json:"first_written_unix_nano,omitempty"`
 	LastWrittenUnixNano  int64       `protobuf:"varint,10,opt,name=last_written_unix_nano,json=lastWrittenUnixNano,proto3" json:"last_written_unix_nano,omitempty"`
 	Positions            []*Position `protobuf:"bytes,11,rep,name=positions,proto3" json:"positions,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The bytes of each workflow, with their index. Version 0.3.0 does not write it.
+	Usage         map[string]int64 `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IndexSummary) Reset() {
 	*x = IndexSummary{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +717,7 @@ func (x *IndexSummary) String() string {
 func (*IndexSummary) ProtoMessage() {}
 
 func (x *IndexSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +730,7 @@ func (x *IndexSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexSummary.ProtoReflect.Descriptor instead.
 func (*IndexSummary) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{6}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *IndexSummary) GetSegmentBytes() uint64 {
@@ -626,6 +810,13 @@ func (x *IndexSummary) GetPositions() []*Position {
 	return nil
 }
 
+func (x *IndexSummary) GetUsage() map[string]int64 {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
 // Erasure orders all nodes to remove the records of some messages, up to a time. Keys and ids are truncated SHA-256 hashes.
 type Erasure struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -646,7 +837,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +849,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +862,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{7}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Erasure) GetStream() uint64 {
@@ -734,15 +925,17 @@ func (x *Erasure) GetApplied() bool {
 type State struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The blocks of deleted segments, which are not fetched again.
-	Deleted       []*Position `protobuf:"bytes,1,rep,name=deleted,proto3" json:"deleted,omitempty"`
-	Erasures      []*Erasure  `protobuf:"bytes,2,rep,name=erasures,proto3" json:"erasures,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Deleted  []*Position `protobuf:"bytes,1,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	Erasures []*Erasure  `protobuf:"bytes,2,rep,name=erasures,proto3" json:"erasures,omitempty"`
+	// For each workflow, the time of writing up to which records were deleted for lack of space.
+	EvictedUnixNano map[string]int64 `protobuf:"bytes,3,rep,name=evicted_unix_nano,json=evictedUnixNano,proto3" json:"evicted_unix_nano,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +947,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +960,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{8}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *State) GetDeleted() []*Position {
@@ -780,6 +973,13 @@ func (x *State) GetDeleted() []*Position {
 func (x *State) GetErasures() []*Erasure {
 	if x != nil {
 		return x.Erasures
+	}
+	return nil
+}
+
+func (x *State) GetEvictedUnixNano() map[string]int64 {
+	if x != nil {
+		return x.EvictedUnixNano
 	}
 	return nil
 }
@@ -797,7 +997,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +1009,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +1022,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{9}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Progress) GetBlocks() []*Position {
@@ -861,7 +1061,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +1073,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +1086,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{10}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Transfer) GetSender() *Progress {
@@ -928,7 +1128,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1140,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1153,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{11}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExchangeRequest) GetTransfer() *Transfer {
@@ -980,7 +1180,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1192,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1205,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{12}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExchangeResponse) GetTransfer() *Transfer {
@@ -1019,7 +1219,7 @@ var File_understudy_history_v1_store_proto protoreflect.FileDescriptor
 
 const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\n" +
-	"!understudy/history/v1/store.proto\x12\x15understudy.history.v1\x1a#understudy/history/v1/history.proto\"\xb0\x04\n" +
+	"!understudy/history/v1/store.proto\x12\x15understudy.history.v1\x1a#understudy/history/v1/history.proto\"\xb4\x05\n" +
 	"\x06Record\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1a\n" +
@@ -1040,7 +1240,24 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\vhas_payload\x18\x0e \x01(\bR\n" +
 	"hasPayload\x122\n" +
 	"\x05chunk\x18\x0f \x01(\v2\x1c.understudy.history.v1.ChunkR\x05chunk\x12,\n" +
-	"\x03gap\x18\x10 \x01(\v2\x1a.understudy.history.v1.GapR\x03gap\"I\n" +
+	"\x03gap\x18\x10 \x01(\v2\x1a.understudy.history.v1.GapR\x03gap\x12<\n" +
+	"\tkey_parts\x18\x11 \x03(\v2\x1f.understudy.history.v1.KeyPartsR\bkeyParts\x12D\n" +
+	"\fpart_results\x18\x12 \x03(\v2!.understudy.history.v1.PartResultR\vpartResults\"J\n" +
+	"\bKeyParts\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05parts\x18\x02 \x03(\x06R\x05parts\x12\x16\n" +
+	"\x06values\x18\x03 \x03(\rR\x06values\"\xc8\x01\n" +
+	"\n" +
+	"PartResult\x12\x12\n" +
+	"\x04part\x18\x01 \x01(\x06R\x04part\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x12\n" +
+	"\x04step\x18\x03 \x01(\tR\x04step\x12 \n" +
+	"\vdestination\x18\x04 \x01(\tR\vdestination\x12\x16\n" +
+	"\x06answer\x18\x05 \x01(\tR\x06answer\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x06 \x01(\tR\tmessageId\x12\x1f\n" +
+	"\vmerged_into\x18\a \x01(\x06R\n" +
+	"mergedInto\"I\n" +
 	"\x05Chunk\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x12\n" +
@@ -1048,7 +1265,7 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x03Gap\x12\x16\n" +
 	"\x06events\x18\x01 \x01(\x04R\x06events\"B\n" +
 	"\aRecords\x127\n" +
-	"\arecords\x18\x01 \x03(\v2\x1d.understudy.history.v1.RecordR\arecords\"\xeb\x01\n" +
+	"\arecords\x18\x01 \x03(\v2\x1d.understudy.history.v1.RecordR\arecords\"\x87\x02\n" +
 	"\x05Block\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12*\n" +
@@ -1056,11 +1273,12 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x10oldest_unix_nano\x18\x04 \x01(\x03R\x0eoldestUnixNano\x12(\n" +
 	"\x10newest_unix_nano\x18\x05 \x01(\x03R\x0enewestUnixNano\x12\x14\n" +
 	"\x05terms\x18\x06 \x03(\aR\x05terms\x12\x18\n" +
-	"\arecords\x18\a \x01(\fR\arecords\"j\n" +
+	"\arecords\x18\a \x01(\fR\arecords\x12\x1a\n" +
+	"\bworkflow\x18\b \x01(\tR\bworkflow\"j\n" +
 	"\bPosition\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12*\n" +
-	"\x11written_unix_nano\x18\x03 \x01(\x03R\x0fwrittenUnixNano\"\xcb\x03\n" +
+	"\x11written_unix_nano\x18\x03 \x01(\x03R\x0fwrittenUnixNano\"\xcb\x04\n" +
 	"\fIndexSummary\x12#\n" +
 	"\rsegment_bytes\x18\x01 \x01(\x04R\fsegmentBytes\x12\x1a\n" +
 	"\bpostings\x18\x02 \x01(\x04R\bpostings\x12\x16\n" +
@@ -1073,7 +1291,12 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x17first_written_unix_nano\x18\t \x01(\x03R\x14firstWrittenUnixNano\x123\n" +
 	"\x16last_written_unix_nano\x18\n" +
 	" \x01(\x03R\x13lastWrittenUnixNano\x12=\n" +
-	"\tpositions\x18\v \x03(\v2\x1f.understudy.history.v1.PositionR\tpositions\"\xca\x01\n" +
+	"\tpositions\x18\v \x03(\v2\x1f.understudy.history.v1.PositionR\tpositions\x12D\n" +
+	"\x05usage\x18\f \x03(\v2..understudy.history.v1.IndexSummary.UsageEntryR\x05usage\x1a8\n" +
+	"\n" +
+	"UsageEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xca\x01\n" +
 	"\aErasure\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1b\n" +
@@ -1082,10 +1305,14 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x03key\x18\x05 \x01(\fR\x03key\x12\x10\n" +
 	"\x03ids\x18\x06 \x03(\fR\x03ids\x12\x14\n" +
 	"\x05terms\x18\a \x03(\aR\x05terms\x12\x18\n" +
-	"\aapplied\x18\b \x01(\bR\aapplied\"~\n" +
+	"\aapplied\x18\b \x01(\bR\aapplied\"\xa1\x02\n" +
 	"\x05State\x129\n" +
 	"\adeleted\x18\x01 \x03(\v2\x1f.understudy.history.v1.PositionR\adeleted\x12:\n" +
-	"\berasures\x18\x02 \x03(\v2\x1e.understudy.history.v1.ErasureR\berasures\"\x9a\x01\n" +
+	"\berasures\x18\x02 \x03(\v2\x1e.understudy.history.v1.ErasureR\berasures\x12]\n" +
+	"\x11evicted_unix_nano\x18\x03 \x03(\v21.understudy.history.v1.State.EvictedUnixNanoEntryR\x0fevictedUnixNano\x1aB\n" +
+	"\x14EvictedUnixNanoEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9a\x01\n" +
 	"\bProgress\x127\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x1f.understudy.history.v1.PositionR\x06blocks\x12;\n" +
 	"\berasures\x18\x02 \x03(\v2\x1f.understudy.history.v1.PositionR\berasures\x12\x18\n" +
@@ -1116,45 +1343,53 @@ func file_understudy_history_v1_store_proto_rawDescGZIP() []byte {
 	return file_understudy_history_v1_store_proto_rawDescData
 }
 
-var file_understudy_history_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_understudy_history_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_understudy_history_v1_store_proto_goTypes = []any{
 	(*Record)(nil),           // 0: understudy.history.v1.Record
-	(*Chunk)(nil),            // 1: understudy.history.v1.Chunk
-	(*Gap)(nil),              // 2: understudy.history.v1.Gap
-	(*Records)(nil),          // 3: understudy.history.v1.Records
-	(*Block)(nil),            // 4: understudy.history.v1.Block
-	(*Position)(nil),         // 5: understudy.history.v1.Position
-	(*IndexSummary)(nil),     // 6: understudy.history.v1.IndexSummary
-	(*Erasure)(nil),          // 7: understudy.history.v1.Erasure
-	(*State)(nil),            // 8: understudy.history.v1.State
-	(*Progress)(nil),         // 9: understudy.history.v1.Progress
-	(*Transfer)(nil),         // 10: understudy.history.v1.Transfer
-	(*ExchangeRequest)(nil),  // 11: understudy.history.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 12: understudy.history.v1.ExchangeResponse
-	(*Event)(nil),            // 13: understudy.history.v1.Event
-	(*Key)(nil),              // 14: understudy.history.v1.Key
+	(*KeyParts)(nil),         // 1: understudy.history.v1.KeyParts
+	(*PartResult)(nil),       // 2: understudy.history.v1.PartResult
+	(*Chunk)(nil),            // 3: understudy.history.v1.Chunk
+	(*Gap)(nil),              // 4: understudy.history.v1.Gap
+	(*Records)(nil),          // 5: understudy.history.v1.Records
+	(*Block)(nil),            // 6: understudy.history.v1.Block
+	(*Position)(nil),         // 7: understudy.history.v1.Position
+	(*IndexSummary)(nil),     // 8: understudy.history.v1.IndexSummary
+	(*Erasure)(nil),          // 9: understudy.history.v1.Erasure
+	(*State)(nil),            // 10: understudy.history.v1.State
+	(*Progress)(nil),         // 11: understudy.history.v1.Progress
+	(*Transfer)(nil),         // 12: understudy.history.v1.Transfer
+	(*ExchangeRequest)(nil),  // 13: understudy.history.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 14: understudy.history.v1.ExchangeResponse
+	nil,                      // 15: understudy.history.v1.IndexSummary.UsageEntry
+	nil,                      // 16: understudy.history.v1.State.EvictedUnixNanoEntry
+	(*Event)(nil),            // 17: understudy.history.v1.Event
+	(*Key)(nil),              // 18: understudy.history.v1.Key
 }
 var file_understudy_history_v1_store_proto_depIdxs = []int32{
-	13, // 0: understudy.history.v1.Record.events:type_name -> understudy.history.v1.Event
-	14, // 1: understudy.history.v1.Record.keys:type_name -> understudy.history.v1.Key
-	1,  // 2: understudy.history.v1.Record.chunk:type_name -> understudy.history.v1.Chunk
-	2,  // 3: understudy.history.v1.Record.gap:type_name -> understudy.history.v1.Gap
-	0,  // 4: understudy.history.v1.Records.records:type_name -> understudy.history.v1.Record
-	5,  // 5: understudy.history.v1.IndexSummary.positions:type_name -> understudy.history.v1.Position
-	5,  // 6: understudy.history.v1.State.deleted:type_name -> understudy.history.v1.Position
-	7,  // 7: understudy.history.v1.State.erasures:type_name -> understudy.history.v1.Erasure
-	5,  // 8: understudy.history.v1.Progress.blocks:type_name -> understudy.history.v1.Position
-	5,  // 9: understudy.history.v1.Progress.erasures:type_name -> understudy.history.v1.Position
-	9,  // 10: understudy.history.v1.Transfer.sender:type_name -> understudy.history.v1.Progress
-	9,  // 11: understudy.history.v1.Transfer.assumed:type_name -> understudy.history.v1.Progress
-	7,  // 12: understudy.history.v1.Transfer.erasures:type_name -> understudy.history.v1.Erasure
-	10, // 13: understudy.history.v1.ExchangeRequest.transfer:type_name -> understudy.history.v1.Transfer
-	10, // 14: understudy.history.v1.ExchangeResponse.transfer:type_name -> understudy.history.v1.Transfer
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	17, // 0: understudy.history.v1.Record.events:type_name -> understudy.history.v1.Event
+	18, // 1: understudy.history.v1.Record.keys:type_name -> understudy.history.v1.Key
+	3,  // 2: understudy.history.v1.Record.chunk:type_name -> understudy.history.v1.Chunk
+	4,  // 3: understudy.history.v1.Record.gap:type_name -> understudy.history.v1.Gap
+	1,  // 4: understudy.history.v1.Record.key_parts:type_name -> understudy.history.v1.KeyParts
+	2,  // 5: understudy.history.v1.Record.part_results:type_name -> understudy.history.v1.PartResult
+	0,  // 6: understudy.history.v1.Records.records:type_name -> understudy.history.v1.Record
+	7,  // 7: understudy.history.v1.IndexSummary.positions:type_name -> understudy.history.v1.Position
+	15, // 8: understudy.history.v1.IndexSummary.usage:type_name -> understudy.history.v1.IndexSummary.UsageEntry
+	7,  // 9: understudy.history.v1.State.deleted:type_name -> understudy.history.v1.Position
+	9,  // 10: understudy.history.v1.State.erasures:type_name -> understudy.history.v1.Erasure
+	16, // 11: understudy.history.v1.State.evicted_unix_nano:type_name -> understudy.history.v1.State.EvictedUnixNanoEntry
+	7,  // 12: understudy.history.v1.Progress.blocks:type_name -> understudy.history.v1.Position
+	7,  // 13: understudy.history.v1.Progress.erasures:type_name -> understudy.history.v1.Position
+	11, // 14: understudy.history.v1.Transfer.sender:type_name -> understudy.history.v1.Progress
+	11, // 15: understudy.history.v1.Transfer.assumed:type_name -> understudy.history.v1.Progress
+	9,  // 16: understudy.history.v1.Transfer.erasures:type_name -> understudy.history.v1.Erasure
+	12, // 17: understudy.history.v1.ExchangeRequest.transfer:type_name -> understudy.history.v1.Transfer
+	12, // 18: understudy.history.v1.ExchangeResponse.transfer:type_name -> understudy.history.v1.Transfer
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_understudy_history_v1_store_proto_init() }
@@ -1169,7 +1404,7 @@ func file_understudy_history_v1_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_history_v1_store_proto_rawDesc), len(file_understudy_history_v1_store_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
