@@ -131,7 +131,7 @@ func (o *offering) ops(limits ledger.Limits) []cluster.Op {
 	for _, finished := range [...][]ledger.Finished{o.found.InFlight, latest} {
 		for _, f := range finished {
 			ops = append(ops, cluster.Op{
-				Kind: cluster.OpElsewhere, MessageID: f.MessageID, Time: time.UnixMilli(min(f.UnixMilli, now)), Receipt: f.Receipt,
+				Kind: cluster.OpElsewhere, MessageID: f.MessageID, WorkflowID: f.WorkflowID, Time: time.UnixMilli(min(f.UnixMilli, now)), Receipt: f.Receipt,
 			})
 		}
 	}

@@ -26,9 +26,7 @@ func (r *Replicator) Entries() View {
 	r.mu.Lock()
 	v, snapshot := r.viewLocked(), r.table.Snapshot()
 	r.mu.Unlock()
-	for chunk := range snapshot.Chunks(viewChunk) {
-		v.Entries = append(v.Entries, chunk.Entries...)
-	}
+	v.Entries = append(v.Entries, snapshot.Entries()...)
 	return v
 }
 

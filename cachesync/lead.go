@@ -119,11 +119,16 @@ func (g *masterState) positionAt(index uint64) cluster.Position {
 // that peer's table if the peer is ahead, and waits until each peer that answered has the new term or has failed. A term can be led only
 // once. Lead returns a *RefusedError if a peer has seen a higher term, or the context's error; in both cases the node remains a standby.
 func (r *Replicator) Lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
+	return r.LeadWithBacklog(ctx, term, "")
+}
+
+// LeadWithBacklog is Lead, with the backlog that ledger.Snapshot.SplitBacklog makes for a reason.
+func (r *Replicator) LeadWithBacklog(ctx context.Context, term cluster.Term, reason string) (cluster.Lead, error) {
 	g, asked, err := r.beginTerm(term)
 	if err != nil {
 		return cluster.Lead{}, err
 	}
-	lead, err := r.seal(ctx, g, asked)
+	lead, err := r.seal(ctx, g, asked, reason)
 	if err != nil {
 		r.mu.Lock()
 		if r.masterState == g {
@@ -218,7 +223,7 @@ func (r *Replicator) linkToLocked(g *masterState, peer string) *link {
 	return k
 }
 
-func (r *Replicator) seal(ctx context.Context, g *masterState, asked []*link) (cluster.Lead, error) {
+func (r *Replicator) seal(ctx context.Context, g *masterState, asked []*link, backlogReason string) (cluster.Lead, error) {
 	offers, err := askAll(ctx, g, asked)
 	if err != nil {
 		return cluster.Lead{}, err
@@ -242,11 +247,12 @@ func (r *Replicator) seal(ctx context.Context, g *masterState, asked []*link) (c
 		return cluster.Lead{}, ErrNotLeading
 	}
 	g.returned.done, g.returned.index = true, r.table.Position().Index
-	lead.Sealed, lead.Entries = g.base, r.table.Entries()
+	lead.Sealed = g.base
+	lead.Entries, lead.Backlog = r.table.Snapshot().SplitBacklog(backlogReason)
 	for _, end := range r.table.Log().Seals.Ends {
 		lead.Ended = append(lead.Ended, end.Term)
 	}
-	r.log.Info("mirror: leading", "term", g.term.String(), "sealed", g.base.String(), "inflight", len(lead.Entries),
+	r.log.Info("mirror: leading", "term", g.term.String(), "sealed", g.base.String(), "inflight", r.table.Len(),
 		"takenfrom", lead.TakenFrom, "standbys", g.members())
 	r.warnIfAloneLocked(g)
 	r.logWaitingLocked(g)

@@ -91,7 +91,7 @@ func (s *diskStore) Append(changes []ledger.Change) error {
 			case c.MessageID != "":
 				delete(d.entries, c.MessageID)
 				if c.Finished {
-					d.finished = append(d.finished, ledger.Finished{MessageID: c.MessageID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere})
+					d.finished = append(d.finished, ledger.Finished{MessageID: c.MessageID, WorkflowID: c.WorkflowID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere})
 				}
 			}
 			d.position = c.Position

@@ -13,6 +13,8 @@ type Status struct {
 	State cluster.MirrorState
 	// Entries and Bytes are the messages in flight, DedupeIDs the ids in the dedupe window.
 	Entries, Bytes, DedupeIDs int
+	// DedupeReach has the workflows whose ids leave the dedupe window before they expire, and how long the last of them was remembered.
+	DedupeReach map[string]time.Duration
 	// Record is the last in-sync set that this node has recorded.
 	Record Record
 	// Store is the path of the store, or empty if the table is only in memory. Fault is why the store cannot write, if it cannot.
@@ -47,14 +49,15 @@ func (r *Replicator) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := Status{
-		State:     r.stateLocked(),
-		Entries:   r.table.Len() - r.table.Notes(),
-		Bytes:     r.table.Bytes(),
-		DedupeIDs: r.table.FinishedLen(),
-		Master:    r.masterLocked(),
-		Heard:     -1,
-		Lag:       -1,
-		Record:    r.promise.Record,
+		State:       r.stateLocked(),
+		Entries:     r.table.Len() - r.table.Notes(),
+		Bytes:       r.table.Bytes(),
+		DedupeIDs:   r.table.FinishedLen(),
+		DedupeReach: r.table.FinishedReach(),
+		Master:      r.masterLocked(),
+		Heard:       -1,
+		Lag:         -1,
+		Record:      r.promise.Record,
 	}
 	if r.journal.store != nil {
 		s.Store = r.journal.store.Path()

@@ -36,6 +36,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 		return out, err
 	}
 	var notStored []FailedMessage
+	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, _ inflight.Owner) {
 		if w == nil || !w.Status.ForOperator() {
 			return

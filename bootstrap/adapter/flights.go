@@ -59,6 +59,7 @@ func (a *Adapter) Flights() map[string]Flight {
 		return nil
 	}
 	found := map[string]Flight{}
+	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) { found[id] = flightOf(id, w, owner) })
 	return found
 }

@@ -14,6 +14,7 @@ import (
 // bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids.
 func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bookmark {
 	all, payloads := map[string]flow.Bookmark{}, map[string][]byte{}
+	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
 		if owner != nil {
 			if p := owner.Progress(); p.Workflow == workflow {

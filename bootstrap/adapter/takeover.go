@@ -26,20 +26,40 @@ type takeover struct {
 	records []flow.Record
 	// onTrial has the reason for holding each message that the last master left on trial.
 	onTrial map[string]string
+	// table gets the messages. It is that of the run, except in late, the takeover of the backlog.
+	table *inflight.Table
+	late  *takeover
+	// byID returns all messages, and failed are those that remain failed. keepFailed sets both.
+	byID   func() map[string]*ports.Entry
+	failed []*flow.Record
+	// releases remove the marks of messages that have ended.
+	releases []func()
 }
 
-// newTakeover separates what was in flight into messages and marks. The stop mark of a workflow that this file does not have stays in the
-// mirror: the next master's file may have it.
 func newTakeover(r *run, entries []ports.Entry) *takeover {
-	t := &takeover{run: r, records: make([]flow.Record, 0, len(entries)), onTrial: map[string]string{}}
+	t := &takeover{run: r, onTrial: map[string]string{}, table: r.Table}
+	if r.Backlog != nil {
+		entries = t.deferBacklog(entries)
+	}
+	t.read(entries)
+	t.afterStart(func() {
+		eachFailed(t.Receiving, 1, t.releases, func(release func()) { release() })
+	})
+	return t
+}
+
+// read separates entries into messages and marks. The stop mark of a workflow that this file does not have stays in the mirror: the next
+// master's file may have it.
+func (t *takeover) read(entries []ports.Entry) {
+	t.records = make([]flow.Record, 0, len(entries))
 	var split []ports.Entry
 	for _, e := range entries {
 		if workflow, is := ports.StopMark(e.MessageID); is {
-			r.stopMarks.stopped[workflow] = true
+			t.stopMarks.stopped[workflow] = true
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
 			t.onTrial[id] = string(e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
-			r.corrections.inherit(id, e.Payload)
+			t.corrections.inherit(id, e.Payload)
 		} else if strings.HasPrefix(e.MessageID, ports.SplitPrefix) {
 			split = append(split, e)
 		} else if !ports.IsMark(e.MessageID) {
@@ -47,12 +67,11 @@ func newTakeover(r *run, entries []ports.Entry) *takeover {
 		}
 	}
 	t.inheritSplitMarks(split)
-	for id := range r.InheritNotes(entries) {
-		if release := r.ForgetNotes(id); release != nil {
-			t.afterStart(release)
+	for id := range t.InheritNotes(entries) {
+		if release := t.ForgetNotes(id); release != nil {
+			t.releases = append(t.releases, release)
 		}
 	}
-	return t
 }
 
 // inheritSplitMarks notes the parts that have ended before their parents, and removes the marks of those whose parents have ended since.
@@ -67,9 +86,9 @@ func (t *takeover) inheritSplitMarks(marks []ports.Entry) {
 	for _, mark := range marks {
 		id := strings.TrimPrefix(mark.MessageID, ports.SplitPrefix)
 		if part, _ := flow.ParsePartID(id); inFlight[part.Parent] {
-			t.inheritSplitMark(id, mark.Payload)
+			inheritSplitMark(t.table, id, mark.Payload)
 		} else {
-			t.afterStart(func() { t.ReleaseSplitMark(id) })
+			t.releases = append(t.releases, func() { t.ReleaseSplitMark(id) })
 		}
 	}
 }
@@ -79,29 +98,21 @@ func (t *takeover) decideAll(ctx context.Context) error {
 	if err := t.releaseHalfInserted(ctx); err != nil {
 		return err
 	}
-	for i := range t.records {
-		t.corrections.apply(&t.records[i])
-	}
-	byID := indexLater(t.records)
-	failed := t.separateFailed()
-	if err := t.repairParts(ctx, byID); err != nil {
+	t.keepFailed()
+	if err := t.repairParts(ctx, t.byID); err != nil {
 		return err
 	}
 	for i := range t.records {
-		t.Table.Inherit(&t.records[i], byID)
+		t.table.Inherit(&t.records[i], t.byID)
 	}
 	switch {
 	case t.Store == nil:
 	case t.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
-		t.afterStart(t.storeSync.takeOverStored(byID()))
+		t.afterStart(t.storeSync.takeOverStored(t.byID()))
 	default:
-		t.afterStart(func() { t.storeSync.takeOverStored(byID())() })
+		t.afterStart(func() { t.storeSync.takeOverStored(t.byID())() })
 	}
-	for _, record := range failed {
-		t.Table.Inherit(record, byID)
-		t.Table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
-	}
-	t.afterStart(func() { t.storeSync.storeAllAdopted(failed) })
+	t.afterStart(func() { t.storeSync.storeAllAdopted(t.failed) })
 	if err := t.holdOnTrial(ctx); err != nil {
 		return err
 	}
@@ -136,20 +147,24 @@ func (t *takeover) releaseHalfInserted(ctx context.Context) error {
 	return nil
 }
 
-// separateFailed takes out the records that remain failed messages. There can be 100,000 of them, so they are
-// neither copied nor sorted while the workflows wait.
-func (t *takeover) separateFailed() (failed []*flow.Record) {
+// keepFailed applies the corrections, and moves the records that remain failed messages into the table.
+func (t *takeover) keepFailed() {
+	for i := range t.records {
+		t.corrections.apply(&t.records[i])
+	}
+	t.byID = indexLater(t.records)
 	var others []flow.Record
 	for i := range t.records {
 		record := &t.records[i]
-		if record.State == cluster.EntryHeld && t.staysFailed(record) {
-			failed = append(failed, record)
-		} else {
+		if record.State != cluster.EntryHeld || !t.staysFailed(record) {
 			others = append(others, *record)
+			continue
 		}
+		t.failed = append(t.failed, record)
+		t.table.Inherit(record, t.byID)
+		t.table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
 	}
 	t.records = others
-	return failed
 }
 
 func (t *takeover) staysFailed(record *flow.Record) bool {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -27,7 +28,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
 			r.corrections.inherit(id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
-			r.inheritSplitMark(id, e.Payload)
+			inheritSplitMark(r.Table, id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
 			onTrial[id] = string(e.Payload)
 		}
@@ -58,9 +59,9 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	return errors.Join(faults...)
 }
 
-func (r *run) inheritSplitMark(id string, mark []byte) {
-	r.Table.AddPart(id, flow.ParseFailedStep(string(mark)))
-	r.Table.AddSplitMark(id)
+func inheritSplitMark(table *inflight.Table, id string, mark []byte) {
+	table.AddPart(id, flow.ParseFailedStep(string(mark)))
+	table.AddSplitMark(id)
 }
 
 // takeUp decides about one message. trialMark is the text of its trial mark, if it has one.

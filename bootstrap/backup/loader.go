@@ -62,7 +62,7 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 			continue
 		}
 		if l.ids[e.MessageID] = true; e.FinishedElsewhere {
-			ops = append(ops, finishedOps(e.MessageID, e.Receipt, e.Changed)...)
+			ops = append(ops, finishedOps(e.MessageID, e.WorkflowID, e.Receipt, e.Changed)...)
 			continue
 		}
 		e.PossibleDuplicate = !ports.IsMark(e.MessageID) // the lost cluster may have delivered it after the backup
@@ -70,7 +70,7 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 	}
 	for _, done := range chunk.GetDone() {
 		if !l.ids[done.GetMessageId()] { // otherwise the id has expired, and a later message has it; a snapshot has its entries first
-			ops = append(ops, finishedOps(done.GetMessageId(), done.GetReceipt(), time.UnixMilli(done.GetTimeUnixMillis()))...)
+			ops = append(ops, finishedOps(done.GetMessageId(), done.GetWorkflowId(), done.GetReceipt(), time.UnixMilli(done.GetTimeUnixMillis()))...)
 		}
 	}
 	doneBefore, err := l.commit(ctx, ops)
@@ -99,9 +99,9 @@ func entryOps(e *contract.Entry) []contract.Op {
 }
 
 // finishedOps returns the changes that put an id into the dedupe window.
-func finishedOps(id, receipt string, at time.Time) []contract.Op {
+func finishedOps(id, workflow, receipt string, at time.Time) []contract.Op {
 	return []contract.Op{
-		{Kind: contract.OpReceived, MessageID: id, Receipt: receipt, Time: at},
+		{Kind: contract.OpReceived, MessageID: id, WorkflowID: workflow, Receipt: receipt, Time: at},
 		{Kind: contract.OpDone, MessageID: id, Receipt: cluster.KeepReceipt, Time: at},
 	}
 }

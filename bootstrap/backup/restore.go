@@ -133,6 +133,13 @@ func (r *Restore) Apply(ctx context.Context, mirror contract.CacheSync, term con
 	if i := slices.IndexFunc(run.InFlight, func(e ports.Entry) bool { return e.MessageID == ports.RestoredMark }); i >= 0 {
 		mark = parseMark(run.InFlight[i].Payload)
 	}
+	if s.isPending() && run.Backlog != nil { // a restore depends on all that the mirror has
+		failed, err := run.Backlog.Load(ctx)
+		if err != nil {
+			return err
+		}
+		run.InFlight, run.Backlog = append(run.InFlight, failed...), nil
+	}
 	switch {
 	case mark.isPending() && (!s.isPending() || !mark.hasBackupOf(s)):
 		return fmt.Errorf("the restore of a backup (%s) was interrupted; only a node on which it was restored can continue", &mark.Backup)

@@ -2,7 +2,10 @@ package cli
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
@@ -26,6 +29,9 @@ func printMirror(t *rows, m *cachesyncv1.StatusResponse) {
 	}
 	t.row("mirror", "%s, %s, %s", mirrorPart(m), sync, where)
 	t.detail("", "%d in flight (%d bytes), %d ids remembered, at %s", m.Entries, m.Bytes, m.DedupeIds, m.Address)
+	for _, workflow := range slices.Sorted(maps.Keys(m.DedupeReachNanos)) {
+		t.detail("", "repeats in workflow %s are recognised for only %s: cachesync.dedupe.count is reached", workflow, time.Duration(m.DedupeReachNanos[workflow]))
+	}
 	if len(m.InSyncSet) > 0 {
 		set := fmt.Sprintf("in-sync set %s", strings.Join(m.InSyncSet, ", "))
 		if term := termText(state.GetSetTerm()); term != "" {

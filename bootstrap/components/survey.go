@@ -138,7 +138,7 @@ func (v *survey) inVain(spec ports.Spec, node *yaml.Node) string {
 
 // again warns of the consequences of a consumer that rereads its source at each start.
 func again(spec ports.Spec) string {
-	const remembered = "among the last cachesync.dedupe.count messages of all workflows (100000 by default), for cachesync.dedupe.time (24h), " +
+	const remembered = "among the last cachesync.dedupe.count messages at most (100000 by default), for cachesync.dedupe.time (24h), " +
 		"and with cachesync.store=memory until all nodes are down"
 	if spec.MessageID != nil {
 		return "and by its message-id what was done is known only " + remembered +

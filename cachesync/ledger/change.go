@@ -16,13 +16,17 @@ type Change struct {
 	UnixMilli int64
 	// Elsewhere is set if another node finished the message.
 	Elsewhere bool
-	// Receipt is the receipt of the finished id.
-	Receipt string
+	// Receipt and WorkflowID are those of the finished id.
+	Receipt, WorkflowID string
+	// Shares is set once in sharesInterval finished ids. The store may then delete all other finished ids.
+	Shares *Shares
 	// InFlight is the number of messages in flight after the change.
 	InFlight int
 	// Seals is set only for the first entry of a term.
 	Seals *Seals
 }
+
+const sharesInterval = 1024
 
 // Size returns the approximate memory size of the change in bytes.
 func (c *Change) Size() int {
@@ -52,6 +56,11 @@ func (t *Table) Changed(op *cluster.Op) Change {
 	default:
 		c.Entry = t.entries[op.MessageID]
 		c.Payload = op.Payload != nil || op.Kind == cluster.OpReceived
+	}
+	if c.Finished {
+		if c.WorkflowID = t.finished.latest; t.finished.added%sharesInterval == 0 {
+			c.Shares = t.finished.shares()
+		}
 	}
 	return c
 }

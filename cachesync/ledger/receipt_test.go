@@ -50,7 +50,7 @@ func TestReceiptStaysWithItsID(t *testing.T) {
 	if got := table.Receipt("m"); got != "second" {
 		t.Errorf("after a snapshot the receipt is %q", got)
 	}
-	apply(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "n", Receipt: "third"})
+	apply(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "n", WorkflowID: "w", Receipt: "third"})
 	if m, n := table.Receipt("m"), table.Receipt("n"); m != "" || n != "third" {
 		t.Errorf("after m has left the window the receipts are %q and %q", m, n)
 	}
@@ -62,7 +62,7 @@ func TestReceiptStaysWithItsID(t *testing.T) {
 		t.Errorf("after the Done of an older master the receipt is %q", got)
 	}
 	apply(cluster.Op{Kind: cluster.OpReceived, MessageID: "there", Receipt: "refused"})
-	apply(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "there", Receipt: "delivered"})
+	apply(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "there", WorkflowID: "w", Receipt: "delivered"})
 	apply(cluster.Op{Kind: cluster.OpDone, MessageID: "there", Receipt: cluster.KeepReceipt})
 	if got := table.Receipt("there"); got != "delivered" {
 		t.Errorf("after another node has finished the message the receipt is %q", got)

@@ -84,6 +84,8 @@ func (l Log) Shared(p cluster.Position) uint64 {
 // lack only the possible-duplicate mark, the message is listed without its payload.
 func (s *Snapshot) Beyond(other Log) *Snapshot {
 	beyond := &Snapshot{position: s.position, seals: s.seals}
+	var finished []numbered
+	add := func(f Finished) { finished = append(finished, numbered{f, uint64(len(finished))}) }
 	open := make(map[string]bool, len(s.entries))
 	for _, e := range s.entries {
 		open[e.MessageID] = true
@@ -92,8 +94,8 @@ func (s *Snapshot) Beyond(other Log) *Snapshot {
 			beyond.entries = append(beyond.entries, e)
 		case e.FinishedElsewhere && !other.Holds(e.Position):
 			// The other node has the message, but may not have the mark that a third node finished it.
-			beyond.finished = append(beyond.finished, Finished{
-				MessageID: e.MessageID, UnixMilli: e.Changed.UnixMilli(), Position: e.Position, Elsewhere: true, Receipt: e.Receipt,
+			add(Finished{
+				MessageID: e.MessageID, WorkflowID: e.WorkflowID, UnixMilli: e.Changed.UnixMilli(), Position: e.Position, Elsewhere: true, Receipt: e.Receipt,
 			})
 		case e.PossibleDuplicate && !other.Holds(e.Position):
 			bare := *e
@@ -101,10 +103,11 @@ func (s *Snapshot) Beyond(other Log) *Snapshot {
 			beyond.entries = append(beyond.entries, &bare)
 		}
 	}
-	for _, f := range s.finished {
+	for _, f := range s.finished.inOrder() {
 		if !other.Holds(f.Position) && !open[f.MessageID] {
-			beyond.finished = append(beyond.finished, f)
+			add(f.Finished)
 		}
 	}
+	beyond.finished = remembered{finished}
 	return beyond
 }

@@ -13,7 +13,7 @@ import (
 type Snapshot struct {
 	position cluster.Position
 	entries  []*cluster.Entry
-	finished []Finished
+	finished remembered
 	seals    Seals
 }
 
@@ -33,6 +33,20 @@ func (s *Snapshot) Position() cluster.Position { return s.position }
 func (s *Snapshot) Seals() Seals { return s.seals }
 
 func (s *Snapshot) sort() { sortByArrival(s.entries) }
+
+// Entries returns the messages in flight in the order in which they were received.
+func (s *Snapshot) Entries() []cluster.Entry {
+	s.sort()
+	return copies(s.entries)
+}
+
+func copies(from []*cluster.Entry) []cluster.Entry {
+	entries := make([]cluster.Entry, len(from))
+	for i, e := range from {
+		entries[i] = *e
+	}
+	return entries
+}
 
 // Chunk is a part of a snapshot. The last one carries the position and the seals.
 type Chunk struct {
@@ -55,9 +69,9 @@ func (c *Chunk) Size() int {
 	return size
 }
 
-// finishedSize counts an id, its receipt, its time, its position and the framing of these.
+// finishedSize counts an id, its workflow, its receipt, its time, its position and the framing of these.
 func finishedSize(f Finished) int {
-	return len(f.MessageID) + len(f.Receipt) + len(f.Position.Term.Node) + 32
+	return len(f.MessageID) + len(f.WorkflowID) + len(f.Receipt) + len(f.Position.Term.Node) + 32
 }
 
 // Chunks splits the snapshot into chunks of at most limit bytes; a larger entry gets a chunk to itself. There is always at least one chunk.
@@ -83,11 +97,11 @@ func (s *Snapshot) Chunks(limit int) iter.Seq[Chunk] {
 			}
 			chunk.Entries = append(chunk.Entries, *e)
 		}
-		for _, f := range s.finished {
-			if !room(finishedSize(f)) {
+		for _, f := range s.finished.inOrder() {
+			if !room(finishedSize(f.Finished)) {
 				return
 			}
-			chunk.Finished = append(chunk.Finished, f)
+			chunk.Finished = append(chunk.Finished, f.Finished)
 		}
 		chunk.Last, chunk.Position, chunk.Seals = true, s.position, s.seals
 		yield(chunk)

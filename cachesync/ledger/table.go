@@ -13,7 +13,7 @@ import (
 // Limits bound the dedupe window. Nodes with different limits hold the same entries in flight, and only
 // differ in how long they remember finished ids.
 type Limits struct {
-	// DedupeCount is the number of ids that are remembered at most; 0 remembers none.
+	// DedupeCount is the most ids that are remembered of one workflow; 0 remembers none. All workflows together have at most twice as many.
 	DedupeCount int
 	// DedupeTime is how long an id is remembered at most, measured by the times of the operations.
 	DedupeTime time.Duration
@@ -93,15 +93,7 @@ func (t *Table) Entry(messageID string) (cluster.Entry, bool) {
 }
 
 // Entries returns the messages in flight in the order in which they were received.
-func (t *Table) Entries() []cluster.Entry {
-	s := t.Snapshot()
-	s.sort()
-	entries := make([]cluster.Entry, len(s.entries))
-	for i, e := range s.entries {
-		entries[i] = *e
-	}
-	return entries
-}
+func (t *Table) Entries() []cluster.Entry { return t.Snapshot().Entries() }
 
 // Decide returns what the writer must do with an operation, without changing the table. The error is an *InvalidError if the verdict is
 // Invalid, and nil otherwise.
@@ -214,14 +206,18 @@ func (t *Table) change(op *cluster.Op) {
 		})
 	case cluster.OpDone:
 		t.remove(old)
-		finished := Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere}
+		finished := Finished{
+			MessageID: op.MessageID, WorkflowID: old.WorkflowID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere,
+		}
 		if op.Receipt == cluster.KeepReceipt {
 			finished.Receipt = old.Receipt
 		}
 		t.finished.add(finished)
 	case cluster.OpElsewhere:
 		if old == nil {
-			t.finished.add(Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: true, Receipt: op.Receipt})
+			t.finished.add(Finished{
+				MessageID: op.MessageID, WorkflowID: op.WorkflowID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: true, Receipt: op.Receipt,
+			})
 			return
 		}
 		e := *old

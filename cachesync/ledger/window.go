@@ -1,9 +1,21 @@
 package ledger
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
 
-// window is the dedupe window: a FIFO of finished ids, bounded by count and by age. Age is measured by the timestamps of the operations, so
-// every replica drops the same ids at the same position. As a consequence, a writer whose clock is far ahead empties the window.
+// window is the dedupe window: a queue of finished ids for each workflow. Until an id expires, these rules decide whether it is kept, with
+// N for Limits.DedupeCount:
+//
+//   - The newest N ids of all workflows are kept, because a takeover causes redeliveries of these.
+//   - A workflow has at most N ids, and all workflows together at most 2N.
+//   - Room is made by the workflow that has the most ids, so a fast workflow does not displace the ids of a slow one.
+//
+// Age is measured by the timestamps of the operations, so every replica drops the same ids at the same position. As a consequence, a writer
+// whose clock is far ahead empties the window.
 type window struct {
 	limits Limits
 	ids    map[string]int64 // id -> time of its last Done
@@ -11,13 +23,36 @@ type window struct {
 	elsewhere map[string]bool
 	// receipts maps an id to its receipt, if it has one.
 	receipts map[string]string
-	// order[head:] lists the ids in the order they were added; an id that was finished again is listed again. Snapshots share the array, so
-	// it is only appended to, or replaced by compact, and never overwritten.
-	order []Finished
-	head  int
-	// bytes is the approximate size of order[head:] in a snapshot.
-	bytes int
+	// queues are sorted by workflow, and none is empty.
+	queues []*queue
+	// added counts the ids that were ever added, and length those in the queues. bytes is the approximate size of these in a snapshot.
+	added         uint64
+	length, bytes int
+	// latest is the workflow of the id that was added last.
+	latest string
+	// earliest is at most the time of the first id of each queue.
+	earliest int64
 }
+
+// queue has the ids of one workflow.
+type queue struct {
+	workflow string
+	// order[head:] lists the ids in the order they were added; an id that was finished again is listed again. Snapshots share the array, so
+	// it is only appended to or replaced, and never overwritten.
+	order []numbered
+	head  int
+	// reach is how long the id that left last was remembered, if it left for lack of room; otherwise 0.
+	reach time.Duration
+}
+
+// numbered is a finished id with the value of window.added at its time.
+type numbered struct {
+	Finished
+	number uint64
+}
+
+func (q *queue) len() int          { return len(q.order) - q.head }
+func (q *queue) oldest() *numbered { return &q.order[q.head] }
 
 func newWindow(limits Limits) window {
 	return window{limits: limits, ids: make(map[string]int64), receipts: make(map[string]string)}
@@ -26,19 +61,24 @@ func newWindow(limits Limits) window {
 // contains reports whether the id is in the window and has not expired by nowMilli.
 func (w *window) contains(messageID string, nowMilli int64) bool {
 	finished, found := w.ids[messageID]
-	return found && !w.expired(finished, nowMilli)
-}
-
-func (w *window) expired(finishedMilli, nowMilli int64) bool {
-	return w.limits.Expired(finishedMilli, nowMilli)
+	return found && !w.limits.Expired(finished, nowMilli)
 }
 
 // prune drops the ids that have expired by nowMilli.
 func (w *window) prune(nowMilli int64) {
-	for w.head < len(w.order) && w.expired(w.order[w.head].UnixMilli, nowMilli) {
-		w.forgetOldest()
+	if !w.limits.Expired(w.earliest, nowMilli) {
+		return
 	}
-	w.compact()
+	w.earliest = math.MaxInt64
+	for _, q := range slices.Backward(w.queues) { // backwards, because an empty queue is removed
+		for q.len() > 0 && w.limits.Expired(q.oldest().UnixMilli, nowMilli) {
+			q.reach = 0
+			w.forgetOldest(q)
+		}
+		if q.len() > 0 {
+			w.earliest = min(w.earliest, q.oldest().UnixMilli)
+		}
+	}
 }
 
 // add remembers an id.
@@ -55,32 +95,99 @@ func (w *window) add(f Finished) {
 	if f.Receipt != "" {
 		w.receipts[f.MessageID] = f.Receipt
 	}
-	w.order = append(w.order, f)
-	w.bytes += finishedSize(f)
-	for len(w.order)-w.head > max(w.limits.DedupeCount, 0) {
-		w.forgetOldest()
+	q := w.queueOf(f.WorkflowID)
+	f.WorkflowID, w.latest = q.workflow, q.workflow // all ids of a workflow share one string
+	w.added++
+	q.order = append(q.order, numbered{f, w.added})
+	w.length, w.bytes, w.earliest = w.length+1, w.bytes+finishedSize(f), min(w.earliest, f.UnixMilli)
+	if full := w.overfull(q); full != nil {
+		full.reach = time.Duration(max(1, f.UnixMilli-full.oldest().UnixMilli)) * time.Millisecond
+		if w.forgetOldest(full); full.len() > 0 {
+			w.earliest = min(w.earliest, full.oldest().UnixMilli) // times need not ascend
+		}
 	}
-	w.compact()
 }
 
-func (w *window) forgetOldest() {
-	if oldest := &w.order[w.head]; w.ids[oldest.MessageID] == oldest.UnixMilli { // otherwise the id was finished again later
+func (w *window) queueOf(workflow string) *queue {
+	i, found := slices.BinarySearchFunc(w.queues, workflow, func(q *queue, name string) int { return cmp.Compare(q.workflow, name) })
+	if !found {
+		w.queues = slices.Insert(w.queues, i, &queue{workflow: workflow})
+	}
+	return w.queues[i]
+}
+
+// overfull returns the queue that has to drop an id after one was added to grown; nil if there is room.
+func (w *window) overfull(grown *queue) (longest *queue) {
+	count := max(w.limits.DedupeCount, 0)
+	if grown.len() > count {
+		return grown
+	}
+	if w.length-count <= count {
+		return nil
+	}
+	for _, q := range w.queues {
+		if (longest == nil || q.len() > longest.len()) && w.added-q.oldest().number >= uint64(count) {
+			longest = q
+		}
+	}
+	return longest
+}
+
+func (w *window) forgetOldest(q *queue) {
+	oldest := q.oldest()
+	if w.ids[oldest.MessageID] == oldest.UnixMilli { // otherwise the id was finished again later
 		delete(w.ids, oldest.MessageID)
 		delete(w.elsewhere, oldest.MessageID)
 		delete(w.receipts, oldest.MessageID)
 	}
-	w.bytes -= finishedSize(w.order[w.head])
-	w.head++
-}
-
-// compact releases the memory of dropped ids. It copies rarely enough that the amortised cost is constant.
-func (w *window) compact() {
-	if w.head >= 1024 && w.head > len(w.order)/2 {
-		w.order, w.head = slices.Clone(w.order[w.head:]), 0
+	w.length, w.bytes = w.length-1, w.bytes-finishedSize(oldest.Finished)
+	if q.head++; q.len() == 0 {
+		w.queues = slices.DeleteFunc(w.queues, func(other *queue) bool { return other == q })
+	} else if q.head > q.len()/2 { // rarely enough that the amortised cost is constant
+		q.order, q.head = append(make([]numbered, 0, len(q.order)+1), q.order[q.head:]...), 0
 	}
 }
 
-// remembered returns the ids, oldest first. Later changes to the window do not affect the slice.
-func (w *window) remembered() []Finished {
-	return w.order[w.head:len(w.order):len(w.order)]
+// remembered is the content of a window at one moment.
+type remembered [][]numbered
+
+func (w *window) remembered() remembered {
+	all := make(remembered, len(w.queues))
+	for i, q := range w.queues {
+		all[i] = q.order[q.head:]
+	}
+	return all
+}
+
+// inOrder returns the ids in the order in which they were added.
+func (r remembered) inOrder() (all []*numbered) {
+	for _, ids := range r {
+		for i := range ids {
+			all = append(all, &ids[i])
+		}
+	}
+	slices.SortFunc(all, func(a, b *numbered) int { return cmp.Compare(a.number, b.number) })
+	return all
+}
+
+// Shares is the number of ids that the dedupe window has of each workflow. They are the newest ones of that workflow.
+type Shares map[string]int
+
+func (w *window) shares() *Shares {
+	shares := make(Shares, len(w.queues))
+	for _, q := range w.queues {
+		shares[q.workflow] = q.len()
+	}
+	return &shares
+}
+
+// FinishedReach returns, for each workflow whose ids leave the dedupe window before they expire, how long the last of them was remembered.
+func (t *Table) FinishedReach() map[string]time.Duration {
+	reach := map[string]time.Duration{}
+	for _, q := range t.finished.queues {
+		if q.reach > 0 && q.workflow != "" {
+			reach[q.workflow] = q.reach
+		}
+	}
+	return reach
 }

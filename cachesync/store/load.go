@@ -91,7 +91,7 @@ func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 	payloads.First()
 	for entries.First(); entries.Valid(); entries.Next() {
 		stored := &mirrorv1.Entry{}
-		if err := proto.Unmarshal(entries.Value(), stored); err != nil {
+		if err := stored.UnmarshalVT(entries.Value()); err != nil {
 			return fmt.Errorf("a message in flight: %w", err)
 		}
 		e := clusterproto.ToEntry(stored)
@@ -139,20 +139,17 @@ func (s *Store) loadFinished(pass func(*ledger.Chunk) error) error {
 	defer walk.Close()
 	const chunkIDs = 10_000
 	chunk := &ledger.Chunk{}
-	s.first, s.next = 0, 0
+	s.finished = finishedKeys{}
 	for walk.First(); walk.Valid(); walk.Next() {
 		stored := &mirrorv1.Done{}
-		if err := proto.Unmarshal(walk.Value(), stored); err != nil {
+		if err := stored.UnmarshalVT(walk.Value()); err != nil {
 			return fmt.Errorf("a finished id: %w", err)
 		}
 		if len(walk.Key()) != 17 {
 			return fmt.Errorf("a finished id under the key %q", walk.Key())
 		}
-		n := binary.BigEndian.Uint64(walk.Key()[9:])
-		if s.next == 0 {
-			s.first = n
-		}
-		s.next = n + 1
+		s.finished.next = binary.BigEndian.Uint64(walk.Key()[9:])
+		s.finished.add(stored.GetWorkflowId())
 		chunk.Finished = append(chunk.Finished, translate.ToFinished(stored))
 		if len(chunk.Finished) >= chunkIDs {
 			if err := pass(chunk); err != nil {

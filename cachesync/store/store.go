@@ -48,7 +48,7 @@ const pebbleFormat = pebble.FormatValueSeparation
 type Options struct {
 	// Dir is the directory of the store. It is created if it does not exist.
 	Dir string
-	// DedupeCount is the number of finished ids to keep. Up to trimStep more may be stored.
+	// DedupeCount is the most finished ids to keep of one workflow. More are stored until the next change that has ledger.Shares.
 	DedupeCount int
 	// FS is the file system; nil is the real one.
 	FS vfs.FS
@@ -77,10 +77,9 @@ type Store struct {
 	position   cluster.Position
 	generation uint64
 	entries    int
-	// first and next are the numbers of the finished ids that are kept: [first, next).
-	first, next uint64
-	staged      staged
-	scratch     scratch
+	finished   finishedKeys
+	staged     staged
+	scratch    scratch
 }
 
 var _ cachesync.Store = (*Store)(nil)
@@ -232,7 +231,6 @@ func (s *Store) Append(changes []ledger.Change) error {
 			return err
 		}
 	}
-	s.trim(batch)
 	last := &changes[len(changes)-1]
 	s.position, s.entries = last.Position, last.InFlight
 	if err := s.putTable(batch); err != nil {
@@ -259,26 +257,13 @@ func (s *Store) change(batch *pebble.Batch, c *ledger.Change) error {
 	if !c.Finished {
 		return nil
 	}
-	s.next++
-	return s.putFinished(batch, s.generation, s.next-1, ledger.Finished{
-		MessageID: c.MessageID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere, Receipt: c.Receipt,
+	err := s.putFinished(batch, s.generation, s.finished.add(c.WorkflowID), ledger.Finished{
+		MessageID: c.MessageID, WorkflowID: c.WorkflowID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere, Receipt: c.Receipt,
 	})
-}
-
-// trimStep is how many finished ids beyond DedupeCount may accumulate before trim deletes them.
-const trimStep = 1024
-
-// trim deletes the finished ids that exceed DedupeCount. Ids that have expired by age stay on disk until then; the table ignores them after
-// loading.
-func (s *Store) trim(batch *pebble.Batch) {
-	keep := uint64(max(s.options.DedupeCount, 0))
-	if s.next-s.first < keep+trimStep {
-		return
+	if c.Shares != nil {
+		deleteFinished(batch, s.generation, s.finished.trim(*c.Shares, s.options.DedupeCount))
 	}
-	first := s.next - keep
-	// Adding to an in-memory batch cannot fail.
-	_ = batch.DeleteRange(number(keyFinished, s.generation, s.first), number(keyFinished, s.generation, first), nil)
-	s.first = first
+	return err
 }
 
 // Replace implements cachesync.Store.
@@ -298,10 +283,9 @@ func (s *Store) Replace(part *ledger.Chunk) error {
 		}
 	}
 	for _, f := range part.Finished {
-		if err := s.putFinished(batch, next, s.staged.finished, f); err != nil {
+		if err := s.putFinished(batch, next, s.staged.finished.add(f.WorkflowID), f); err != nil {
 			return err
 		}
-		s.staged.finished++
 	}
 	s.staged.entries += len(part.Entries)
 	if !part.Last {
@@ -313,13 +297,13 @@ func (s *Store) Replace(part *ledger.Chunk) error {
 // staged counts the records written so far for an incomplete replacement table.
 type staged struct {
 	entries  int
-	finished uint64
+	finished finishedKeys
 }
 
 // exchange atomically makes the next generation the current one, and deletes the old one.
 func (s *Store) exchange(batch *pebble.Batch, last *ledger.Chunk, next uint64) error {
 	old := s.generation
-	s.position, s.generation, s.entries, s.first, s.next = last.Position, next, s.staged.entries, 0, s.staged.finished
+	s.position, s.generation, s.entries, s.finished = last.Position, next, s.staged.entries, s.staged.finished
 	if err := s.putTable(batch); err != nil {
 		return err
 	}

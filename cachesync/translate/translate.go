@@ -15,7 +15,7 @@ import (
 
 // FromFinished makes a message.
 func FromFinished(f ledger.Finished) *mirrorv1.Done {
-	m := &mirrorv1.Done{MessageId: f.MessageID, TimeUnixMillis: f.UnixMilli, Elsewhere: f.Elsewhere, Receipt: f.Receipt}
+	m := &mirrorv1.Done{MessageId: f.MessageID, WorkflowId: f.WorkflowID, TimeUnixMillis: f.UnixMilli, Elsewhere: f.Elsewhere, Receipt: f.Receipt}
 	if f.Position.Index > 0 {
 		m.Position = f.Position.Proto()
 	}
@@ -26,7 +26,7 @@ func FromFinished(f ledger.Finished) *mirrorv1.Done {
 func ToFinished(m *mirrorv1.Done) ledger.Finished {
 	return ledger.Finished{
 		MessageID: m.GetMessageId(), UnixMilli: m.GetTimeUnixMillis(), Position: clusterproto.ToPosition(m.GetPosition()), Elsewhere: m.GetElsewhere(),
-		Receipt: m.GetReceipt(),
+		Receipt: m.GetReceipt(), WorkflowID: m.GetWorkflowId(),
 	}
 }
 

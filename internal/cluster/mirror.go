@@ -169,6 +169,8 @@ type Lead struct {
 	TakenFrom string
 	// Ended are the earlier terms that the mirror has a record of, oldest first. An older plugin does not report them.
 	Ended []Term
+	// Backlog has further messages. It is nil unless the new master has asked for one.
+	Backlog *Backlog
 }
 
 // MirrorState is what the host must know of the mirror at any time.

@@ -15,7 +15,7 @@ func historySection() Section {
 			},
 			{
 				Key: "history.max.size", Type: Size, Default: "1GiB", Min: "1MiB", Users: []string{Host},
-				Help: "The disk space of the history; beyond it the oldest records are deleted.",
+				Help: "The disk space of the history; beyond it the workflows that take the most space lose their oldest records.",
 			},
 		},
 	}

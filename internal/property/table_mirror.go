@@ -39,7 +39,8 @@ func mirrorSection() Section {
 			},
 			{
 				Key: "cachesync.dedupe.count", Type: Integer, Unit: "messages", Min: "0", Max: "100000000", Default: "100000", Users: []string{CacheSync, NATS},
-				Help: "How many ids of finished messages are remembered, so that a redelivered message is not processed again.",
+				Help: "How many ids of finished messages are remembered for one workflow, so that a redelivered message is not processed again.",
+				Note: "All workflows together keep at most twice as many. The newest ids up to this number always stay; of the older ones, the workflow with the most loses them first. `status` names each workflow that loses ids early.",
 			},
 			{
 				Key: "cachesync.dedupe.time", Type: Duration, Min: "0s", Default: "24h", Users: []string{CacheSync, NATS},

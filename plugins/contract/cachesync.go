@@ -3,8 +3,6 @@ package contract
 import (
 	"context"
 	"errors"
-	"io"
-	"slices"
 
 	"github.com/hashicorp/go-plugin"
 	"google.golang.org/grpc"
@@ -48,24 +46,6 @@ func (s *cacheSyncServer) Configure(ctx context.Context, r *cachesyncv1.Configur
 
 // leadChunk is about how many bytes of entries one response carries; a single entry may be larger.
 const leadChunk = 1 << 20
-
-func (s *cacheSyncServer) Lead(r *cachesyncv1.LeadRequest, stream cachesyncv1.CacheSyncService_LeadServer) error {
-	lead, err := s.impl.Lead(stream.Context(), clusterproto.ToTerm(r.GetTerm()))
-	if err != nil {
-		return toStatus(err)
-	}
-	last, err := sendEntries(lead.Entries, func(entries []*mirrorv1.Entry) error {
-		return stream.Send(&cachesyncv1.LeadResponse{Entries: entries})
-	})
-	if err != nil {
-		return err
-	}
-	final := &cachesyncv1.LeadResponse{Entries: last, Sealed: lead.Sealed.Proto(), TakenFrom: lead.TakenFrom}
-	for _, term := range lead.Ended {
-		final.Ended = append(final.Ended, term.Proto())
-	}
-	return stream.Send(final)
-}
 
 // sendEntries cuts entries into responses and returns the last one unsent.
 func sendEntries(entries []Entry, send func([]*mirrorv1.Entry) error) ([]*mirrorv1.Entry, error) {
@@ -182,40 +162,6 @@ func (c *CacheSyncClient) Configure(ctx context.Context, config MirrorConfig) (M
 		return MirrorInfo{}, fromStatus(ctx, c.plugin, "configure", err)
 	}
 	return MirrorInfo{Name: r.GetName(), Version: r.GetVersion(), Address: r.GetAddress()}, nil
-}
-
-// Lead implements CacheSync.
-func (c *CacheSyncClient) Lead(ctx context.Context, term Term) (Lead, error) {
-	operation := "lead term " + term.String()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := c.rpc.Lead(ctx, &cachesyncv1.LeadRequest{Term: term.Proto()})
-	if err != nil {
-		return Lead{}, fromStatus(ctx, c.plugin, operation, err)
-	}
-	var lead Lead
-	var chunks [][]Entry // appending 100,000 entries one by one would take longer than receiving them
-	sealed := false
-	for {
-		r, err := stream.Recv()
-		switch {
-		case errors.Is(err, io.EOF) && sealed:
-			lead.Entries = slices.Concat(chunks...)
-			return lead, nil
-		case errors.Is(err, io.EOF):
-			return Lead{}, fromStatus(ctx, c.plugin, operation, errors.New("the answer ended before the seal"))
-		case err != nil:
-			return Lead{}, fromStatus(ctx, c.plugin, operation, err)
-		}
-		chunks = append(chunks, toEntries(r.GetEntries()))
-		if r.GetSealed() != nil {
-			sealed = true
-			lead.Sealed, lead.TakenFrom = clusterproto.ToPosition(r.GetSealed()), r.GetTakenFrom()
-			for _, term := range r.GetEnded() {
-				lead.Ended = append(lead.Ended, clusterproto.ToTerm(term))
-			}
-		}
-	}
 }
 
 // Follow implements CacheSync.

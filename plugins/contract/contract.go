@@ -359,6 +359,8 @@ type MirrorStatus struct {
 	// Lag is how long a standby may have been missing a committed change. It is nil on the master, and on a standby that has never caught
 	// up.
 	Lag *time.Duration
+	// DedupeReach has the workflows whose ids leave the dedupe window before they expire, and how long the last of them was remembered.
+	DedupeReach map[string]time.Duration
 }
 
 // MirrorPeer is another node, as the mirror sees it.

@@ -195,6 +195,18 @@ func fromMirrorState(s *cachesyncv1.MirrorState) MirrorState {
 	}
 }
 
+// convertValues returns nil for an empty map.
+func convertValues[To, From ~int64](from map[string]From) map[string]To {
+	if len(from) == 0 {
+		return nil
+	}
+	to := make(map[string]To, len(from))
+	for key, value := range from {
+		to[key] = To(value)
+	}
+	return to
+}
+
 func toMirrorStatus(s MirrorStatus) *cachesyncv1.StatusResponse {
 	out := &cachesyncv1.StatusResponse{
 		NodeId: s.NodeID, Address: s.Address, State: toMirrorState(s.State), Entries: s.Entries,
@@ -203,6 +215,7 @@ func toMirrorStatus(s MirrorStatus) *cachesyncv1.StatusResponse {
 		Group: s.Group, Ehcache: s.Ehcache,
 	}
 	out.HeardNanos, out.BehindNanos = (*int64)(s.Heard), (*int64)(s.Lag)
+	out.DedupeReachNanos = convertValues[int64](s.DedupeReach)
 	for _, p := range s.Peers {
 		out.Peers = append(out.Peers, &cachesyncv1.PeerStatus{
 			NodeId: p.NodeID, Address: p.Address, Connected: p.Connected, InSync: p.InSync,
@@ -221,6 +234,7 @@ func fromMirrorStatus(s *cachesyncv1.StatusResponse) MirrorStatus {
 		Group: s.GetGroup(), Ehcache: s.GetEhcache(),
 	}
 	out.Heard, out.Lag = (*time.Duration)(s.HeardNanos), (*time.Duration)(s.BehindNanos)
+	out.DedupeReach = convertValues[time.Duration](s.GetDedupeReachNanos())
 	for _, p := range s.GetPeers() {
 		out.Peers = append(out.Peers, MirrorPeer{
 			NodeID: p.GetNodeId(), Address: p.GetAddress(), Connected: p.GetConnected(), InSync: p.GetInSync(),

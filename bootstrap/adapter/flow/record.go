@@ -82,7 +82,7 @@ func ByArrival(a, b *Record) int {
 // The reason of an entry that is held because its message has failed is "failed: STEP: TEXT", followed by a line "attempt N" if it has
 // failed more than once. Older nodes show that line as a part of the text.
 const (
-	failedPrefix = "failed: "
+	FailedPrefix = "failed: "
 	attemptsLine = "\nattempt "
 	// maxReason bounds a reason; the mirror has a higher limit.
 	maxReason = 4096
@@ -96,7 +96,7 @@ type FailedReason struct {
 
 // String returns the reason for the mirror.
 func (f FailedReason) String() string {
-	reason := failedPrefix + f.Step + ": " + f.Text
+	reason := FailedPrefix + f.Step + ": " + f.Text
 	if len(reason) > maxReason {
 		reason = reason[:maxReason]
 	}
@@ -108,7 +108,7 @@ func (f FailedReason) String() string {
 
 // ParseReason is the inverse of FailedReason.String. ok is false for an entry that is held for another reason.
 func ParseReason(reason string) (f FailedReason, ok bool) {
-	rest, failed := strings.CutPrefix(reason, failedPrefix)
+	rest, failed := strings.CutPrefix(reason, FailedPrefix)
 	f.Step, f.Text, ok = strings.Cut(rest, ": ")
 	f.Attempts = 1
 	if i := strings.LastIndex(f.Text, attemptsLine); i >= 0 {

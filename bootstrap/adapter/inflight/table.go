@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -23,6 +24,8 @@ type Table struct {
 	counts map[string]*[flow.Statuses]int
 	// puts numbers the waiting messages, and returned counts the rows that have that flag.
 	puts, returned int
+	// backlog is nil if the table is complete. It may be read without the lock.
+	backlog atomic.Pointer[backlog]
 }
 
 // row is everything that is known about one id. A row with nothing in it is removed.
@@ -55,7 +58,7 @@ type Waiting struct {
 
 // edit changes the row of an id under the lock. The row exists during the call.
 func (t *Table) edit(id string, change func(*row)) {
-	t.mu.Lock()
+	t.lockFor(id)
 	defer t.mu.Unlock()
 	r := t.rows[id]
 	if r == nil {
@@ -71,7 +74,7 @@ func (t *Table) edit(id string, change func(*row)) {
 
 // editKnown is edit for an id that has a row; for any other it does nothing.
 func (t *Table) editKnown(id string, change func(*row)) {
-	t.mu.Lock()
+	t.lockFor(id)
 	defer t.mu.Unlock()
 	if r := t.rows[id]; r != nil {
 		change(r)
@@ -127,20 +130,28 @@ func (t *Table) DropPayload(id string) {
 }
 
 // Count returns how many messages of a workflow have a status.
-func (t *Table) Count(workflow string, status flow.Status) int {
+func (t *Table) Count(workflow string, status flow.Status) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if counts := t.counts[workflow]; counts != nil {
-		return counts[status]
+		n = counts[status]
 	}
-	return 0
+	if b := t.backlog.Load(); b != nil && status == flow.InStore {
+		n += int(b.counts[workflow])
+	}
+	return n
 }
 
 // Workflows returns the ids of the workflows that have had waiting messages.
 func (t *Table) Workflows() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.Collect(maps.Keys(t.counts))
+	ids := slices.Collect(maps.Keys(t.counts))
+	if b := t.backlog.Load(); b != nil {
+		ids = slices.AppendSeq(ids, maps.Keys(b.counts))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // Pending returns the ids of a workflow's messages with a status, in the order of their arrival, except those whose delivery is on its

@@ -19,8 +19,9 @@ type Run struct {
 	Format func() FormatVersion
 	// Cluster is the identity of the cluster for an adapter with nodes: all, which gets it from the master.
 	Cluster func() string
-	// InFlight is what the mirror held when the term was sealed.
+	// InFlight is what the mirror held when the term was sealed, except for Backlog, which may be nil.
 	InFlight []Entry
+	Backlog  *Backlog
 	// Stopped are workflows that must not start, in addition to those that have a mark in InFlight.
 	Stopped []string
 	// Finished reports whether the mirror remembers a message as done, and changes nothing. nil means that it remembers none.
@@ -38,6 +39,14 @@ type Run struct {
 	// AtRest is called by Stop when no message is under way any more and Mirror will not be written again, before the components are
 	// stopped. It must not block. It may be nil.
 	AtRest func()
+}
+
+// Backlog is a cluster.Backlog as the adapter gets it.
+type Backlog struct {
+	Families []uint64
+	Counts   map[string]uint64
+	// Load may be called once. If it fails before ctx has ended, it has shut the gate.
+	Load func(ctx context.Context) ([]Entry, error)
 }
 
 // Gate is checked before a message is received, and before each service that may have a side effect, each produce and each acknowledgement.

@@ -240,7 +240,8 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	unlock = w.lock()
 	m.adapter = a
 	unlock()
-	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Succeeds: m.term.Number > 1, Format: w.format, Shared: func() bool {
+	entries, backlog := splitBacklog(entries, m.term)
+	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Backlog: backlog, Succeeds: m.term.Number > 1, Format: w.format, Shared: func() bool {
 		defer w.lock()()
 		return !w.alone
 	}})

@@ -76,14 +76,20 @@ func (n *noteTable) keepFor(id string) {
 
 func noteMark(id, key string) string { return ports.NotePrefix + strconv.Quote(id) + key }
 
+// ParseNoteMark returns the message and the key of a mark that holds a note.
+func ParseNoteMark(mark string) (id, key string, is bool) {
+	rest, is := strings.CutPrefix(mark, ports.NotePrefix)
+	quoted, _ := strconv.QuotedPrefix(rest) // noteMark has written it
+	id, _ = strconv.Unquote(quoted)
+	return id, rest[len(quoted):], is
+}
+
 // InheritNotes reads the notes among the entries with which the term begins. It returns the ids of finished messages that have left some.
 func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	finished = map[string]bool{}
 	for i := range entries {
-		if rest, is := strings.CutPrefix(entries[i].MessageID, ports.NotePrefix); is {
-			quoted, _ := strconv.QuotedPrefix(rest) // noteMark has written it
-			id, _ := strconv.Unquote(quoted)
-			t.notes.put(id, rest[len(quoted):], string(entries[i].Payload))
+		if id, key, is := ParseNoteMark(entries[i].MessageID); is {
+			t.notes.put(id, key, string(entries[i].Payload))
 			finished[id] = true
 		}
 	}

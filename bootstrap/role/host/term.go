@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -67,7 +68,7 @@ func (m *masterTerm) start(leading, starting context.Context, report *Change) er
 		sealing, cancel := context.WithTimeout(starting, sealTimeout)
 		defer cancel()
 		var err error
-		if run.Mirror, run.InFlight, report.Promoted.MirrorFrom, err = m.seal(sealing); err != nil {
+		if report.Promoted.MirrorFrom, err = m.seal(sealing, &run); err != nil {
 			return fmt.Errorf("seal the mirror under term %s: %w", m.term, err)
 		}
 		report.Promoted.Gap = m.mirror.Gap(m.term)
@@ -95,24 +96,25 @@ func (m *masterTerm) start(leading, starting context.Context, report *Change) er
 	p := report.Promoted
 	p.Seal, p.Start = Millis(sealed-began), Millis(m.opt.Clock()-sealed)
 	p.InFlight, p.Replayed, p.Held, p.Dropped = m.tally.takenOver()
+	p.InFlight, p.Held = p.InFlight+backlogSize(run.Backlog), p.Held+backlogSize(run.Backlog)
 	return nil
 }
 
-// seal makes this node the mirror's writer.
-func (m *masterTerm) seal(ctx context.Context) (ports.Mirror, []ports.Entry, string, error) {
+// seal makes this node the mirror's writer, and gives run the mirror and its messages.
+func (m *masterTerm) seal(ctx context.Context, run *ports.Run) (takenFrom string, _ error) {
 	plugin, _, err := m.mirror.wait(ctx)
 	if err != nil {
-		return nil, nil, "", err
+		return "", err
 	}
 	term, before := m.term, m.mirror.succession()
-	lead, err := plugin.Lead(ctx, term)
+	lead, err := contract.LeadWithBacklog(ctx, plugin, term, flow.FailedPrefix)
 	if err != nil {
-		return nil, nil, "", err
+		return "", err
 	}
 	m.mirror.reportGap(term, before.gap(lead))
 	taken := entries(lead.Entries, lead.Ended)
-	if len(taken) > 0 || lead.TakenFrom != "" {
-		messages := 0
+	run.Backlog = m.backlog(lead) //nolint:contextcheck // it lasts as long as the term
+	if messages := backlogSize(run.Backlog); messages+len(taken) > 0 || lead.TakenFrom != "" {
 		for i := range taken {
 			if !ports.IsMark(taken[i].MessageID) {
 				messages++
@@ -124,7 +126,8 @@ func (m *masterTerm) seal(ctx context.Context) (ports.Mirror, []ports.Entry, str
 	m.plugin = plugin
 	m.endedCleanly = endedCleanly(lead.Entries)
 	m.sealed = &mirror{sync: plugin, term: term, now: m.opt.Now, lost: func(reason string) { m.gate.ShutTerm(term, reason) }}
-	return m.sealed, taken, lead.TakenFrom, nil
+	run.Mirror, run.InFlight = m.sealed, taken
+	return lead.TakenFrom, nil
 }
 
 // standDown ends a term, in this order: it drains the workload (or aborts it, if the gate is closed), releases the mirror while the

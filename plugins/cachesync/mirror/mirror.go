@@ -220,6 +220,15 @@ func (m *mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, e
 	return r.replicator.Lead(ctx, term)
 }
 
+// LeadWithBacklog implements contract.BacklogLeader.
+func (m *mirror) LeadWithBacklog(ctx context.Context, term contract.Term, reason string) (contract.Lead, error) {
+	r, err := m.current()
+	if err != nil {
+		return contract.Lead{}, err
+	}
+	return r.replicator.LeadWithBacklog(ctx, term, reason)
+}
+
 // Follow implements contract.CacheSync.
 func (m *mirror) Follow(context.Context) (refusedBy contract.Term, err error) {
 	r, err := m.current()
@@ -286,7 +295,7 @@ func (m *mirror) Status(context.Context) (contract.MirrorStatus, error) {
 	status := contract.MirrorStatus{
 		NodeID: r.nodeID, Address: r.hub.Address(), State: r.state(s.State), MasterID: s.Master,
 		Entries: uint64(s.Entries), Bytes: uint64(s.Bytes), DedupeIDs: uint64(s.DedupeIDs), Dropped: r.hub.Dropped(),
-		InSyncSet: s.Record.Members, Store: s.Store, Fault: s.Fault,
+		InSyncSet: s.Record.Members, Store: s.Store, Fault: s.Fault, DedupeReach: s.DedupeReach,
 		Group: r.group, Ehcache: r.ehcache, Damaged: r.store != nil && r.store.Damaged(),
 	}
 	if s.Heard >= 0 {

@@ -19,7 +19,7 @@ func (e *refusedError) Error() string {
 }
 
 // lead makes this node the writer of a term. A term can be led only once.
-func (r *replica) lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
+func (r *replica) lead(ctx context.Context, term cluster.Term, backlogReason string) (cluster.Lead, error) {
 	r.leading.Lock()
 	defer r.leading.Unlock()
 	if term.IsZero() || term.Node != r.config.node {
@@ -31,7 +31,7 @@ func (r *replica) lead(ctx context.Context, term cluster.Term) (cluster.Lead, er
 	r.mu.Unlock()
 	deliver(due)
 	for fenced := false; ; {
-		lead, err := r.claim(ctx, term, &fenced)
+		lead, err := r.claim(ctx, term, backlogReason, &fenced)
 		var refused *refusedError
 		switch {
 		case err == nil:
@@ -62,7 +62,7 @@ var errConflict = errors.New("another message came in between")
 
 // claim reads the stream to its end and writes the fence. After an error that is neither errLed nor a *refusedError it may be tried again;
 // fenced means that the fence may be there already.
-func (r *replica) claim(ctx context.Context, term cluster.Term, fenced *bool) (cluster.Lead, error) {
+func (r *replica) claim(ctx context.Context, term cluster.Term, backlogReason string, fenced *bool) (cluster.Lead, error) {
 	found, err := r.findEnd(ctx)
 	if err != nil {
 		return cluster.Lead{}, err
@@ -110,7 +110,7 @@ func (r *replica) claim(ctx context.Context, term cluster.Term, fenced *bool) (c
 		}
 	}
 	defer r.mu.Unlock()
-	return r.becomeWriterLocked(found), nil
+	return r.becomeWriterLocked(found, backlogReason), nil
 }
 
 // readUpTo waits until the reader has read a message of a stream.
@@ -143,7 +143,7 @@ func (r *replica) readUpTo(ctx context.Context, to end) error {
 }
 
 // becomeWriterLocked turns the reader into a writer, after it has read the fence of this node's term.
-func (r *replica) becomeWriterLocked(found end) cluster.Lead {
+func (r *replica) becomeWriterLocked(found end, backlogReason string) cluster.Lead {
 	if !r.reader.Whole(found.First) {
 		r.log.Warn("the mirror's stream did not have everything; this node writes down what it has, and messages may be missing", "stream", r.config.stream)
 	}
@@ -156,11 +156,12 @@ func (r *replica) becomeWriterLocked(found end) cluster.Lead {
 	r.notifyRoleLocked()
 
 	table := r.writer.Table()
-	lead := cluster.Lead{Entries: table.Entries()}
+	var lead cluster.Lead
+	lead.Entries, lead.Backlog = table.Snapshot().SplitBacklog(backlogReason)
 	for _, sealed := range table.Log().Seals.Ends {
 		lead.Ended, lead.Sealed = append(lead.Ended, sealed.Term), sealed
 	}
-	r.log.Info("mirror: leading", "term", r.writer.Term().String(), "sealed", lead.Sealed.String(), "inflight", len(lead.Entries))
+	r.log.Info("mirror: leading", "term", r.writer.Term().String(), "sealed", lead.Sealed.String(), "inflight", table.Len())
 	return lead
 }
 

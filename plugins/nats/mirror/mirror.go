@@ -119,11 +119,16 @@ func (m *Mirror) Configure(_ context.Context, from contract.MirrorConfig) (contr
 
 // Lead implements contract.CacheSync.
 func (m *Mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, error) {
+	return m.LeadWithBacklog(ctx, term, "")
+}
+
+// LeadWithBacklog implements contract.BacklogLeader.
+func (m *Mirror) LeadWithBacklog(ctx context.Context, term contract.Term, reason string) (contract.Lead, error) {
 	r, err := m.configured()
 	if err != nil {
 		return contract.Lead{}, err
 	}
-	lead, err := r.lead(ctx, term)
+	lead, err := r.lead(ctx, term, reason)
 	if err != nil {
 		return contract.Lead{}, fmt.Errorf("lead the mirror in term %v: %w", term, err)
 	}

@@ -36,7 +36,7 @@ func (r *replica) status() contract.MirrorStatus {
 	s := contract.MirrorStatus{
 		NodeID: r.config.node, Address: about.address, State: r.stateLocked(), MasterID: r.masterLocked(),
 		Entries: uint64(table.Len() - table.Notes()), Bytes: uint64(table.Bytes()), DedupeIDs: uint64(table.FinishedLen()),
-		Store: "the NATS stream " + r.config.stream, Fault: r.fault,
+		Store: "the NATS stream " + r.config.stream, Fault: r.fault, DedupeReach: table.FinishedReach(),
 	}
 	switch {
 	case about.replicas == 1:

@@ -235,8 +235,10 @@ func (x *ConfigureResponse) GetAddress() string {
 }
 
 type LeadRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          *v1.Term               `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Term  *v1.Term               `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
+	// If set, the plugin may send the held entries whose reason begins with this text as a backlog.
+	BacklogReason string `protobuf:"bytes,2,opt,name=backlog_reason,json=backlogReason,proto3" json:"backlog_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +280,13 @@ func (x *LeadRequest) GetTerm() *v1.Term {
 	return nil
 }
 
+func (x *LeadRequest) GetBacklogReason() string {
+	if x != nil {
+		return x.BacklogReason
+	}
+	return ""
+}
+
 type LeadResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*v11.Entry           `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
@@ -286,7 +295,9 @@ type LeadResponse struct {
 	Sealed    *v1.Position `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	TakenFrom string       `protobuf:"bytes,3,opt,name=taken_from,json=takenFrom,proto3" json:"taken_from,omitempty"`
 	// Only in the last response: the terms in which this mirror was written before, oldest first, as far as that is known.
-	Ended         []*v1.Term `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
+	Ended []*v1.Term `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
+	// Only together with sealed. If it is set, further responses follow, with the entries of the backlog in any order.
+	Backlog       *Backlog `protobuf:"bytes,5,opt,name=backlog,proto3" json:"backlog,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -349,6 +360,68 @@ func (x *LeadResponse) GetEnded() []*v1.Term {
 	return nil
 }
 
+func (x *LeadResponse) GetBacklog() *Backlog {
+	if x != nil {
+		return x.Backlog
+	}
+	return nil
+}
+
+// Backlog announces entries that the host does not need before its workflows start. The family of an entry is the 64-bit FNV-1a hash of
+// its id up to the first "!". A family is either wholly in the backlog or not at all.
+type Backlog struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Families []uint64               `protobuf:"fixed64,1,rep,packed,name=families,proto3" json:"families,omitempty"`
+	// The number of entries of each workflow.
+	Counts        map[string]uint64 `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backlog) Reset() {
+	*x = Backlog{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backlog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backlog) ProtoMessage() {}
+
+func (x *Backlog) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
+func (*Backlog) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Backlog) GetFamilies() []uint64 {
+	if x != nil {
+		return x.Families
+	}
+	return nil
+}
+
+func (x *Backlog) GetCounts() map[string]uint64 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 type AdoptedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -357,7 +430,7 @@ type AdoptedRequest struct {
 
 func (x *AdoptedRequest) Reset() {
 	*x = AdoptedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +442,7 @@ func (x *AdoptedRequest) String() string {
 func (*AdoptedRequest) ProtoMessage() {}
 
 func (x *AdoptedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +455,7 @@ func (x *AdoptedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptedRequest.ProtoReflect.Descriptor instead.
 func (*AdoptedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{4}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{5}
 }
 
 type AdoptedResponse struct {
@@ -394,7 +467,7 @@ type AdoptedResponse struct {
 
 func (x *AdoptedResponse) Reset() {
 	*x = AdoptedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +479,7 @@ func (x *AdoptedResponse) String() string {
 func (*AdoptedResponse) ProtoMessage() {}
 
 func (x *AdoptedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +492,7 @@ func (x *AdoptedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptedResponse.ProtoReflect.Descriptor instead.
 func (*AdoptedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{5}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AdoptedResponse) GetEntries() []*v11.Entry {
@@ -437,7 +510,7 @@ type FinishedElsewhereRequest struct {
 
 func (x *FinishedElsewhereRequest) Reset() {
 	*x = FinishedElsewhereRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +522,7 @@ func (x *FinishedElsewhereRequest) String() string {
 func (*FinishedElsewhereRequest) ProtoMessage() {}
 
 func (x *FinishedElsewhereRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +535,7 @@ func (x *FinishedElsewhereRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedElsewhereRequest.ProtoReflect.Descriptor instead.
 func (*FinishedElsewhereRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{6}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{7}
 }
 
 // FinishedElsewhereResponse is what one returning node had finished, or a part of it.
@@ -483,7 +556,7 @@ type FinishedElsewhereResponse struct {
 
 func (x *FinishedElsewhereResponse) Reset() {
 	*x = FinishedElsewhereResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -495,7 +568,7 @@ func (x *FinishedElsewhereResponse) String() string {
 func (*FinishedElsewhereResponse) ProtoMessage() {}
 
 func (x *FinishedElsewhereResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -508,7 +581,7 @@ func (x *FinishedElsewhereResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedElsewhereResponse.ProtoReflect.Descriptor instead.
 func (*FinishedElsewhereResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{7}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FinishedElsewhereResponse) GetNodeId() string {
@@ -558,7 +631,7 @@ type FinishedMessage struct {
 
 func (x *FinishedMessage) Reset() {
 	*x = FinishedMessage{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +643,7 @@ func (x *FinishedMessage) String() string {
 func (*FinishedMessage) ProtoMessage() {}
 
 func (x *FinishedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +656,7 @@ func (x *FinishedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedMessage.ProtoReflect.Descriptor instead.
 func (*FinishedMessage) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{8}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FinishedMessage) GetMessageId() string {
@@ -615,7 +688,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +700,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +713,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{9}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{10}
 }
 
 type SnapshotResponse struct {
@@ -652,7 +725,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +737,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +750,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{10}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotResponse) GetChunk() *v11.SnapshotChunk {
@@ -697,7 +770,7 @@ type EntriesRequest struct {
 
 func (x *EntriesRequest) Reset() {
 	*x = EntriesRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +782,7 @@ func (x *EntriesRequest) String() string {
 func (*EntriesRequest) ProtoMessage() {}
 
 func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +795,7 @@ func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesRequest.ProtoReflect.Descriptor instead.
 func (*EntriesRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{11}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EntriesRequest) GetMessageId() string {
@@ -745,7 +818,7 @@ type EntriesResponse struct {
 
 func (x *EntriesResponse) Reset() {
 	*x = EntriesResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +830,7 @@ func (x *EntriesResponse) String() string {
 func (*EntriesResponse) ProtoMessage() {}
 
 func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +843,7 @@ func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesResponse.ProtoReflect.Descriptor instead.
 func (*EntriesResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{12}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EntriesResponse) GetEntries() []*ListedEntry {
@@ -805,7 +878,7 @@ type ListedEntry struct {
 
 func (x *ListedEntry) Reset() {
 	*x = ListedEntry{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +890,7 @@ func (x *ListedEntry) String() string {
 func (*ListedEntry) ProtoMessage() {}
 
 func (x *ListedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +903,7 @@ func (x *ListedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedEntry.ProtoReflect.Descriptor instead.
 func (*ListedEntry) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{13}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListedEntry) GetEntry() *v11.Entry {
@@ -858,7 +931,7 @@ type HeldMessages struct {
 
 func (x *HeldMessages) Reset() {
 	*x = HeldMessages{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +943,7 @@ func (x *HeldMessages) String() string {
 func (*HeldMessages) ProtoMessage() {}
 
 func (x *HeldMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +956,7 @@ func (x *HeldMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldMessages.ProtoReflect.Descriptor instead.
 func (*HeldMessages) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{14}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *HeldMessages) GetPosition() *v1.Position {
@@ -913,7 +986,7 @@ type FinishedRequest struct {
 
 func (x *FinishedRequest) Reset() {
 	*x = FinishedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +998,7 @@ func (x *FinishedRequest) String() string {
 func (*FinishedRequest) ProtoMessage() {}
 
 func (x *FinishedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1011,7 @@ func (x *FinishedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedRequest.ProtoReflect.Descriptor instead.
 func (*FinishedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FinishedRequest) GetMessageIds() []string {
@@ -966,7 +1039,7 @@ type FinishedResponse struct {
 
 func (x *FinishedResponse) Reset() {
 	*x = FinishedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1051,7 @@ func (x *FinishedResponse) String() string {
 func (*FinishedResponse) ProtoMessage() {}
 
 func (x *FinishedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1064,7 @@ func (x *FinishedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedResponse.ProtoReflect.Descriptor instead.
 func (*FinishedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FinishedResponse) GetFinished() []string {
@@ -1017,7 +1090,7 @@ type ReceiptRequest struct {
 
 func (x *ReceiptRequest) Reset() {
 	*x = ReceiptRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1102,7 @@ func (x *ReceiptRequest) String() string {
 func (*ReceiptRequest) ProtoMessage() {}
 
 func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1115,7 @@ func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
 func (*ReceiptRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReceiptRequest) GetMessageId() string {
@@ -1062,7 +1135,7 @@ type ReceiptResponse struct {
 
 func (x *ReceiptResponse) Reset() {
 	*x = ReceiptResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1147,7 @@ func (x *ReceiptResponse) String() string {
 func (*ReceiptResponse) ProtoMessage() {}
 
 func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1160,7 @@ func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
 func (*ReceiptResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReceiptResponse) GetReceipt() string {
@@ -1107,7 +1180,7 @@ type RecordedRequest struct {
 
 func (x *RecordedRequest) Reset() {
 	*x = RecordedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1192,7 @@ func (x *RecordedRequest) String() string {
 func (*RecordedRequest) ProtoMessage() {}
 
 func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1205,7 @@ func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedRequest.ProtoReflect.Descriptor instead.
 func (*RecordedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecordedRequest) GetTerm() *v1.Term {
@@ -1157,7 +1230,7 @@ type RecordedResponse struct {
 
 func (x *RecordedResponse) Reset() {
 	*x = RecordedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1242,7 @@ func (x *RecordedResponse) String() string {
 func (*RecordedResponse) ProtoMessage() {}
 
 func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1255,7 @@ func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedResponse.ProtoReflect.Descriptor instead.
 func (*RecordedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
 }
 
 type AskRequest struct {
@@ -1195,7 +1268,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1280,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1293,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AskRequest) GetNodeId() string {
@@ -1246,7 +1319,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1331,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1344,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AskResponse) GetAnswer() []byte {
@@ -1291,7 +1364,7 @@ type QuestionsRequest struct {
 
 func (x *QuestionsRequest) Reset() {
 	*x = QuestionsRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1376,7 @@ func (x *QuestionsRequest) String() string {
 func (*QuestionsRequest) ProtoMessage() {}
 
 func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1389,7 @@ func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsRequest.ProtoReflect.Descriptor instead.
 func (*QuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *QuestionsRequest) GetNumber() uint64 {
@@ -1347,7 +1420,7 @@ type QuestionsResponse struct {
 
 func (x *QuestionsResponse) Reset() {
 	*x = QuestionsResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1432,7 @@ func (x *QuestionsResponse) String() string {
 func (*QuestionsResponse) ProtoMessage() {}
 
 func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1445,7 @@ func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsResponse.ProtoReflect.Descriptor instead.
 func (*QuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *QuestionsResponse) GetNumber() uint64 {
@@ -1413,7 +1486,7 @@ type LearnRequest struct {
 
 func (x *LearnRequest) Reset() {
 	*x = LearnRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1498,7 @@ func (x *LearnRequest) String() string {
 func (*LearnRequest) ProtoMessage() {}
 
 func (x *LearnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1511,7 @@ func (x *LearnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnRequest.ProtoReflect.Descriptor instead.
 func (*LearnRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LearnRequest) GetAddresses() []string {
@@ -1456,7 +1529,7 @@ type LearnResponse struct {
 
 func (x *LearnResponse) Reset() {
 	*x = LearnResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1541,7 @@ func (x *LearnResponse) String() string {
 func (*LearnResponse) ProtoMessage() {}
 
 func (x *LearnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1554,7 @@ func (x *LearnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnResponse.ProtoReflect.Descriptor instead.
 func (*LearnResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
 }
 
 type FollowRequest struct {
@@ -1492,7 +1565,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1577,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1590,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
 }
 
 type FollowResponse struct {
@@ -1530,7 +1603,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1615,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1628,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FollowResponse) GetRefusedBy() *v1.Term {
@@ -1582,7 +1655,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1667,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1680,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommitRequest) GetSequence() uint64 {
@@ -1656,7 +1729,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1741,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1754,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommitResponse) GetSequence() uint64 {
@@ -1713,7 +1786,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1798,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1811,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
 }
 
 // MirrorState is what the host must know at any time.
@@ -1777,7 +1850,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1862,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1875,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MirrorState) GetPosition() *v1.Position {
@@ -1926,7 +1999,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2011,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2024,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchResponse) GetState() *MirrorState {
@@ -1969,7 +2042,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1981,7 +2054,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1994,7 +2067,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
 }
 
 // PeerStatus is another node, as the master sees it; on a standby as the election has heard of it.
@@ -2018,7 +2091,7 @@ type PeerStatus struct {
 
 func (x *PeerStatus) Reset() {
 	*x = PeerStatus{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2030,7 +2103,7 @@ func (x *PeerStatus) String() string {
 func (*PeerStatus) ProtoMessage() {}
 
 func (x *PeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2043,7 +2116,7 @@ func (x *PeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStatus.ProtoReflect.Descriptor instead.
 func (*PeerStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PeerStatus) GetNodeId() string {
@@ -2131,14 +2204,16 @@ type StatusResponse struct {
 	// On a standby: since when it may lack something that is committed; absent if it has never had all of it.
 	BehindNanos *int64 `protobuf:"varint,17,opt,name=behind_nanos,json=behindNanos,proto3,oneof" json:"behind_nanos,omitempty"`
 	// A file of the store has turned out to be damaged since the table was loaded.
-	Damaged       bool `protobuf:"varint,30,opt,name=damaged,proto3" json:"damaged,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Damaged bool `protobuf:"varint,30,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// For each workflow whose ids leave the dedupe window for lack of room: how long the last of them was remembered.
+	DedupeReachNanos map[string]int64 `protobuf:"bytes,31,rep,name=dedupe_reach_nanos,json=dedupeReachNanos,proto3" json:"dedupe_reach_nanos,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2225,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2238,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -2292,6 +2367,13 @@ func (x *StatusResponse) GetDamaged() bool {
 	return false
 }
 
+func (x *StatusResponse) GetDedupeReachNanos() map[string]int64 {
+	if x != nil {
+		return x.DedupeReachNanos
+	}
+	return nil
+}
+
 type ShutdownRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2300,7 +2382,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +2394,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2407,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
 }
 
 type ShutdownResponse struct {
@@ -2336,7 +2418,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2430,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2443,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
 }
 
 var File_understudy_cachesync_v1_cachesync_proto protoreflect.FileDescriptor
@@ -2384,15 +2466,23 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x11ConfigureResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\">\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"e\n" +
 	"\vLeadRequest\x12/\n" +
-	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\"\xd0\x01\n" +
+	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12%\n" +
+	"\x0ebacklog_reason\x18\x02 \x01(\tR\rbacklogReason\"\x8c\x02\n" +
 	"\fLeadResponse\x125\n" +
 	"\aentries\x18\x01 \x03(\v2\x1b.understudy.mirror.v1.EntryR\aentries\x127\n" +
 	"\x06sealed\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\x06sealed\x12\x1d\n" +
 	"\n" +
 	"taken_from\x18\x03 \x01(\tR\ttakenFrom\x121\n" +
-	"\x05ended\x18\x04 \x03(\v2\x1b.understudy.cluster.v1.TermR\x05ended\"\x10\n" +
+	"\x05ended\x18\x04 \x03(\v2\x1b.understudy.cluster.v1.TermR\x05ended\x12:\n" +
+	"\abacklog\x18\x05 \x01(\v2 .understudy.cachesync.v1.BacklogR\abacklog\"\xa6\x01\n" +
+	"\aBacklog\x12\x1a\n" +
+	"\bfamilies\x18\x01 \x03(\x06R\bfamilies\x12D\n" +
+	"\x06counts\x18\x02 \x03(\v2,.understudy.cachesync.v1.Backlog.CountsEntryR\x06counts\x1a9\n" +
+	"\vCountsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x10\n" +
 	"\x0eAdoptedRequest\"H\n" +
 	"\x0fAdoptedResponse\x125\n" +
 	"\aentries\x18\x01 \x03(\v2\x1b.understudy.mirror.v1.EntryR\aentries\"\x1a\n" +
@@ -2509,7 +2599,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\vlag_entries\x18\x06 \x01(\x04R\n" +
 	"lagEntries\x12\x1b\n" +
 	"\tlag_nanos\x18\a \x01(\x03R\blagNanos\x120\n" +
-	"\x14large_messages_stall\x18\b \x01(\bR\x12largeMessagesStall\"\xf6\x05\n" +
+	"\x14large_messages_stall\x18\b \x01(\bR\x12largeMessagesStall\"\xa8\a\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12:\n" +
@@ -2531,10 +2621,14 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"heardNanos\x88\x01\x01\x12*\n" +
 	"\x0ebehind_entries\x18\x10 \x01(\x04H\x01R\rbehindEntries\x88\x01\x01\x12&\n" +
 	"\fbehind_nanos\x18\x11 \x01(\x03H\x02R\vbehindNanos\x88\x01\x01\x12\x18\n" +
-	"\adamaged\x18\x1e \x01(\bR\adamaged\x1a:\n" +
+	"\adamaged\x18\x1e \x01(\bR\adamaged\x12k\n" +
+	"\x12dedupe_reach_nanos\x18\x1f \x03(\v2=.understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntryR\x10dedupeReachNanos\x1a:\n" +
 	"\fDroppedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x0e\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aC\n" +
+	"\x15DedupeReachNanosEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_heard_nanosB\x11\n" +
 	"\x0f_behind_entriesB\x0f\n" +
 	"\r_behind_nanos\"\x11\n" +
@@ -2580,125 +2674,131 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
 	(*ConfigureResponse)(nil),         // 2: understudy.cachesync.v1.ConfigureResponse
 	(*LeadRequest)(nil),               // 3: understudy.cachesync.v1.LeadRequest
 	(*LeadResponse)(nil),              // 4: understudy.cachesync.v1.LeadResponse
-	(*AdoptedRequest)(nil),            // 5: understudy.cachesync.v1.AdoptedRequest
-	(*AdoptedResponse)(nil),           // 6: understudy.cachesync.v1.AdoptedResponse
-	(*FinishedElsewhereRequest)(nil),  // 7: understudy.cachesync.v1.FinishedElsewhereRequest
-	(*FinishedElsewhereResponse)(nil), // 8: understudy.cachesync.v1.FinishedElsewhereResponse
-	(*FinishedMessage)(nil),           // 9: understudy.cachesync.v1.FinishedMessage
-	(*SnapshotRequest)(nil),           // 10: understudy.cachesync.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),          // 11: understudy.cachesync.v1.SnapshotResponse
-	(*EntriesRequest)(nil),            // 12: understudy.cachesync.v1.EntriesRequest
-	(*EntriesResponse)(nil),           // 13: understudy.cachesync.v1.EntriesResponse
-	(*ListedEntry)(nil),               // 14: understudy.cachesync.v1.ListedEntry
-	(*HeldMessages)(nil),              // 15: understudy.cachesync.v1.HeldMessages
-	(*FinishedRequest)(nil),           // 16: understudy.cachesync.v1.FinishedRequest
-	(*FinishedResponse)(nil),          // 17: understudy.cachesync.v1.FinishedResponse
-	(*ReceiptRequest)(nil),            // 18: understudy.cachesync.v1.ReceiptRequest
-	(*ReceiptResponse)(nil),           // 19: understudy.cachesync.v1.ReceiptResponse
-	(*RecordedRequest)(nil),           // 20: understudy.cachesync.v1.RecordedRequest
-	(*RecordedResponse)(nil),          // 21: understudy.cachesync.v1.RecordedResponse
-	(*AskRequest)(nil),                // 22: understudy.cachesync.v1.AskRequest
-	(*AskResponse)(nil),               // 23: understudy.cachesync.v1.AskResponse
-	(*QuestionsRequest)(nil),          // 24: understudy.cachesync.v1.QuestionsRequest
-	(*QuestionsResponse)(nil),         // 25: understudy.cachesync.v1.QuestionsResponse
-	(*LearnRequest)(nil),              // 26: understudy.cachesync.v1.LearnRequest
-	(*LearnResponse)(nil),             // 27: understudy.cachesync.v1.LearnResponse
-	(*FollowRequest)(nil),             // 28: understudy.cachesync.v1.FollowRequest
-	(*FollowResponse)(nil),            // 29: understudy.cachesync.v1.FollowResponse
-	(*CommitRequest)(nil),             // 30: understudy.cachesync.v1.CommitRequest
-	(*CommitResponse)(nil),            // 31: understudy.cachesync.v1.CommitResponse
-	(*WatchRequest)(nil),              // 32: understudy.cachesync.v1.WatchRequest
-	(*MirrorState)(nil),               // 33: understudy.cachesync.v1.MirrorState
-	(*WatchResponse)(nil),             // 34: understudy.cachesync.v1.WatchResponse
-	(*StatusRequest)(nil),             // 35: understudy.cachesync.v1.StatusRequest
-	(*PeerStatus)(nil),                // 36: understudy.cachesync.v1.PeerStatus
-	(*StatusResponse)(nil),            // 37: understudy.cachesync.v1.StatusResponse
-	(*ShutdownRequest)(nil),           // 38: understudy.cachesync.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),          // 39: understudy.cachesync.v1.ShutdownResponse
-	nil,                               // 40: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	nil,                               // 41: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	(*v1.Term)(nil),                   // 42: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 43: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 44: understudy.cluster.v1.Position
-	(*v11.SnapshotChunk)(nil),         // 45: understudy.mirror.v1.SnapshotChunk
-	(*v11.Op)(nil),                    // 46: understudy.mirror.v1.Op
+	(*Backlog)(nil),                   // 5: understudy.cachesync.v1.Backlog
+	(*AdoptedRequest)(nil),            // 6: understudy.cachesync.v1.AdoptedRequest
+	(*AdoptedResponse)(nil),           // 7: understudy.cachesync.v1.AdoptedResponse
+	(*FinishedElsewhereRequest)(nil),  // 8: understudy.cachesync.v1.FinishedElsewhereRequest
+	(*FinishedElsewhereResponse)(nil), // 9: understudy.cachesync.v1.FinishedElsewhereResponse
+	(*FinishedMessage)(nil),           // 10: understudy.cachesync.v1.FinishedMessage
+	(*SnapshotRequest)(nil),           // 11: understudy.cachesync.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),          // 12: understudy.cachesync.v1.SnapshotResponse
+	(*EntriesRequest)(nil),            // 13: understudy.cachesync.v1.EntriesRequest
+	(*EntriesResponse)(nil),           // 14: understudy.cachesync.v1.EntriesResponse
+	(*ListedEntry)(nil),               // 15: understudy.cachesync.v1.ListedEntry
+	(*HeldMessages)(nil),              // 16: understudy.cachesync.v1.HeldMessages
+	(*FinishedRequest)(nil),           // 17: understudy.cachesync.v1.FinishedRequest
+	(*FinishedResponse)(nil),          // 18: understudy.cachesync.v1.FinishedResponse
+	(*ReceiptRequest)(nil),            // 19: understudy.cachesync.v1.ReceiptRequest
+	(*ReceiptResponse)(nil),           // 20: understudy.cachesync.v1.ReceiptResponse
+	(*RecordedRequest)(nil),           // 21: understudy.cachesync.v1.RecordedRequest
+	(*RecordedResponse)(nil),          // 22: understudy.cachesync.v1.RecordedResponse
+	(*AskRequest)(nil),                // 23: understudy.cachesync.v1.AskRequest
+	(*AskResponse)(nil),               // 24: understudy.cachesync.v1.AskResponse
+	(*QuestionsRequest)(nil),          // 25: understudy.cachesync.v1.QuestionsRequest
+	(*QuestionsResponse)(nil),         // 26: understudy.cachesync.v1.QuestionsResponse
+	(*LearnRequest)(nil),              // 27: understudy.cachesync.v1.LearnRequest
+	(*LearnResponse)(nil),             // 28: understudy.cachesync.v1.LearnResponse
+	(*FollowRequest)(nil),             // 29: understudy.cachesync.v1.FollowRequest
+	(*FollowResponse)(nil),            // 30: understudy.cachesync.v1.FollowResponse
+	(*CommitRequest)(nil),             // 31: understudy.cachesync.v1.CommitRequest
+	(*CommitResponse)(nil),            // 32: understudy.cachesync.v1.CommitResponse
+	(*WatchRequest)(nil),              // 33: understudy.cachesync.v1.WatchRequest
+	(*MirrorState)(nil),               // 34: understudy.cachesync.v1.MirrorState
+	(*WatchResponse)(nil),             // 35: understudy.cachesync.v1.WatchResponse
+	(*StatusRequest)(nil),             // 36: understudy.cachesync.v1.StatusRequest
+	(*PeerStatus)(nil),                // 37: understudy.cachesync.v1.PeerStatus
+	(*StatusResponse)(nil),            // 38: understudy.cachesync.v1.StatusResponse
+	(*ShutdownRequest)(nil),           // 39: understudy.cachesync.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),          // 40: understudy.cachesync.v1.ShutdownResponse
+	nil,                               // 41: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	nil,                               // 42: understudy.cachesync.v1.Backlog.CountsEntry
+	nil,                               // 43: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	nil,                               // 44: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	(*v1.Term)(nil),                   // 45: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 46: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 47: understudy.cluster.v1.Position
+	(*v11.SnapshotChunk)(nil),         // 48: understudy.mirror.v1.SnapshotChunk
+	(*v11.Op)(nil),                    // 49: understudy.mirror.v1.Op
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
-	40, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	42, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	43, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	44, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	42, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
-	43, // 5: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
-	9,  // 6: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
-	9,  // 7: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	44, // 8: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
-	45, // 9: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
-	14, // 10: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
-	33, // 11: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	43, // 12: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	44, // 13: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
-	15, // 14: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
-	15, // 15: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	42, // 16: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	42, // 17: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	42, // 18: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	46, // 19: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
-	0,  // 20: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
-	44, // 21: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	42, // 22: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	42, // 23: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	33, // 24: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	44, // 25: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	33, // 26: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	36, // 27: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	41, // 28: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
-	1,  // 29: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
-	3,  // 30: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
-	28, // 31: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
-	30, // 32: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	32, // 33: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	35, // 34: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
-	5,  // 35: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
-	7,  // 36: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
-	12, // 37: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
-	10, // 38: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
-	16, // 39: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	18, // 40: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
-	20, // 41: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	22, // 42: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	24, // 43: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	26, // 44: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	38, // 45: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 46: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	4,  // 47: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	29, // 48: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	31, // 49: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	34, // 50: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	37, // 51: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	6,  // 52: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	8,  // 53: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	13, // 54: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	11, // 55: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
-	17, // 56: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	19, // 57: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
-	21, // 58: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	23, // 59: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	25, // 60: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	27, // 61: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	39, // 62: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	46, // [46:63] is the sub-list for method output_type
-	29, // [29:46] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	41, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	45, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	46, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	47, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	45, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	5,  // 5: understudy.cachesync.v1.LeadResponse.backlog:type_name -> understudy.cachesync.v1.Backlog
+	42, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
+	46, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	10, // 8: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
+	10, // 9: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
+	47, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	48, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
+	15, // 12: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
+	34, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	46, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	47, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	16, // 16: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
+	16, // 17: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
+	45, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	45, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	45, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	49, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	0,  // 22: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
+	47, // 23: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	45, // 24: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	45, // 25: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	34, // 26: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	47, // 27: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	34, // 28: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	37, // 29: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	43, // 30: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	44, // 31: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	1,  // 32: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
+	3,  // 33: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
+	29, // 34: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
+	31, // 35: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
+	33, // 36: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	36, // 37: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	6,  // 38: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
+	8,  // 39: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
+	13, // 40: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
+	11, // 41: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
+	17, // 42: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
+	19, // 43: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	21, // 44: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	23, // 45: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	25, // 46: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	27, // 47: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	39, // 48: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 49: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	4,  // 50: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	30, // 51: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	32, // 52: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	35, // 53: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	38, // 54: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	7,  // 55: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	9,  // 56: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	14, // 57: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	12, // 58: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
+	18, // 59: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	20, // 60: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	22, // 61: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	24, // 62: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	26, // 63: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	28, // 64: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	40, // 65: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	49, // [49:66] is the sub-list for method output_type
+	32, // [32:49] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_understudy_cachesync_v1_cachesync_proto_init() }
@@ -2706,14 +2806,14 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 	if File_understudy_cachesync_v1_cachesync_proto != nil {
 		return
 	}
-	file_understudy_cachesync_v1_cachesync_proto_msgTypes[36].OneofWrappers = []any{}
+	file_understudy_cachesync_v1_cachesync_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

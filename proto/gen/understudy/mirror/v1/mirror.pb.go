@@ -863,7 +863,9 @@ type Done struct {
 	// Another node has finished it.
 	Elsewhere bool `protobuf:"varint,4,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`
 	// The last receipt of its entry.
-	Receipt       string `protobuf:"bytes,5,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Receipt string `protobuf:"bytes,5,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	// Versions up to 0.3.0 drop it.
+	WorkflowId    string `protobuf:"bytes,6,opt,name=workflow_id,json=workflowId,proto3" json:"workflow_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -929,6 +931,13 @@ func (x *Done) GetElsewhere() bool {
 func (x *Done) GetReceipt() string {
 	if x != nil {
 		return x.Receipt
+	}
+	return ""
+}
+
+func (x *Done) GetWorkflowId() string {
+	if x != nil {
+		return x.WorkflowId
 	}
 	return ""
 }
@@ -1883,14 +1892,16 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x11alone_after_nanos\x18\x04 \x01(\x03R\x0faloneAfterNanos\"m\n" +
 	"\x05Seals\x123\n" +
 	"\x04ends\x18\x01 \x03(\v2\x1f.understudy.cluster.v1.PositionR\x04ends\x12/\n" +
-	"\x04from\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04from\"\xc4\x01\n" +
+	"\x04from\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04from\"\xe5\x01\n" +
 	"\x04Done\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12(\n" +
 	"\x10time_unix_millis\x18\x02 \x01(\x03R\x0etimeUnixMillis\x12;\n" +
 	"\bposition\x18\x03 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
-	"\areceipt\x18\x05 \x01(\tR\areceipt\"\x90\x02\n" +
+	"\areceipt\x18\x05 \x01(\tR\areceipt\x12\x1f\n" +
+	"\vworkflow_id\x18\x06 \x01(\tR\n" +
+	"workflowId\"\x90\x02\n" +
 	"\rSnapshotChunk\x125\n" +
 	"\aentries\x18\x01 \x03(\v2\x1b.understudy.mirror.v1.EntryR\aentries\x12.\n" +
 	"\x04done\x18\x02 \x03(\v2\x1a.understudy.mirror.v1.DoneR\x04done\x12\x14\n" +

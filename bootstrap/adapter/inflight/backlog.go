@@ -1,0 +1,78 @@
+package inflight
+
+import (
+	"maps"
+	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// backlog stands for the failed messages that the table does not have yet.
+type backlog struct {
+	families map[uint64]struct{}
+	counts   map[string]uint64
+	load     func(*Table)
+	// begun is set by the goroutine that loads, which then closes done.
+	begun atomic.Bool
+	done  chan struct{}
+}
+
+// Defer gives an empty table a cluster.Backlog. Any method that is called with an id of its families first waits for Complete, so no caller
+// takes a failed message for a new one. Count includes the backlog at once, and Each only after Complete.
+//
+// load is called once, and puts the messages into the table that it is given.
+func (t *Table) Defer(families []uint64, counts map[string]uint64, load func(*Table)) {
+	b := &backlog{families: make(map[uint64]struct{}, len(families)), counts: counts, load: load, done: make(chan struct{})}
+	for _, family := range families {
+		b.families[family] = struct{}{}
+	}
+	t.backlog.Store(b)
+}
+
+// IsDeferred reports whether an id belongs to a family that has not been loaded yet.
+func (t *Table) IsDeferred(id string) (deferred bool) {
+	if b := t.backlog.Load(); b != nil {
+		_, deferred = b.families[cluster.Family(id)]
+	}
+	return deferred
+}
+
+// Complete loads the backlog, or waits for the goroutine that does.
+func (t *Table) Complete() {
+	switch b := t.backlog.Load(); {
+	case b == nil:
+	case b.begun.Swap(true):
+		<-b.done
+	default:
+		loaded := &Table{rows: make(map[string]*row, len(b.families)), counts: map[string]*[flow.Statuses]int{}}
+		b.load(loaded)
+		t.merge(loaded)
+		close(b.done)
+	}
+}
+
+// lockFor takes the lock when the table has all that is known about an id.
+func (t *Table) lockFor(id string) {
+	if t.IsDeferred(id) {
+		t.Complete()
+	}
+	t.mu.Lock()
+}
+
+// merge ends the backlog. The two tables have no id in common. It copies the rows of t, which are few.
+func (t *Table) merge(loaded *Table) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.Copy(loaded.rows, t.rows)
+	for workflow, counts := range t.counts {
+		if more := loaded.counts[workflow]; more != nil {
+			for status, n := range more {
+				counts[status] += n
+			}
+		}
+		loaded.counts[workflow] = counts
+	}
+	t.rows, t.counts = loaded.rows, loaded.counts
+	t.backlog.Store(nil)
+}

@@ -1,0 +1,38 @@
+package simulation_test
+
+import (
+	"context"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/wait"
+)
+
+// splitBacklog gives two of three masters their failed messages late, however few these are.
+func splitBacklog(entries []ports.Entry, term cluster.Term) (now []ports.Entry, backlog *ports.Backlog) {
+	if term.Number%3 == 1 {
+		return entries, nil
+	}
+	active := map[uint64]bool{}
+	for _, e := range entries {
+		if record := (flow.Record{Entry: e}); !record.HasFailed() || e.FinishedElsewhere {
+			active[cluster.Family(e.MessageID)] = true
+		}
+	}
+	var later []ports.Entry
+	backlog = &ports.Backlog{Counts: map[string]uint64{}, Load: func(ctx context.Context) ([]ports.Entry, error) {
+		wait.Sleep(ctx, 300*time.Millisecond)
+		return later, ctx.Err()
+	}}
+	for _, e := range entries {
+		if family := cluster.Family(e.MessageID); active[family] {
+			now = append(now, e)
+		} else {
+			later, backlog.Families = append(later, e), append(backlog.Families, family)
+			backlog.Counts[e.WorkflowID]++
+		}
+	}
+	return now, backlog
+}

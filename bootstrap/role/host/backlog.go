@@ -1,0 +1,44 @@
+package host
+
+import (
+	"context"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+// backlog returns the workload's view of the backlog of a takeover; nil if there is none.
+func (m *masterTerm) backlog(lead contract.Lead) *ports.Backlog {
+	b := lead.Backlog
+	if b == nil {
+		return nil
+	}
+	context.AfterFunc(m.pass.Context(), b.Close)
+	clean := endedCleanly(lead.Entries)
+	crashed := slices.DeleteFunc(slices.Clone(lead.Ended), func(t contract.Term) bool { return slices.Contains(clean, t.String()) })
+	return &ports.Backlog{Families: b.Families, Counts: b.Counts, Load: func(ctx context.Context) ([]ports.Entry, error) {
+		loaded, err := b.Load(ctx)
+		if err != nil {
+			if ctx.Err() == nil {
+				m.gate.ShutTerm(m.term, "the failed messages could not be loaded from the mirror: "+err.Error())
+			}
+			return nil, err
+		}
+		taken := entries(loaded, crashed)
+		if m.tally != nil { // a restore loads the backlog before the tally begins
+			m.tally.adopt(taken)
+		}
+		return taken, nil
+	}}
+}
+
+// backlogSize returns the number of messages in a backlog, which may be nil.
+func backlogSize(b *ports.Backlog) (messages int) {
+	if b != nil {
+		for _, count := range b.Counts {
+			messages += int(count)
+		}
+	}
+	return messages
+}
