@@ -107,7 +107,10 @@ func historyID(ctx context.Context, dataDir func() (string, error), text string,
 		if m.MessageId == text {
 			return text, nil
 		}
-		ids, lines = append(ids, m.MessageId), append(lines, fmt.Sprintf("%s (%s, %s)", shownID(m.MessageId), historyTime(m.ReceivedUnixNano), m.Outcome))
+		if !whole && slices.ContainsFunc(found.Messages, func(file *historyv1.Summary) bool { return slices.Contains(file.Item.GetMessageIds(), m.MessageId) }) {
+			continue // the message that it was split off answers for it
+		}
+		ids, lines = append(ids, m.MessageId), append(lines, fmt.Sprintf("%s (%s, %s)", shownID(m.MessageId), historyTime(m.ReceivedUnixNano), cmp.Or(m.Item.GetOutcome(), m.Outcome)))
 	}
 	switch len(ids) {
 	case 0:
@@ -129,19 +132,21 @@ func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "show the timeline of one message", Args: argsExactly(1),
 		Long: "Prints everything that happened to a message, on all nodes. ID may also be a file name or the value of a business key, if only\n" +
-			"one message has it.",
+			"one message has it. If that message has other values of the key too, the outcome for this value comes first.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := historyID(cmd.Context(), dataDir, args[0], false)
 			if err != nil {
 				return err
 			}
 			shown, err := ask(cmd.Context(), dataDir, historyTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.ShowHistoryResponse, error) {
-				return c.ShowHistory(ctx, &historyv1.ShowHistoryRequest{MessageId: id, Payload: payload})
+				return c.ShowHistory(ctx, &historyv1.ShowHistoryRequest{MessageId: id, Payload: payload, Value: args[0]})
 			})
 			if err != nil {
 				return err
 			}
-			return show(cmd.OutOrStdout(), output, shown, printTimeline)
+			return show(cmd.OutOrStdout(), output, shown, func(w io.Writer, shown *historyv1.ShowHistoryResponse) error {
+				return printTimeline(w, shown, args[0])
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&payload, "payload", false, "also print the message as it was received, if the history has kept it")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +30,11 @@ func printHistory(w io.Writer, found *historyv1.SearchHistoryResponse) error {
 func printSummaries(w io.Writer, messages []*historyv1.Summary) error {
 	t := table{titles: []string{"RECEIVED", "MESSAGE", "WORKFLOW", "OUTCOME", "FROM", "KEYS"}, heads: 2}
 	for _, m := range messages {
-		t.add(historyTime(m.ReceivedUnixNano), m.MessageId, m.Workflow, m.Outcome, cmp.Or(m.File, m.Source, "-"), cmp.Or(keysText(m.Keys, 3), "-"))
+		outcome, keys := m.Outcome, keysText(m.Keys, 3)
+		if item := m.Item; item != nil {
+			outcome, keys = item.Outcome, item.Key+"="+item.Value
+		}
+		t.add(historyTime(m.ReceivedUnixNano), m.MessageId, m.Workflow, outcome, cmp.Or(m.File, m.Source, "-"), cmp.Or(keys, "-"))
 	}
 	return t.print(w, screenOf(w))
 }
@@ -56,13 +61,29 @@ func printHistoryWarnings(w io.Writer, warnings []string) error {
 	return nil
 }
 
-func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse) error {
-	m := shown.Message
-	rows := [][2]string{
-		{"message", m.MessageId}, {"workflow", m.Workflow}, {"outcome", m.Outcome}, {"from", m.Source}, {"keys", keysText(m.Keys, 20)},
-		{"part of", m.ParentId}, {"copy of", m.OriginalId},
+// printOutcome prints what became of a message, and before that of its parts with the value that the operator has asked for.
+func printOutcome(w io.Writer, m *historyv1.Summary, asked string) error {
+	if item := m.Item; item != nil {
+		err := printRows(w, [][2]string{
+			{item.Key, item.Value}, {"outcome", item.Outcome}, {"step", item.Step}, {"to", item.Destination}, {"answer", item.Answer},
+			{"error", item.Error}, {"split off", strings.Join(item.MessageIds, " ")},
+		})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(w, "\nthe whole message that it came in:")
+	} else if slices.ContainsFunc(m.Keys, func(k *historyv1.Key) bool { return len(k.Values) > 1 && slices.Contains(k.Values, asked) }) {
+		fmt.Fprintf(w, "no outcome is recorded for %s alone; the whole message that it came in:\n", asked)
 	}
-	if err := printRows(w, rows); err != nil {
+	return printRows(w, [][2]string{
+		{"message", m.MessageId}, {"workflow", m.Workflow}, {"outcome", m.Outcome}, {"to", m.Destination}, {"answer", m.Answer}, {"from", m.Source},
+		{"keys", keysText(m.Keys, 20)}, {"part of", m.ParentId}, {"copy of", m.OriginalId},
+	})
+}
+
+func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse, asked string) error {
+	m := shown.Message
+	if err := printOutcome(w, m, asked); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)

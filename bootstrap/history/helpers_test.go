@@ -132,7 +132,7 @@ func receive(h *History, number int, workflow string) ports.Trail {
 func produce(t ports.Trail, err error) {
 	t.Add(ports.Event{Kind: ports.EventStarted, Step: "producer"})
 	if err == nil {
-		t.Answer("HTTP 200")
+		t.Answer(ports.Answer{Destination: "http https://erp.example.com/orders", Text: "HTTP 200"})
 	}
 	t.Add(ports.Event{Kind: ports.EventProduce, Step: "producer", Parts: 1, Err: err})
 }

@@ -121,7 +121,7 @@ func TestEndlessRetriesAreSampled(t *testing.T) {
 		}
 		produce(trail, nil)
 		finish(trail, ports.OutcomeDelivered)
-		shown, _, err := h.Show(t.Context(), orderID(1), false)
+		shown, _, err := h.Show(t.Context(), &historyv1.ShowHistoryRequest{MessageId: orderID(1)})
 		must(t, err)
 		var attempts []uint32
 		for _, e := range shown.Events[1 : len(shown.Events)-1] {
@@ -155,7 +155,7 @@ func TestRecordsSurviveTheLossOfTheirNode(t *testing.T) {
 		a = n.start("a")
 		settle(2*idleInterval + time.Second)
 		n.stop("b")
-		_, kept, err := a.Show(t.Context(), orderID(0), true)
+		_, kept, err := a.Show(t.Context(), &historyv1.ShowHistoryRequest{MessageId: orderID(0), Payload: true})
 		if must(t, err); count(t, a) != 501 || !bytes.Equal(kept, payload) {
 			t.Errorf("the new node has %d messages and %d bytes of payload", count(t, a), len(kept))
 		}
@@ -254,7 +254,7 @@ func TestNoGrowthOnANearlyFullDisk(t *testing.T) {
 				settle(writeInterval)
 			}
 		}
-		if _, _, err := h.Show(t.Context(), orderID(4999), false); err != nil || n.sizeOfA() > 4*(64<<10) {
+		if _, _, err := h.Show(t.Context(), &historyv1.ShowHistoryRequest{MessageId: orderID(4999)}); err != nil || n.sizeOfA() > 4*(64<<10) {
 			t.Errorf("%d bytes, and the last message: %v", n.sizeOfA(), err)
 		}
 	})

@@ -149,9 +149,9 @@ func (h *History) Summaries(ctx context.Context, ids []string) (summaries map[st
 	return summaries
 }
 
-// Show returns the timeline of a message. With withPayload it also returns the encoded message, or nil if that was not kept.
-func (h *History) Show(ctx context.Context, id string, withPayload bool) (out *historyv1.ShowHistoryResponse, payload []byte, err error) {
-	id, out = idText(id), &historyv1.ShowHistoryResponse{NodeId: h.options.Node}
+// Show returns the timeline of a message. With request.Payload it also returns the encoded message, or nil if that was not kept.
+func (h *History) Show(ctx context.Context, request *historyv1.ShowHistoryRequest) (out *historyv1.ShowHistoryResponse, payload []byte, err error) {
+	id, out := idText(request.MessageId), &historyv1.ShowHistoryResponse{NodeId: h.options.Node}
 	related, err := newSearch(&historyv1.SearchHistoryRequest{ParentId: id, Limit: maxRelated})
 	if err != nil {
 		return nil, nil, err
@@ -163,12 +163,13 @@ func (h *History) Show(ctx context.Context, id string, withPayload bool) (out *h
 			return
 		}
 		out.Message, out.Events = timeline.Merge(records)
+		out.Message.Item = itemOf(view, records, "", request.Value)
 		out.Related, _ = related.run(ctx, view)
 		until := out.Message.UpdatedUnixNano
 		if out.Message.Outcome == string(ports.OutcomeInFlight) {
 			until = math.MaxInt64
 		}
-		if out.Warnings = gaps(view, out.Message.ReceivedUnixNano, until); withPayload {
+		if out.Warnings = gaps(view, out.Message.ReceivedUnixNano, until); request.Payload {
 			payload = payloadOf(view, id)
 		}
 	})

@@ -174,6 +174,7 @@ func idTerms(ids []string) (set map[string]bool, terms []store.Term) {
 // run returns the matches, and a cursor if there may be more. When ctx ends it returns those that it has.
 func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.Summary, cursor string) {
 	s.view = view
+	name, value := s.subject()
 	for _, segment := range view.Segments {
 		s.follow(lead{segment: segment}, segment.Oldest, segment.Newest)
 	}
@@ -189,7 +190,8 @@ func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.
 			if len(records[p.id]) == 0 { // retention has just deleted them
 				continue
 			}
-			if summary, events := timeline.Merge(records[p.id]); timeline.Matches(s.request, summary, events) {
+			summary, events := timeline.Merge(records[p.id])
+			if summary.Item = itemOf(view, records[p.id], name, value); timeline.Matches(s.request, summary, events) {
 				found = append(found, summary)
 			}
 			if len(found) == s.limit && (i+1 < len(places) || len(s.frontier) > 0) {
@@ -203,6 +205,30 @@ func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.
 			return found, slices.MinFunc([]place{s.before, {arrival: s.frontier[0].arrival + 1}}, place.compare).cursor()
 		}
 	}
+}
+
+// subject returns the value of a business key that the search is about, if there is exactly one. name is empty if any key may have it.
+func (s *search) subject() (name, value string) {
+	switch q := s.request; {
+	case len(q.Keys) == 1:
+		name, value, _ = strings.Cut(q.Keys[0], "=")
+	case len(q.Keys) == 0 && !q.WithoutKeys:
+		value = q.Text
+	}
+	return name, value
+}
+
+// itemOf is timeline.ItemOf for the messages of a view.
+func itemOf(view *store.View, records []*historyv1.Record, name, value string) *historyv1.Item {
+	if value == "" {
+		return nil
+	}
+	return timeline.ItemOf(records, name, value, func(id string) (summary *historyv1.Summary) {
+		if found := recordsOf(view, []string{id})[id]; len(found) > 0 {
+			summary, _ = timeline.Merge(found)
+		}
+		return summary
+	})
 }
 
 // follow adds a segment or a block to the frontier, if the range of its arrivals overlaps that of the search.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -73,12 +74,12 @@ func (q *queue) lose(events int) {
 
 // event is a ports.Event with what the trail adds. Times are nanoseconds.
 type event struct {
-	kind                     ports.EventKind
-	step, answer             string
-	at, took                 int64
-	parts, attempt           uint32
-	duplicate, rebuilt, ends bool
-	rare                     *rareFields
+	kind                      ports.EventKind
+	step, answer, destination string
+	at, took                  int64
+	parts, attempt            uint32
+	duplicate, rebuilt, ends  bool
+	rare                      *rareFields
 }
 
 // rareFields keeps the common event small.
@@ -113,7 +114,7 @@ type trail struct {
 	step                       string
 	startShown                 bool
 	began                      int64
-	answer                     string
+	answer, destination        string
 	answers                    int
 	failures, counted, omitted int
 	room                       [4]event
@@ -227,7 +228,8 @@ func (t *trail) finishStep(e *event, failed bool) bool {
 	if e.took, e.attempt, e.answer = e.at-t.began, uint32(t.failures+1), t.answer; t.answers > maxAnswers {
 		e.answer += fmt.Sprintf("; and %d more", t.answers-maxAnswers)
 	}
-	t.answer, t.answers, t.startShown = "", 0, false
+	e.destination = t.destination
+	t.answer, t.destination, t.answers, t.startShown = "", "", 0, false
 	if !failed {
 		t.failures = 0
 		return true
@@ -251,11 +253,14 @@ func (t *trail) end(e event, from *ports.Event) {
 }
 
 // Answer implements ports.Trail.
-func (t *trail) Answer(text string) {
-	text = t.history.safe(text, redact.MaxName)
+func (t *trail) Answer(a ports.Answer) {
+	text, destination := t.history.safe(a.Text, redact.MaxName), t.history.safe(a.Destination, redact.MaxName)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.destination = timeline.Listing(t.destination, destination)
 	switch {
+	case text == "":
+		return
 	case t.answers == 0:
 		t.answer = text
 	case t.answer == text || slices.Contains(strings.Split(t.answer, "; "), text):
@@ -270,7 +275,13 @@ func (t *trail) Answer(text string) {
 func (t *trail) Describe(d ports.Description) {
 	d.File, d.Source = strings.ToValidUTF8(redact.Shorten(d.File, redact.MaxName), "\uFFFD"), t.history.safe(d.Source, redact.MaxName)
 	weight := len(d.File) + len(d.Source)
+	for i := range d.Results {
+		r := &d.Results[i]
+		r.Destination, r.Text = t.history.safe(r.Destination, redact.MaxName), t.history.safe(r.Text, redact.MaxName)
+		weight += eventWeight/2 + len(r.Text)
+	}
 	for _, key := range d.Keys {
+		weight += 16 * len(key.Parts)
 		for _, value := range key.Values {
 			weight += 16 + len(value)
 		}
@@ -282,6 +293,8 @@ func (t *trail) Describe(d ports.Description) {
 	defer t.mu.Unlock()
 	switch first := &t.description; {
 	case weight == 0 || !t.reserve(weight):
+	case d.Results != nil:
+		first.Results = append(first.Results, d.Results...)
 	case first.Keys == nil:
 		first.File, first.Source, first.Keys, first.Uncertain = cmp.Or(first.File, d.File), cmp.Or(first.Source, d.Source), d.Keys, d.Uncertain
 	default:

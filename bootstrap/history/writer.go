@@ -129,6 +129,9 @@ func (w *writer) addTrail(s *ports.Subject, p *pending) {
 	for i := range p.more {
 		w.grow(describe(w.newRecord(s, at), &p.more[i]))
 	}
+	for results := range slices.Chunk(p.description.Results, recordEvents) {
+		w.grow(addResults(w.newRecord(s, at), results))
+	}
 	r := w.newRecord(s, at)
 	r.HasPayload = p.payload != nil
 	weight := describe(r, &p.description)
@@ -164,15 +167,33 @@ func describe(r *historyv1.Record, d *ports.Description) (size int) {
 		for _, value := range key.Values {
 			size += len(value)
 		}
+		if len(key.Parts) > 0 {
+			links := &historyv1.KeyParts{Key: key.Name}
+			for _, p := range key.Parts {
+				links.Parts, links.Values = append(links.Parts, uint64(p.Part)), append(links.Values, uint32(p.Value))
+			}
+			r.KeyParts, size = append(r.KeyParts, links), size+links.SizeVT()
+		}
 	}
 	return size + len(d.File) + len(d.Source)
+}
+
+// addResults adds the results of parts to a record, and returns its size.
+func addResults(r *historyv1.Record, results []ports.PartResult) (size int) {
+	for _, from := range results {
+		r.PartResults = append(r.PartResults, &historyv1.PartResult{
+			Part: uint64(from.Part), Outcome: string(from.Outcome), Step: from.Step, Destination: from.Destination, Answer: from.Text,
+			MessageId: idText(from.MessageID), MergedInto: uint64(from.MergedInto),
+		})
+	}
+	return r.SizeVT()
 }
 
 func (w *writer) newEvent(from *event, p *pending) *historyv1.Event {
 	e := w.events.next()
 	*e = historyv1.Event{
 		UnixNano: from.at, Kind: string(from.kind), Step: from.step, Attempt: from.attempt, TookNanos: from.took, Parts: from.parts,
-		Answer: from.answer, PossibleDuplicate: from.duplicate, Rebuilt: from.rebuilt,
+		Answer: from.answer, Destination: from.destination, PossibleDuplicate: from.duplicate, Rebuilt: from.rebuilt,
 	}
 	if rare := from.rare; rare != nil {
 		e.Error, e.RelatedId, e.Detail, e.Action, e.Operator = rare.err, idText(rare.related), rare.detail, rare.action, rare.operator
@@ -207,7 +228,7 @@ func (w *writer) writeBlock() {
 		w.history.queue.lose(max(1, len(w.eventPointers)))
 	}
 	for _, r := range w.block {
-		r.Chunk, r.Keys = nil, nil // they may be large
+		r.Chunk, r.Keys, r.KeyParts, r.PartResults = nil, nil, nil, nil // they may be large
 	}
 	w.block, w.eventPointers, w.fatePointers, w.weight = w.block[:0], w.eventPointers[:0], w.fatePointers[:0], 0
 	w.records.reset()

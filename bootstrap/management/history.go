@@ -38,7 +38,7 @@ func serveHistory(rs *routes, source Source) {
 	})
 	rs.open("GET /history/show", func(w http.ResponseWriter, r *http.Request) {
 		request := &historyv1.ShowHistoryRequest{MessageId: r.URL.Query().Get("id"), Payload: r.URL.Query().Get("payload") == "true"}
-		if request.MessageId == "" {
+		if request.Value = r.URL.Query().Get("value"); request.MessageId == "" {
 			http.Error(w, "want /history/show?id=ID", http.StatusBadRequest)
 			return
 		}
@@ -78,10 +78,12 @@ func queryHistory(w http.ResponseWriter, r *http.Request, l *login, needed role,
 func withhold(client role, messages ...*historyv1.Summary) {
 	for _, m := range messages {
 		if !client.includes(roleOperator) {
-			m.Error = summary(m.Error)
+			if m.Error = summary(m.Error); m.Item != nil {
+				m.Item.Error = summary(m.Item.Error)
+			}
 		}
 		if !client.includes(roleViewer) {
-			m.Keys, m.Source, m.Answer = nil, "", ""
+			m.Keys, m.Item, m.Source, m.Destination, m.Answer = nil, nil, "", "", ""
 		}
 	}
 }
@@ -92,7 +94,7 @@ func withholdEvents(client role, events []*historyv1.Event) {
 			e.Error, e.Detail = summary(e.Error), ""
 		}
 		if !client.includes(roleViewer) {
-			e.Answer, e.Operator = "", ""
+			e.Destination, e.Answer, e.Operator = "", "", ""
 		}
 	}
 }

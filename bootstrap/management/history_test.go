@@ -14,6 +14,7 @@ import (
 func confidentialSummary() *historyv1.Summary {
 	return &historyv1.Summary{
 		MessageId: "m", File: "po.xml", Source: "confidential", Answer: "confidential", Error: "confidential: connection refused",
+		Destination: "confidential", Item: &historyv1.Item{Value: "confidential", Error: "confidential"},
 		Keys: []*historyv1.Key{{Name: "order", Values: []string{"confidential"}}},
 	}
 }
@@ -28,7 +29,7 @@ func (source) SearchHistory(_ context.Context, r *historyv1.SearchHistoryRequest
 func (source) ShowHistory(context.Context, *historyv1.ShowHistoryRequest) (*historyv1.ShowHistoryResponse, error) {
 	return &historyv1.ShowHistoryResponse{
 		Message: confidentialSummary(), Related: []*historyv1.Summary{confidentialSummary()},
-		Events: []*historyv1.Event{{Error: "confidential", Answer: "confidential", Detail: "confidential", Operator: "confidential"}},
+		Events: []*historyv1.Event{{Error: "confidential", Answer: "confidential", Detail: "confidential", Operator: "confidential", Destination: "confidential"}},
 	}, nil
 }
 

@@ -27,9 +27,24 @@ type Trail interface {
 	// Describe records where the message came from, or business keys.
 	Describe(Description)
 	// Answer adds a receiver's answer to the step that has started.
-	Answer(text string)
+	Answer(Answer)
 	// Keep records the encoded message, which must not be changed afterwards.
 	Keep(payload []byte)
+}
+
+// Answer is what a receiver has answered for a part. All fields may be empty.
+type Answer struct {
+	Part PartName
+	// Destination names the receiver of a producer. Text is short, such as a status or a file name.
+	Destination, Text string
+}
+
+// PartResult is how a part has left its message: delivered, filtered, split off as the message MessageID, or merged into another part.
+type PartResult struct {
+	Answer
+	Outcome         Outcome
+	Step, MessageID string
+	MergedInto      PartName
 }
 
 // Event is one entry of a trail. Step, Parts and Err have the meanings that proto/understudy/history/v1/history.proto documents.
@@ -98,6 +113,8 @@ type Description struct {
 	Keys         []Key
 	// Uncertain marks keys of a message that was resumed after a service, which may have changed the fields that they name.
 	Uncertain bool
+	// Results connect the parts in Key.Parts with their outcomes. A Description that has them has nothing else.
+	Results []PartResult
 }
 
 // Key is a business key with its distinct values. Omitted is set if the message has more values than the limit.
@@ -105,6 +122,14 @@ type Key struct {
 	Name    string
 	Values  []string
 	Omitted bool
+	// Parts is complete, or empty: if the parts have no names, or are too many.
+	Parts []PartValue
+}
+
+// PartValue states that a part has the value with an index in Key.Values.
+type PartValue struct {
+	Part  PartName
+	Value int
 }
 
 // Tracker reads what the history needs from the messages of one workflow. It is safe for concurrent use, and returns no secrets.

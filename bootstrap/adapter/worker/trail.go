@@ -25,6 +25,8 @@ type trail struct {
 	running ports.Event
 	// given is the number of parts that the running service got.
 	given int
+	// parts is nil if the workflow has no business keys.
+	parts *partTrail
 	// These flags record facts that the message's outcome does not show.
 	split, reused, held bool
 }
@@ -42,7 +44,7 @@ func openTrail(t *task) *trail {
 	if part, is := flow.ParsePartID(t.id); is {
 		subject.Parent = part.Parent
 	}
-	r := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker}
+	r := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker, parts: newPartTrail(t)}
 	received := ports.Event{Kind: ports.EventReceived, Step: w.Policy.Consumer, Rebuilt: t.record != nil && t.original == ""}
 	switch {
 	case t.parent != nil:
@@ -88,9 +90,11 @@ func (r *trail) findKeys(batches []ports.Batch) {
 }
 
 // answer records what the receiver of the worker's current step has answered.
-func (w *worker) answer(text string) {
+func (w *worker) answer(a ports.Answer) {
 	if r := w.answered.Load(); r != nil {
-		r.Answer(r.hide(text))
+		a.Destination, a.Text = r.hide(a.Destination), r.hide(a.Text)
+		r.Answer(a)
+		r.parts.answer(a)
 	}
 }
 
@@ -106,6 +110,7 @@ func (r *trail) recordRequest(t *task) {
 	if r == nil {
 		return
 	}
+	r.beforeParts(t)
 	w := t.loop.Workflow
 	switch request := t.request.(type) {
 	case flow.Serve:
@@ -153,6 +158,7 @@ func (r *trail) recordResult(t *task, e *flow.Event) {
 		r.findKeys(t.content.batches)
 	case flow.Serve, flow.ServePart, flow.Produce:
 		r.recordStep(t, e)
+		r.afterParts(t, e)
 	}
 }
 
@@ -231,6 +237,7 @@ func (r *trail) recordEnd(t *task, o flow.Outcome) {
 	r.Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Err: o.Err, Fates: r.fates[:]})
 	if t.parent != nil && t.parent.trail != nil && (o.Kind == flow.Stored || o.Kind == flow.OnError || o.Kind == flow.Held) {
 		t.parent.trail.split = true
+		t.parent.trail.recordSplit(t, outcome)
 		t.parent.trail.Add(ports.Event{Kind: ports.EventSplit, Related: t.id, Detail: string(outcome)})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -28,13 +29,19 @@ var errDamaged = errors.New("the data is damaged")
 
 func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
 
+var packBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // pack puts records into a block, whose stream, sequence and time of writing stay as they are.
 func pack(block *historyv1.Block, records []*historyv1.Record) error {
-	plain, err := (&historyv1.Records{Records: records}).MarshalVT()
-	if err != nil {
+	all, buffer := &historyv1.Records{Records: records}, packBuffers.Get().(*[]byte)
+	defer packBuffers.Put(buffer)
+	size := all.SizeVT()
+	*buffer = slices.Grow(*buffer, size+s2.MaxEncodedLen(size))
+	plain, compressed := (*buffer)[:size], (*buffer)[size:cap(*buffer)]
+	if _, err := all.MarshalToSizedBufferVT(plain); err != nil {
 		return err
 	}
-	block.Records, block.Terms = s2.Encode(nil, plain), termsOf(records)
+	block.Records, block.Terms = slices.Clone(s2.Encode(compressed, plain)), termsOf(records)
 	block.OldestUnixNano, block.NewestUnixNano = math.MaxInt64, 0
 	for _, r := range records {
 		block.OldestUnixNano, block.NewestUnixNano = min(block.OldestUnixNano, r.ReceivedUnixNano), max(block.NewestUnixNano, r.ReceivedUnixNano)

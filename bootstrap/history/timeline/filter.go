@@ -27,7 +27,7 @@ func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*
 	if q.Outcome == string(ports.OutcomeRepeat) || q.Outcome == string(ports.OutcomeRefused) {
 		return slices.ContainsFunc(events, func(e *historyv1.Event) bool { return e.Outcome == q.Outcome })
 	}
-	return q.Outcome == "" || q.Outcome == s.Outcome
+	return q.Outcome == "" || q.Outcome == s.Outcome || q.Outcome == s.Item.GetOutcome()
 }
 
 // HasKey reports whether the key with a name has a value. An empty name stands for any key.

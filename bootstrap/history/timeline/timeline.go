@@ -190,7 +190,7 @@ func summarize(s *historyv1.Summary, events []*historyv1.Event) {
 		}
 		s.Error = cmp.Or(e.Error, s.Error)
 		if is(e, ports.EventProduce) {
-			s.Answer = cmp.Or(e.Answer, s.Answer)
+			s.Answer, s.Destination = cmp.Or(e.Answer, s.Answer), cmp.Or(e.Destination, s.Destination)
 		}
 	}
 	if outcome == ports.OutcomeInFlight && events[len(events)-1].Outcome == string(ports.OutcomeRepeat) {

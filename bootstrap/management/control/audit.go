@@ -94,7 +94,7 @@ func (s *historyHandler) messageChange(ctx context.Context, who, command, id, re
 	}
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
-	shown, _, _ := s.history.Show(ctx, id, false) // the workflow may keep no history
+	shown, _, _ := s.history.Show(ctx, &historyv1.ShowHistoryRequest{MessageId: id}) // the workflow may keep no history
 	summary, subject := shown.GetMessage(), entry.Messages[0]
 	subject.ParentId = cmp.Or(summary.GetParentId(), summary.GetOriginalId())
 	for _, key := range summary.GetKeys() {

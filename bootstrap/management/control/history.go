@@ -46,7 +46,7 @@ func (s *historyHandler) ShowHistory(ctx context.Context, request *historyv1.Sho
 	if s.history == nil {
 		return nil, errNoHistory
 	}
-	out, payload, err := s.history.Show(ctx, request.MessageId, request.Payload)
+	out, payload, err := s.history.Show(ctx, request)
 	if err != nil || !request.Payload {
 		return out, historyError(err)
 	}
@@ -92,7 +92,7 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 	if s.history == nil {
 		return nil, errNoHistory
 	}
-	original, payload, err := s.history.Show(ctx, request.MessageId, true)
+	original, payload, err := s.history.Show(ctx, &historyv1.ShowHistoryRequest{MessageId: request.MessageId, Payload: true})
 	if err != nil {
 		return nil, historyError(err)
 	}

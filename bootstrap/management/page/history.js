@@ -14,8 +14,12 @@ const filtersOf = ({ q, parent, workflow, outcome, since }) => ({ q, parent, wor
 export function summariesTable(messages) {
   const hasKeys = messages.some((m) => m.keys.length > 0);
   const columns = [['Message', 'short'], ['Outcome', 'short'], hasKeys && ['Keys', 'keys'], ['Workflow', 'short'], ['Received', 'short'], ['Nodes', 'short'], ['Answer or error', 'text']];
-  return table(columns.filter((column) => column), messages.map((m) => row(`${m.workflow} ${m.messageId}`, messageCell(m.messageId, m.file), outcomeBadge(m.outcome),
-    ...(hasKeys ? [keyChips(m.keys)] : []), name(m.workflow), momentOf(m.receivedUnixNano), names(m.nodes), short(withoutPath(m.error, m.workflow) || m.answer, 200))));
+  return table(columns.filter((column) => column), messages.map((m) => {
+    const { outcome, error, answer } = m.item || m;
+    const keys = m.item ? [{ name: m.item.key, values: [m.item.value] }] : m.keys;
+    return row(`${m.workflow} ${m.messageId}`, messageCell(m.messageId, m.file, m.item?.value), outcomeBadge(outcome),
+      ...(hasKeys ? [keyChips(keys)] : []), name(m.workflow), momentOf(m.receivedUnixNano), names(m.nodes), short(withoutPath(error, m.workflow) || answer, 200));
+  }));
 }
 
 function draw(context, found) {

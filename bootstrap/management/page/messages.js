@@ -11,10 +11,10 @@ export const outcomeBadge = (outcome) => badge(outcomeTones[outcome] || 'plain',
 // fileName may be wrapped after an underscore, as it is after a hyphen.
 const fileName = (file) => element('bdi', { class: 'file' }, file.split(/(?<=_)/).map((part, i) => [i > 0 && element('wbr'), part]));
 
-// messageCell links to the timeline of a message. It shows the name of its file above its id.
-export function messageCell(id, file) {
+// messageCell links to the timeline of a message. It shows the name of its file above its id. value is that of a business key, if one was searched for.
+export function messageCell(id, file, value) {
   const shownID = element('code', null, clipped(messageID(id)));
-  return [link('message', { id }, file ? fileName(file) : shownID), file && element('div', { class: 'quiet id' }, shownID)];
+  return [link('message', { id, value }, file ? fileName(file) : shownID), file && element('div', { class: 'quiet id' }, shownID)];
 }
 
 // keyChips shows business keys, each value with a link to the messages that have it.

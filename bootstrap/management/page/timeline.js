@@ -71,13 +71,22 @@ function timeline(events) {
   }));
 }
 
+const receiverFacts = ({ destination, answer }) => [destination && ['Destination', destination], answer && ['Answer', answer]];
+
+// itemSection shows what became of one value of a business key, such as one order of a file.
+const itemSection = (item, workflow) => section('item', heading([name(`${item.key} ${item.value}`), ' ', outcomeBadge(item.outcome)]),
+  facts([item.step && ['Step', name(item.step)], ...receiverFacts(item), item.error && ['Error', withoutPath(item.error, workflow)],
+    item.messageIds.length > 0 && ['Split off as', item.messageIds.map((id) => [messageLink(id), ' '])]]),
+  paragraph('quiet', 'The rest of this page is about the whole message that it came in.'));
+
 function draw({ operator }, { message: m, events, related, warnings: notes }) {
   const id = m.messageId;
   const tools = operator && [(m.outcome === 'failed' || m.outcome === 'held') ? failedActions(id, m.outcome === 'held')
     : m.hasPayload && [action('View', 'look', { id, path: 'history' }), action('Send a copy …', 'resend', { id })]];
   return [
+    m.item && itemSection(m.item, m.workflow),
     section('message', heading([name(m.file || 'Message'), ' ', outcomeBadge(m.outcome)], tools), warnings(notes),
-      facts([['Id', element('code', null, messageID(id))], ['Workflow', link('history', { workflow: m.workflow }, m.workflow)],
+      facts([['Id', element('code', null, messageID(id))], ['Workflow', link('history', { workflow: m.workflow }, m.workflow)], ...receiverFacts(m),
         m.keys.length > 0 && ['Business keys', keyChips(m.keys, maxShownValues)], m.source && ['Source', m.source], ['Received', momentOf(m.receivedUnixNano)], ['Nodes', names(m.nodes)],
         m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(m.parentId)], m.originalId && ['Copy of', messageLink(m.originalId)]]),
       loginHint('see business keys, answers and errors')),
@@ -86,4 +95,4 @@ function draw({ operator }, { message: m, events, related, warnings: notes }) {
   ];
 }
 
-export const timelineView = { load: ({ parameters }) => get('history/show', { id: parameters.id }), draw };
+export const timelineView = { load: ({ parameters }) => get('history/show', { id: parameters.id, value: parameters.value }), draw };

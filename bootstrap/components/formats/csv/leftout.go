@@ -34,7 +34,7 @@ func (r leftOutRow) String() string {
 // record adds the rows with content to the history of the message.
 func (l *leftOut) record(ctx context.Context) {
 	for _, text := range l.describe(0) {
-		ports.CallOf(ctx).Answer(text)
+		ports.CallOf(ctx).Answer(ports.Answer{Text: text})
 	}
 }
 

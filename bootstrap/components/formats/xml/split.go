@@ -95,7 +95,7 @@ func (s splitter) noMatch(ctx context.Context, doc *dom.Document) error {
 	default:
 		return fmt.Errorf("%s. Correct path and namespaces, or set if-none: %s to drop such messages", text, choiceFilter)
 	}
-	ports.CallOf(ctx).Answer(text)
+	ports.CallOf(ctx).Answer(ports.Answer{Text: text})
 	return nil
 }
 

@@ -25,6 +25,8 @@ type Instance struct {
 	env         component.Env
 	expressions []evaluator
 	traits      component.Traits
+	// destination is empty unless the component is a producer.
+	destination string
 	// templates is nil unless the component renders them itself.
 	templates *templates
 }
@@ -39,6 +41,9 @@ func Build(definition component.Definition, config *component.Config, env compon
 	built, err := definition.BuildParsed(config, env)
 	if err != nil {
 		return nil, err
+	}
+	if in.Spec.Kind == component.KindProducer {
+		in.destination = destinationOf(in.Spec.Name, config)
 	}
 	in.Component, in.traits = built, TraitsOf(definition, config)
 	return in, nil

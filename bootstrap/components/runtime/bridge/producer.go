@@ -61,20 +61,12 @@ func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, ad
 	}
 	p.in.evaluate(messages, parts)
 	err = receiver.Produce(in.newHost(ctx, messages).attach(ctx), parts)
-	reportAnswers(ctx, parts)
+	in.reportAnswers(ctx, messages, parts)
 	return p.produceFailure(err, len(parts))
 }
 
 // Streams reports whether the producer accepts a component.Stream.
 func (p *producer) Streams() bool { return p.in.traits.Streams }
-
-func reportAnswers(ctx context.Context, parts []*component.Message) {
-	for _, part := range parts {
-		if part != nil && part.Answer != "" {
-			ports.CallOf(ctx).Answer(part.Answer)
-		}
-	}
-}
 
 // Idempotent implements ports.Producer.
 func (p *producer) Idempotent() bool { return p.capabilities().RemovesDuplicates }

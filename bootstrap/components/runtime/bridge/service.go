@@ -102,7 +102,7 @@ func (s *Service) Run(
 	}
 	h := s.in.newHost(ctx, given)
 	results, err := s.step.Process(h.attach(ctx), parts)
-	reportAnswers(ctx, parts)
+	s.in.reportAnswers(ctx, given, parts)
 	if err != nil {
 		return nil, s.failure(err)
 	}

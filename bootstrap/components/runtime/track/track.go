@@ -22,6 +22,8 @@ const (
 	// maxValues is how many values one key of a message can have, and maxBytes the size of those that are found at one step.
 	maxValues = 10_000
 	maxBytes  = 256 << 10
+	// maxLinks bounds the ports.Key.Parts that are found at one step.
+	maxLinks = 20_000
 	// maxMisses is after how many parts without any value a key counts as absent at this step.
 	maxMisses = 100
 )
@@ -75,7 +77,8 @@ func (t *Tracker) Origin(batch ports.Batch) (file, source string) {
 // collector gathers the distinct values of one key.
 type collector struct {
 	ports.Key
-	seen map[string]bool
+	// indexes has the place of each value but the first in Values.
+	indexes map[string]int
 }
 
 // Keys implements ports.Tracker. An expression that fails gives no value, because a later service may make the message readable.
@@ -99,15 +102,19 @@ func (t *Tracker) Keys(batches []ports.Batch, found uint64) ([]ports.Key, uint64
 				if part == nil {
 					part = copyWithoutCredentials(own, p)
 				}
-				t.collect(c, evaluate(key.query, part), &room)
+				t.collect(c, own.Name(p), evaluate(key.query, part), &room)
 			}
 			parts++
 		}
 	}
 	var keys []ports.Key
+	links := maxLinks
 	for i, c := range collectors {
 		if len(c.Values) > 0 || c.Omitted {
 			c.Name = t.keys[i].name
+			if links -= len(c.Parts); links < 0 || c.Omitted {
+				c.Parts = nil
+			}
 			keys, found = append(keys, c.Key), found|1<<i
 		}
 	}
@@ -132,12 +139,12 @@ func evaluate(query *bloblang.Executor, part *service.Message) any {
 }
 
 // collect adds a value, or the items of a list.
-func (t *Tracker) collect(c *collector, value any, room *int) {
+func (t *Tracker) collect(c *collector, part ports.PartName, value any, room *int) {
 	var text string
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
-			t.collect(c, item, room)
+			t.collect(c, part, item, room)
 		}
 	case string:
 		text = value
@@ -150,17 +157,30 @@ func (t *Tracker) collect(c *collector, value any, room *int) {
 	case bool, int, int64, uint64, fmt.Stringer: // the last is a number as it stands in JSON
 		text = fmt.Sprint(value)
 	}
-	switch text = t.hide(text); {
-	case text == "" || c.seen[text] || len(c.Values) > 0 && c.Values[0] == text:
-	case len(text) > min(maxValue, *room) || len(c.Values) == maxValues || !utf8.ValidString(text):
-		c.Omitted = true
-	default:
-		text = strings.Clone(text) // it may be a piece of a large content
-		if c.Values, *room = append(c.Values, text), *room-len(text); len(c.Values) == 2 {
-			c.seen = map[string]bool{}
-		}
-		if c.seen != nil {
-			c.seen[text] = true
-		}
+	if text = t.hide(text); text == "" {
+		return
 	}
+	if index, kept := c.add(text, room); !kept {
+		c.Omitted = true
+	} else if part != 0 && len(c.Parts) <= maxLinks {
+		c.Parts = append(c.Parts, ports.PartValue{Part: part, Value: index})
+	}
+}
+
+// add returns the index of a value, which it adds if it is new and within the limits.
+func (c *collector) add(text string, room *int) (index int, kept bool) {
+	if index, known := c.indexes[text]; known || len(c.Values) > 0 && c.Values[0] == text {
+		return index, true
+	}
+	if len(text) > min(maxValue, *room) || len(c.Values) == maxValues || !utf8.ValidString(text) {
+		return 0, false
+	}
+	index, text = len(c.Values), strings.Clone(text) // it may be a piece of a large content
+	if c.Values, *room = append(c.Values, text), *room-len(text); index == 1 {
+		c.indexes = map[string]int{}
+	}
+	if index > 0 {
+		c.indexes[text] = index
+	}
+	return index, true
 }

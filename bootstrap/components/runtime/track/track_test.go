@@ -45,15 +45,15 @@ func TestKeys(t *testing.T) {
 		contents   []string
 		want       string
 	}{
-		{"this.id", []string{`{ "id": 12345678901234567890123 }`}, "[{k [12345678901234567890123] false}]"},
-		{"this.id", []string{`{"id":"0047"}`, `{"id":1.50}`, `{"id":"0047"}`, `{"id":1.50}`, `{}`}, "[{k [0047 1.50] false}]"},
-		{"this.id", []string{`{"id":["a","b",null]}`}, "[{k [a b] false}]"},
-		{"this.id * 1000000", []string{`{"id":47.5}`}, "[{k [47500000] false}]"},
+		{"this.id", []string{`{ "id": 12345678901234567890123 }`}, "[{k [12345678901234567890123] false []}]"},
+		{"this.id", []string{`{"id":"0047"}`, `{"id":1.50}`, `{"id":"0047"}`, `{"id":1.50}`, `{}`}, "[{k [0047 1.50] false []}]"},
+		{"this.id", []string{`{"id":["a","b",null]}`}, "[{k [a b] false []}]"},
+		{"this.id * 1000000", []string{`{"id":47.5}`}, "[{k [47500000] false []}]"},
 		{"this.id", []string{`<order/>`, `{"id":null}`, `{"id":{}}`}, "[]"},
-		{"this.id", []string{`{"id":"` + strings.Repeat("x", 257) + `"}`}, "[{k [] true}]"},
-		{"this.id", []string{`{"id":"hunter2"}`}, "[{k [***] false}]"},
+		{"this.id", []string{`{"id":"` + strings.Repeat("x", 257) + `"}`}, "[{k [] true []}]"},
+		{"this.id", []string{`{"id":"hunter2"}`}, "[{k [***] false []}]"},
 		{`meta("Authorization")`, []string{"x"}, "[]"},
-		{`meta("Tenant")`, []string{"x"}, "[{k [acme] false}]"},
+		{`meta("Tenant")`, []string{"x"}, "[{k [acme] false []}]"},
 	} {
 		tr, faults := tracker(t, "http", "k: '"+c.expression+"'")
 		if faults != nil {

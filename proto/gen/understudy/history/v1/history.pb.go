@@ -519,7 +519,7 @@ type Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// The outcome of these parts; partial if only some of them were delivered.
+	// The outcome of these parts; partial if they have different ones.
 	Outcome string `protobuf:"bytes,3,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// The step that has delivered, filtered or failed them.
 	Step        string `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
