@@ -88,6 +88,9 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 // forgetDropped removes a message that the mirror has recorded as done from the account, its source and the store.
 func (r *run) forgetDropped(ctx context.Context, id string, w inflight.Waiting) (err error) {
 	r.countLeft(w, flow.PartDropped)
+	for _, part := range w.Diverted() {
+		_, _ = r.writer().Done(ctx, part) // if this is halted, the next master gives the part to the on-error again
+	}
 	r.ForgetSplits(id)
 	if release := r.ForgetNotes(id); release != nil {
 		release()

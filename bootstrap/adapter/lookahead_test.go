@@ -34,7 +34,12 @@ func (m foresighted) Receive(ctx context.Context, e ports.Entry) (bool, error) {
 	return m.mirror.Receive(ctx, e)
 }
 
-func (m foresighted) Introduce(_ context.Context, e ports.Entry) func(context.Context) (bool, error) {
+func (m foresighted) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	results := applyEach(ctx, m, m.introduce, ops)
+	return func(context.Context) []ports.CommitResult { return results }
+}
+
+func (m foresighted) introduce(_ context.Context, e ports.Entry) (bool, error) {
 	text := "mirror introduced " + e.MessageID
 	if e.State == cluster.EntryProducing {
 		text += " producing"
@@ -50,7 +55,7 @@ func (m foresighted) Introduce(_ context.Context, e ports.Entry) func(context.Co
 	case !done:
 		m.entries[e.MessageID] = e
 	}
-	return func(context.Context) (bool, error) { return done && planned == nil, planned }
+	return done && planned == nil, planned
 }
 
 func (w *world) startForesighted(t *testing.T, ending time.Duration, settings ...string) *adapter.Adapter {
@@ -159,7 +164,7 @@ func TestGateShutsBeforeTheNextMessage(t *testing.T) {
 				}
 			}
 			for _, c := range calls[min(shut+2, len(calls)):] {
-				if strings.HasPrefix(c, "mirror") || strings.HasPrefix(c, "produce") || strings.HasSuffix(c, " ok") {
+				if strings.HasPrefix(c, "mirror") && c != "mirror done a" || strings.HasPrefix(c, "produce") || strings.HasSuffix(c, " ok") {
 					t.Errorf("shut before call %d, and then came %q:\n\t%s", at, c, strings.Join(calls, "\n\t"))
 				}
 			}

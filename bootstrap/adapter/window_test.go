@@ -26,8 +26,29 @@ type pipelined struct{ mirror }
 
 func (pipelined) Pipelines() bool { return true }
 
-func (m pipelined) Introduce(ctx context.Context, e ports.Entry) func(context.Context) (bool, error) {
-	return m.SendReceived(ctx, e)
+// applyEach makes the changes of a commit one by one. receive gets a reception together with a produce that follows it.
+func applyEach(ctx context.Context, m ports.Mirror, receive func(context.Context, ports.Entry) (bool, error), ops []cluster.Op) []ports.CommitResult {
+	results := make([]ports.CommitResult, len(ops))
+	for i := 0; i < len(ops); i++ {
+		switch op, r := ops[i], &results[i]; op.Kind {
+		case cluster.OpReceived:
+			e := cluster.Entry{MessageID: op.MessageID, WorkflowID: op.WorkflowID, State: cluster.EntryReceived, Payload: op.Payload}
+			if i+1 < len(ops) && ops[i+1].Kind == cluster.OpProducing {
+				e.State, e.PossibleDuplicate = cluster.EntryProducing, true
+				i++
+			}
+			r.Done, r.Err = receive(ctx, ports.Entry{Entry: e})
+		case cluster.OpStepped:
+			r.Err = m.Step(ctx, op.MessageID, op.Step, op.Payload, true)
+		case cluster.OpDone:
+			r.Err = m.Done(ctx, op.MessageID)
+		case cluster.OpReleased:
+			r.Err = m.Release(ctx, op.MessageID)
+		default:
+			r.Err = ports.ErrRefused
+		}
+	}
+	return results
 }
 
 func afterRoundTrip(done bool, err error) func(context.Context) (bool, error) {
@@ -44,16 +65,13 @@ func afterRoundTrip(done bool, err error) func(context.Context) (bool, error) {
 	}
 }
 
-func (m pipelined) SendReceived(ctx context.Context, e ports.Entry) func(context.Context) (bool, error) {
-	e.PossibleDuplicate = e.State == cluster.EntryProducing
-	return afterRoundTrip(m.Receive(ctx, e))
-}
-
-func (m pipelined) SendDone(ctx context.Context, id string) func(context.Context) error {
-	answer := afterRoundTrip(false, m.Done(ctx, id))
-	return func(ctx context.Context) error {
-		_, err := answer(ctx)
-		return err
+func (m pipelined) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	results, answer := applyEach(ctx, m.mirror, m.Receive, ops), afterRoundTrip(false, nil)
+	return func(ctx context.Context) []ports.CommitResult {
+		if _, err := answer(ctx); err != nil {
+			return slices.Repeat([]ports.CommitResult{{Err: err}}, len(ops))
+		}
+		return results
 	}
 }
 
@@ -291,7 +309,7 @@ func TestSuccessInAWindowResetsThePause(t *testing.T) {
 	})
 }
 
-// Replays fill the queue of a window without having places in it. A stop must end the workflow all the same.
+// There are more replays than places in the window. A stop must end the workflow all the same.
 func TestStopWithReplaysInAWindow(t *testing.T) {
 	for range 20 { // a cancelled worker takes a free slot or not, by chance
 		scenario(t, func(t *testing.T, w *world) {
@@ -304,7 +322,7 @@ func TestStopWithReplaysInAWindow(t *testing.T) {
 			a := w.startWindowed(t, &gathering{factory: w.factory}, nil, inFlight, "services: [{id: s, do: x}]")
 			synctest.Wait()
 			stop(t, a)
-			if w.sequence("settle") != "f" || len(w.mirrored()) != 6 {
+			if w.sequence("settle") != "" || len(w.mirrored()) != 5 {
 				t.Errorf("%q", w.calls())
 			}
 		})

@@ -11,12 +11,12 @@ import (
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
+// commitFunc is CacheSync.Commit.
+type commitFunc = func(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error))
+
 // serveCommits is the plugin's side of the stream of commits: changes go to commit in the order of the
 // stream, and answers go back in the order in which they are settled.
-func serveCommits(
-	stream cachesyncv1.CacheSyncService_CommitServer,
-	commit func(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error)),
-) error {
+func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, commit commitFunc) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	out := &answers{wake: make(chan struct{}, 1)}
 	var sending sync.WaitGroup
@@ -31,12 +31,16 @@ func serveCommits(
 		if err != nil {
 			return err
 		}
+		if len(r.GetGroup()) > 0 {
+			serveGroup(ctx, r, commit, out)
+			continue
+		}
 		sequence, quiet := r.GetSequence(), r.GetQuiet()
 		commit(ctx, clusterproto.ToTerm(r.GetTerm()), fromCommitRequest(r), quiet, func(result CommitResult, err error) {
 			if quiet && result == Committed && err == nil {
 				return
 			}
-			answer := &cachesyncv1.CommitResponse{Sequence: sequence, Result: cachesyncv1.CommitResult(result)}
+			answer := &cachesyncv1.CommitResponse{Sequence: sequence, Result: cachesyncv1.CommitResult(result), TakesGroups: true}
 			if err != nil {
 				answer.Error = strings.ToValidUTF8(err.Error(), "\uFFFD")
 			}

@@ -39,6 +39,9 @@ type commits struct {
 	current  *commitStream
 	sequence uint64
 
+	// takesGroups is set once the plugin has reported that it does.
+	takesGroups atomic.Bool
+
 	running sync.WaitGroup // receivers, and sends that nobody waits for
 }
 
@@ -63,7 +66,7 @@ type commitStream struct {
 
 // unanswered is a change that has no result yet. The goroutine that takes it out of the map calls settle, so that settle is called once.
 type unanswered struct {
-	settle func(CommitResult, error)
+	settle func(*cachesyncv1.CommitResponse, error)
 	cost   int64
 }
 
@@ -90,7 +93,17 @@ func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, sett
 	op.Reason = strings.ToValidUTF8(op.Reason, "\uFFFD")
 	request := toCommitRequest(op)
 	request.Term, request.Quiet = term.Proto(), settle == nil
-	if err := c.send(ctx, request, settle); err != nil && settle != nil {
+	var answer func(*cachesyncv1.CommitResponse, error)
+	if settle != nil {
+		answer = func(r *cachesyncv1.CommitResponse, err error) {
+			if err != nil {
+				settle(0, err)
+				return
+			}
+			settle(c.outcome(r.GetResult(), r.GetError()))
+		}
+	}
+	if err := c.send(ctx, request, answer); err != nil && settle != nil {
 		settle(0, err)
 	}
 }
@@ -112,7 +125,7 @@ func checkOp(op Op) error {
 
 // send puts a change onto the stream, or fails when ctx ends before its turn comes. An error means that it did not get there, and that
 // settle will not be called from here.
-func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, settle func(CommitResult, error)) error {
+func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, settle func(*cachesyncv1.CommitResponse, error)) error {
 	select {
 	case c.turn <- struct{}{}: // A free lock is taken even if ctx has ended.
 	default:
@@ -133,6 +146,9 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 		return err
 	}
 	change := unanswered{settle: settle, cost: int64(len(request.GetOp().GetPayload()) + entryOverhead)}
+	for _, op := range request.GetGroup() {
+		change.cost += int64(len(op.GetPayload()) + entryOverhead)
+	}
 	if settle != nil && !stream.await(ctx, change.cost) {
 		if ctx.Err() != nil {
 			return c.late(ctx)
@@ -214,10 +230,13 @@ func (c *commits) receive(s *commitStream) {
 			s.fail(c.ended(err))
 			return
 		}
+		if r.GetTakesGroups() {
+			c.takesGroups.Store(true)
+		}
 		if change, ok := s.answered(r.GetSequence()); ok {
 			s.bytes.Add(-change.size())
 			s.window.Release(change.cost)
-			change.settle(c.outcome(r))
+			change.settle(r, nil)
 		}
 	}
 }
@@ -232,13 +251,13 @@ func (c *commits) ended(err error) error {
 	return fromStatus(c.life, c.plugin, "commit", err)
 }
 
-func (c *commits) outcome(r *cachesyncv1.CommitResponse) (CommitResult, error) {
-	result := clusterproto.Enum[CommitResult](r.GetResult())
-	if text := r.GetError(); text != "" {
+func (c *commits) outcome(code cachesyncv1.CommitResult, text string) (CommitResult, error) {
+	result := clusterproto.Enum[CommitResult](code)
+	if text != "" {
 		return result, fmt.Errorf("plugin %s: commit: %s", c.plugin, text)
 	}
 	if result < Committed || result > NoRoom {
-		return 0, fmt.Errorf("plugin %s: commit: unknown result %d", c.plugin, r.GetResult())
+		return 0, fmt.Errorf("plugin %s: commit: unknown result %d", c.plugin, code)
 	}
 	return result, nil
 }
@@ -290,6 +309,6 @@ func (s *commitStream) fail(err error) {
 	s.open = nil
 	s.mu.Unlock()
 	for _, sequence := range slices.Sorted(maps.Keys(open)) {
-		open[sequence].settle(0, err)
+		open[sequence].settle(nil, err)
 	}
 }

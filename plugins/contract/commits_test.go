@@ -281,3 +281,34 @@ func TestCommitEndsWithItsContext(t *testing.T) {
 		t.Error("all were sent")
 	}
 }
+
+// The first group travels change by change, as to a plugin that takes no groups.
+func TestEachChangeOfAGroupHasItsOutcome(t *testing.T) {
+	var arrived []string
+	m := mirror(t, &scriptedMirror{onCommit: func(_ contract.Term, op contract.Op, _ bool, settle func(contract.CommitResult, error)) {
+		if arrived = append(arrived, op.MessageID); op.More == (op.MessageID == "last") {
+			t.Errorf("%s has More %t", op.MessageID, op.More)
+		}
+		if op.MessageID == "unknown" {
+			go settle(contract.Invalid, errors.New("no such message"))
+			return
+		}
+		settle(contract.Committed, nil)
+	}})
+	ops := []contract.Op{op("a"), op("unknown"), op("\xff"), op("b"), op("large"), op("c"), op("last")}
+	ops[4].Payload = make([]byte, 2<<20)
+	for range 2 {
+		var settled sync.WaitGroup
+		settled.Add(len(ops))
+		contract.CommitGroup(t.Context(), m, term, ops, func(i int, result contract.CommitResult, err error) {
+			if refused := i == 1 || i == 2; refused != (result == contract.Invalid) || refused != (err != nil) {
+				t.Errorf("change %d: %v, %v", i, result, err)
+			}
+			settled.Done()
+		})
+		settled.Wait()
+	}
+	if want := slices.Repeat([]string{"a", "unknown", "b", "large", "c", "last"}, 2); !slices.Equal(arrived, want) {
+		t.Errorf("the plugin got %q", arrived)
+	}
+}

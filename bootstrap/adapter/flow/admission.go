@@ -166,10 +166,10 @@ func (a admission) received(e Event) {
 		a.rejectUnmirrorable(e.Err)
 	case e.Result == OK && e.Producing:
 		a.become(stageProducing)
-		a.acknowledgeEarly()
+		a.acknowledgeEarly(e.Ahead)
 	case e.Result == OK:
 		a.become(stageReceived)
-		a.acknowledgeEarly()
+		a.acknowledgeEarly(e.Ahead)
 	case a.origin.owned:
 		a.receiveAtStop(e.Err)
 	case e.Attempted:
@@ -180,15 +180,23 @@ func (a admission) received(e Event) {
 }
 
 // acknowledgeEarly begins the work, and acknowledges the source before that if the policy says so.
-func (a admission) acknowledgeEarly() {
+func (a admission) acknowledgeEarly(ahead bool) {
 	if !a.acknowledgesEarly() {
-		a.work()
+		a.workInTurn(ahead)
 		return
 	}
 	a.await(Acknowledge{}, func(Event) {
 		a.origin.open, a.origin.owned = false, true
-		a.work()
+		a.workInTurn(ahead)
 	})
+}
+
+func (a admission) workInTurn(ahead bool) {
+	if !ahead {
+		a.work()
+		return
+	}
+	a.await(Turn{}, func(Event) { a.work() })
 }
 
 // receiveAtStop commits a message that only this node has although its workflow stops, and leaves it.

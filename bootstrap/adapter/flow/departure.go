@@ -81,7 +81,8 @@ func (d departure) released() {
 func (d departure) halted() {
 	why := d.outcome.Err
 	halt, isHalt := errors.AsType[*HaltError](why)
-	stopsAlone, refused := errors.Is(why, ports.ErrWorkflowStopping), errors.Is(why, ports.ErrRefused) || isHalt && halt.fenced
+	stopsAlone := errors.Is(why, ports.ErrWorkflowStopping) || errors.Is(why, ports.ErrRevoked)
+	refused := errors.Is(why, ports.ErrRefused) || isHalt && halt.fenced
 	if d.origin.owned && (d.entry.stage == stageNew || d.facts.Unmirrored && !stopsAlone && !refused) {
 		d.note(NoteLost, why)
 	}
@@ -112,10 +113,12 @@ func (d departure) halted() {
 	d.awaitAny(Pause{Kind: BeforeReturn}, func(Event) { d.giveBack(d.outcome) })
 }
 
-// forNextStart ends an unfinished message whose workflow stops while this node continues to lead. The mirror keeps it if no source
-// has it, or if it may have had an effect: it must not start over in a workflow that has changed.
+// forNextStart ends an unfinished message whose workflow stops, or whose source takes it back, while this node continues to lead. The mirror
+// keeps it if no source has it, or if it may have had an effect: it must not start over in a workflow that has changed.
 func (d departure) forNextStart() {
-	d.note(NoteStopped, nil)
+	if !errors.Is(d.outcome.Err, ports.ErrRevoked) {
+		d.note(NoteStopped, nil)
+	}
 	switch exposed := (d.exposure > NotSent || d.at.affected && !d.facts.Dropping) && !d.policy.Source.Shared; {
 	case !d.entry.stage.isMirrored():
 		d.count(PartReturned, d.parts)

@@ -24,7 +24,9 @@ type Event struct {
 	Attempted bool
 	// Producing says that the mirror has recorded the produce together with the reception.
 	Producing bool
-	Receipt   Receipt
+	// Ahead says that the reception was committed while earlier messages are unfinished.
+	Ahead   bool
+	Receipt Receipt
 }
 
 // Result is the kind of an Event.
@@ -48,6 +50,8 @@ const (
 	Fenced
 	// NobodyWaits: the producer has a reply for a sender that is no longer connected.
 	NobodyWaits
+	// InDoubt: the produce of a group has failed, possibly because of another message. The receiver may have this one.
+	InDoubt
 )
 
 func (e *Event) interrupted() bool { return e.Result == Halted || e.Result == DropOrdered }

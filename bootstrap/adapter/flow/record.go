@@ -26,6 +26,9 @@ type Record struct {
 	diverted   []string
 }
 
+// Diverted returns the ids of its parts that an on-error has taken. Their entries end with that of the message.
+func (r *Record) Diverted() []string { return r.diverted }
+
 // Status is what a message without a worker waits for.
 type Status uint8
 

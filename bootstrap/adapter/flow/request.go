@@ -27,10 +27,15 @@ func (commit) allows(r Result) bool { return r == OK || r == Halted }
 func (insert) allows(r Result) bool {
 	return r == OK || r == Failed || r == Refused || r == Repeat || r == Halted
 }
-func (call) allows(r Result) bool  { return r == OK || r == Failed || r == Halted || r == DropOrdered }
-func (write) allows(r Result) bool { return call{}.allows(r) || r == Fenced || r == NobodyWaits }
+func (call) allows(r Result) bool { return r == OK || r == Failed || r == Halted || r == DropOrdered }
+func (write) allows(r Result) bool {
+	return call{}.allows(r) || r == Fenced || r == NobodyWaits || r == InDoubt
+}
 
 type start struct{ local }
+
+// Turn follows a reception with Event.Ahead. Its result comes when a worker has the message.
+type Turn struct{ local }
 
 // Requests about the payload.
 type (
@@ -47,7 +52,7 @@ type (
 
 // Requests to the mirror.
 type (
-	// Receive commits a new message. With Producing the same commit may record the produce. It fills Attempted and Producing.
+	// Receive commits a new message. With Producing the same commit may record the produce. It fills Attempted, Producing and Ahead.
 	Receive struct {
 		insert
 		Producing bool

@@ -169,6 +169,9 @@ func (s *sending) sent(e Event, try int) {
 			s.count(PartProduced, len(s.cursor.numbers))
 		}
 		s.batchDone()
+	case e.Result == InDoubt:
+		s.expose(s.reach(s.isOnError()))
+		s.send(try)
 	case e.Result == Fenced:
 		s.emit(Note{Kind: NoteFenced, Step: s.producer, Err: e.Err})
 		s.conclude(Outcome{Kind: Left, Err: &HaltError{Cause: e.Err, fenced: true}})

@@ -36,6 +36,8 @@ type Delivery struct {
 	// Revoked, if not nil, reports whether the source has taken the delivery back, because an earlier one was returned to it. The engine
 	// asks before each step with an effect, and returns such a delivery with ErrRevoked. See Call.InOrder.
 	Revoked func() bool
+	// Parked, if not nil, is called if the delivery stays unsettled until an operator decides. The consumer may then revoke later ones.
+	Parked func()
 	// Memory is what the consumer has reserved before it read the message; the engine releases it. If it is nil, the engine reserves
 	// the size of Batch, and receives nothing more until the budget has room for that.
 	Memory *budget.Reservation

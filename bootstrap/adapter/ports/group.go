@@ -7,7 +7,7 @@ import (
 
 // GroupProducer is a Producer that can deliver several messages with one commit at its receiver.
 type GroupProducer interface {
-	// Grouping does not change after Open.
+	// Grouping is called for each message, as Producer.Idempotent is.
 	Grouping() Grouping
 	// ProduceGroup delivers messages in their order, and returns for each what Produce would. A content error concerns its message alone.
 	// After any other failure it begins no later message: those get ErrNotAttempted or, if the receiver may have them, a failure.
@@ -23,8 +23,7 @@ const (
 	NoGroups Grouping = iota
 	// TakesGroups: the producer gets groups while it is idempotent, or if the workflow has a window.
 	TakesGroups
-	// Appends: the producer recognises a repeat by Write.Position. It gets groups although it is not idempotent. As the producer of a workflow
-	// it gets a single message as a group, too.
+	// Appends: the producer gets groups although it is not idempotent. It looks for a possible duplicate in the file that it appends to.
 	Appends
 )
 
@@ -39,9 +38,6 @@ func GroupingOf(p Producer) Grouping {
 // Group is the messages of one call of ProduceGroup.
 type Group struct {
 	Writes []Write
-	// Record is set for a producer that Appends, which must call it before it writes anything, and write nothing if it fails. It commits one
-	// short position for each write to the mirror, together with the record of the produce. "" leaves a position unchanged.
-	Record func(positions []string) error
 }
 
 // Write is one message of a Group.
@@ -49,8 +45,6 @@ type Write struct {
 	// Context has the Call of this message, and ends with the context of the group.
 	Context context.Context
 	Batch   Batch
-	// Position is what an earlier attempt, on any node, has recorded for this message; "" if none has.
-	Position string
 }
 
 // ErrNotAttempted is the result of a message of a group that the receiver certainly does not have. It is produced again, and that does not

@@ -46,16 +46,28 @@ type Mirror interface {
 	// Resume ends the hold of a message without another change. It returns ErrRefused if the plugin does not support that.
 	Resume(ctx context.Context, messageID string) error
 
-	// Pipelines reports whether the mirror takes changes without waiting for their commits, which keep the order of the calls. The
-	// following methods are called only then.
+	// Pipelines reports whether the mirror supports Commit.
 	Pipelines() bool
-	// Introduce is an asynchronous Receive: the change is sent to the standbys together with the caller's next change. An entry in the
-	// state EntryProducing is committed as received and as producing. done waits for the result, which is the same as that of Receive.
-	Introduce(ctx context.Context, entry Entry) (done func(ctx context.Context) (bool, error))
-	// SendReceived is like Introduce, but sends the change without waiting for a next one.
-	SendReceived(ctx context.Context, entry Entry) (done func(ctx context.Context) (bool, error))
-	// SendDone is Done without waiting. committed waits for its result.
-	SendDone(ctx context.Context, messageID string) (committed func(ctx context.Context) error)
+	// Commit sends one or more changes, which share their calls and writes, without waiting for them. It sets their times. They are applied
+	// in order, but not atomically: a crash may cut off the later ones.
+	Commit(ctx context.Context, ops []cluster.Op) Committed
+}
+
+// Committed waits for the results of a Mirror.Commit, one for each change.
+type Committed func(ctx context.Context) []CommitResult
+
+// CommitResult is the result of one change. Done is that of Mirror.Receive.
+type CommitResult struct {
+	Done bool
+	Err  error
+}
+
+// Received returns the change that adds a message to the mirror.
+func Received(e Entry) cluster.Op {
+	if e.Payload == nil {
+		e.Payload = []byte{}
+	}
+	return cluster.Op{Kind: cluster.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Receipt: e.Receipt}
 }
 
 // NoMirror is the Mirror of an adapter that has none. It stores nothing.
@@ -87,11 +99,5 @@ func (NoMirror) Resume(context.Context, string) error { return ErrRefused }
 // Pipelines returns false.
 func (NoMirror) Pipelines() bool { return false }
 
-// Introduce is not called.
-func (NoMirror) Introduce(context.Context, Entry) func(context.Context) (bool, error) { return nil }
-
-// SendReceived is not called.
-func (NoMirror) SendReceived(context.Context, Entry) func(context.Context) (bool, error) { return nil }
-
-// SendDone is not called.
-func (NoMirror) SendDone(context.Context, string) func(context.Context) error { return nil }
+// Commit is not called.
+func (NoMirror) Commit(context.Context, []cluster.Op) Committed { return nil }

@@ -80,6 +80,9 @@ type consumer struct {
 	master *master
 	// out are the messages that it has delivered, and that are not settled. Guarded by the world's lock.
 	out map[string]bool
+	// revoked are those of them that follow a returned one. deferred are the acknowledgements that wait for a flush.
+	revoked  map[string]bool
+	deferred []func()
 }
 
 func (*consumer) Rescanned() <-chan struct{}         { return nil }
@@ -91,7 +94,7 @@ func (c *consumer) Redelivers() bool { return c.master.world.source == folder }
 func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	for pause := time.Millisecond; ctx.Err() == nil && !ports.CallOf(ctx).Draining; pause = min(4*pause, 20*time.Second) {
 		if d := c.next(); d != nil {
-			return d, nil
+			return c.inGroups(ctx, d), nil
 		}
 		wait.Sleep(ctx, pause)
 	}
@@ -104,7 +107,7 @@ func (c *consumer) next() *ports.Delivery {
 	i := slices.IndexFunc(w.messages, func(m part) bool {
 		return !w.acknowledged[m.Name] && !c.out[m.Name] && !time.Now().Before(w.resendAt[m.Name])
 	})
-	if i < 0 || c.master.dead {
+	if i < 0 || c.master.dead || len(c.revoked) > 0 {
 		return nil
 	}
 	m := w.messages[i]
@@ -154,6 +157,7 @@ var (
 func (s service) Process(ctx context.Context, given ports.Batch) (made []ports.Batch, _ error) {
 	w, b := s.master.world, given.(*batch)
 	defer w.call(s.master, "%s %v", s.id, names(b.List))()
+	w.crashOnPoison(s.master, s.id, b)
 	switch s.id {
 	case "split":
 		return []ports.Batch{&batch{List: slices.Clone(b.List[0].Lines)}}, nil
@@ -216,6 +220,9 @@ func (*producer) Unconnected() error { return nil }
 func (p *producer) Idempotent() bool { return p.master.world.idempotent && !p.onError }
 
 func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
+	if !p.onError && p.master.world.hasAppended(b.(*batch)) {
+		return nil
+	}
 	g := ports.CallOf(ctx).Gathering
 	if !p.master.world.gathers || p.onError {
 		return p.send(ctx, b.(*batch), true)
@@ -256,6 +263,7 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 func (p *producer) send(ctx context.Context, b *batch, losesAnswers bool) error {
 	w, id := p.master.world, b.Meta(ports.MetaMessageID)
 	unlock := w.call(p.master, "produce %v as %s, on-error %t, marked %q", names(b.List), id, p.onError, b.Meta(ports.MetaPossibleDuplicate))
+	w.crashOnPoison(p.master, "producer", b)
 	if p.master.dead || w.fails("connect", id) {
 		unlock()
 		return errAway

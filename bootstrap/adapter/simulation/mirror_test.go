@@ -82,35 +82,22 @@ func (m *master) commit(ctx context.Context, op cluster.Op) error {
 	return err
 }
 
-func (m *master) SendReceived(_ context.Context, e ports.Entry) func(context.Context) (bool, error) {
-	received := m.send(cluster.Op{Kind: cluster.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Receipt: e.Receipt})
-	if e.State != cluster.EntryProducing {
-		return received
+func (m *master) Commit(_ context.Context, ops []cluster.Op) ports.Committed {
+	var answers []func(context.Context) (bool, error)
+	for _, op := range ops {
+		answers = append(answers, m.send(op))
 	}
-	producing := m.send(cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID})
-	return func(ctx context.Context) (done bool, err error) {
-		if done, err = received(ctx); err == nil && !done {
-			_, err = producing(ctx)
+	return func(ctx context.Context) []ports.CommitResult {
+		results := make([]ports.CommitResult, len(ops))
+		for i, answer := range answers {
+			results[i].Done, results[i].Err = answer(ctx)
 		}
-		return done, err
+		return results
 	}
-}
-
-func (m *master) SendDone(_ context.Context, id string) func(context.Context) error {
-	committed := m.send(cluster.Op{Kind: cluster.OpDone, MessageID: id})
-	return func(ctx context.Context) error {
-		_, err := committed(ctx)
-		return err
-	}
-}
-
-func (m *master) Introduce(ctx context.Context, e ports.Entry) func(context.Context) (bool, error) {
-	return m.SendReceived(ctx, e)
 }
 
 func (m *master) Receive(ctx context.Context, e ports.Entry) (bool, error) {
-	e.State = cluster.EntryReceived
-	return m.SendReceived(ctx, e)(ctx)
+	return m.send(ports.Received(e))(ctx)
 }
 
 func (m *master) Step(ctx context.Context, id, step string, payload []byte, wait bool) (err error) {
@@ -120,7 +107,9 @@ func (m *master) Step(ctx context.Context, id, step string, payload []byte, wait
 	return err
 }
 
-func (m *master) Done(ctx context.Context, id string) error { return m.SendDone(ctx, id)(ctx) }
+func (m *master) Done(ctx context.Context, id string) error {
+	return m.commit(ctx, cluster.Op{Kind: cluster.OpDone, MessageID: id})
+}
 
 func (*master) Pipelines() bool { return true }
 

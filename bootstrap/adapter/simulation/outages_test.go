@@ -120,9 +120,9 @@ func (m *master) addHeld(e ports.Entry) (added bool) {
 		return false
 	}
 	mark := flow.InsertionMark(&e)
-	m.SendReceived(m.ctx, mark)
-	e.State = cluster.EntryProducing
-	received := m.SendReceived(m.ctx, e)
+	m.send(ports.Received(mark))
+	received := m.send(ports.Received(e))
+	m.send(cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID})
 	if e.Step != "" {
 		m.send(cluster.Op{Kind: cluster.OpStepped, MessageID: e.MessageID, Step: e.Step})
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // The kinds of sources.
@@ -32,6 +34,10 @@ type plan struct {
 	retries bool
 	// idempotent says that the receiver removes duplicates, gathers that it gets several messages in one batch.
 	idempotent, gathers bool
+	// grouping is that of the producer.
+	grouping ports.Grouping
+	// poison is a step and a message, separated by a space: the node crashes when they meet.
+	poison string
 	// original says that the on-error wants the message as it was received.
 	original bool
 	// resendAt, if not nil, has the time before which a sender does not repeat a message.

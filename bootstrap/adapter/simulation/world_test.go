@@ -48,7 +48,9 @@ type world struct {
 	// What has happened, for the invariants. The maps have the names of messages or of orders.
 	acknowledged, givenBack, dropped, operated, failed map[string]bool
 	arrivals                                           []arrival
-	stored                                             []storedMessage
+	// largestGroup is the most messages that the producer has got in one call.
+	largestGroup int
+	stored       []storedMessage
 	// corrected has the orders that an operator has corrected, long enough ago for the mirror to have the correction.
 	corrected map[string]bool
 	// responses has what the sender of a message has got, refusals the terms in which an on-error has responded to it.
@@ -173,7 +175,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{
-			plan: p, path: file, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)), draws: map[string]uint64{}, began: time.Now(),
+			plan: p, path: file, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)+1), draws: map[string]uint64{}, began: time.Now(),
 			acknowledged: map[string]bool{}, givenBack: map[string]bool{}, dropped: map[string]bool{},
 			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{},
 			responses: map[string]string{}, refusals: map[string][]cluster.Term{},

@@ -172,7 +172,7 @@ type WorkflowConfig struct {
 	AllNodes bool
 	// Pool is how many messages may be in flight; 1 keeps their order.
 	Pool int
-	// Window is how many messages one round of commits to the mirror may cover; 1 commits each message before the next one begins.
+	// Window is how many messages may be committed in groups at a time: 1 commits each message alone, and 0 leaves it to the engine.
 	Window     int
 	OnTakeover Takeover
 	// MaxTakeovers is how many masters may crash while they have a message, without recording progress of it, before the message is put

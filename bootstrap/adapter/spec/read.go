@@ -88,7 +88,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	w := WorkflowConfig{
 		ID:           r.id(v, path, fmt.Sprintf("workflow-%d", ids.count)),
 		Pool:         r.number(v, path, "pool", 1, 1, maxPool),
-		Window:       r.number(v, path, "window", 1, 1, maxWindow),
+		Window:       r.number(v, path, "window", 0, 1, maxWindow),
 		MaxTakeovers: r.number(v, path, "max-takeovers", 2, 0, 100),
 		Retry:        r.retry(v, path), Restart: r.restart(v, path), Throttle: r.throttle(v, path),
 		Metrics: r.metrics(v, path),

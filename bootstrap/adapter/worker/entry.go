@@ -14,8 +14,12 @@ import (
 type mirrorEntry struct {
 	loop *Loop
 	id   string
-	// answer is not nil if the current request has been sent ahead of its turn.
-	answer func(context.Context) (flow.Event, error)
+	// attempted says that a shared commit had its reception, repeat that it has found the id finished.
+	attempted, repeat bool
+	// deferred are changes that the state machine takes for done, and that Loop.commitDeferred sends before the message has any effect.
+	// defers is set while the message is prepared for a group.
+	deferred []cluster.Op
+	defers   bool
 }
 
 // inserted returns the result of a commit that adds a message to the mirror.
@@ -30,23 +34,8 @@ func inserted(done bool, err error) flow.Event {
 	return halted(err)
 }
 
-// answered waits for the result of a request that was sent ahead. ok is false if none was sent, or if it has to be sent again.
-func (m *mirrorEntry) answered() (e flow.Event, ok bool) {
-	answer := m.answer
-	if m.answer = nil; answer == nil {
-		return e, false
-	}
-	ctx, cancel := m.loop.lingering()
-	defer cancel()
-	e, err := answer(ctx)
-	return e, err == nil
-}
-
 func (m *mirrorEntry) receive(entry ports.Entry) flow.Event {
-	l, attempted := m.loop, m.answer != nil
-	if e, ok := m.answered(); ok {
-		return e
-	}
+	l, attempted := m.loop, m.attempted
 	var done bool
 	op := func(ctx context.Context) (err error) {
 		attempted = true
@@ -73,13 +62,6 @@ func (m *mirrorEntry) release(atStop bool) flow.Event {
 	if !atStop {
 		return halted(m.loop.writer.Release(m.loop.ctx, m.id))
 	}
-	if e, ok := m.answered(); ok {
-		return e
-	}
-	return m.releaseAtStop()
-}
-
-func (m *mirrorEntry) releaseAtStop() flow.Event {
 	l := m.loop
 	return halted(l.term.Writer(l.Workflow.Log).Release(l.term.Work, m.id))
 }
@@ -134,6 +116,14 @@ func (m *mirrorEntry) writeReceipt(receipt flow.Receipt) flow.Event {
 	}))
 }
 
+// deferStep is step for a group. The mirror needs only the result of the last service.
+func (m *mirrorEntry) deferStep(service string, payload []byte) {
+	if len(m.deferred) > 0 && payload == nil {
+		payload = m.deferred[0].Payload
+	}
+	m.deferred = append(make([]cluster.Op, 0, 2), cluster.Op{Kind: cluster.OpStepped, MessageID: m.id, Step: service, Payload: payload})
+}
+
 // step records the result of a service. payload is nil if it has not changed.
 func (m *mirrorEntry) step(service string, payload []byte, wait bool) flow.Event {
 	l := m.loop
@@ -151,16 +141,16 @@ func (m *mirrorEntry) producing() flow.Event {
 	if l.term.Unmirrored {
 		return flow.Event{}
 	}
+	if m.defers && l.term.Mirror.Pipelines() {
+		m.deferred = append(m.deferred, cluster.Op{Kind: cluster.OpProducing, MessageID: m.id})
+		return flow.Event{}
+	}
 	return halted(l.writer.Write(l.ctx, m.id, "producing", func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, m.id) }))
 }
 
-// finish commits that the message is done. w is the worker that waits for that.
-func (m *mirrorEntry) finish(w *worker) flow.Event {
+// finish commits that the message is done.
+func (m *mirrorEntry) finish() flow.Event {
 	l := m.loop
-	if e, ok := m.answered(); ok {
-		return e
-	}
-	w.lookAhead()
 	m.prepareEndOfPart()
 	if l.countOnly() && l.term.Mirror.Done(l.ctx, m.id) == nil {
 		return flow.Event{}

@@ -32,7 +32,7 @@ type feeder struct {
 // run hands the replays to the workers, then the consumer's deliveries. It returns true at the end of the input.
 func (f *feeder) run(replays []Replay) (endOfInput bool) {
 	f.random = bufio.NewReaderSize(rand.Reader, 1024)
-	endOfInput = f.loop.replay(replays, f.loop.queue.fed) && f.feed()
+	endOfInput = f.loop.replay(replays, f.handOut) && f.feed()
 	if !endOfInput && f.loop.Workflow.Policy.Source.Transient {
 		f.drain()
 	}
@@ -41,6 +41,10 @@ func (f *feeder) run(replays []Replay) (endOfInput bool) {
 
 func (f *feeder) feed() (endOfInput bool) {
 	l, w := f.loop, f.loop.Workflow
+	ahead := l.receiving
+	if l.pipeline != nil {
+		ahead = ports.WithCall(ahead, func(c *ports.Call) { c.Ahead, c.InOrder = l.pipeline.window.largest, w.Config.Pool == 1 })
+	}
 	for failed := 0; ; {
 		if err := l.halted(); err != nil {
 			w.Log.Info("receiving has ended", "reason", err)
@@ -49,7 +53,11 @@ func (f *feeder) feed() (endOfInput bool) {
 		if f.limiter != nil && f.limiter.Wait(l.receiving) != nil {
 			return false
 		}
-		delivery, err := f.receive(l.receiving)
+		ctx := l.receiving
+		if l.pipeline.isOpen() {
+			ctx = ahead
+		}
+		delivery, err := f.receive(ctx)
 		switch {
 		case err == nil:
 			if failed = 0; !f.dispatch(delivery) {
@@ -104,7 +112,6 @@ func (f *feeder) receive(ctx context.Context) (d *ports.Delivery, err error) {
 	if d == nil {
 		return nil, errors.New("the consumer returned no message and no error")
 	}
-	d.MessageID = f.messageID(d.MessageID)
 	if d.Batch != nil && d.Memory == nil && f.loop.term.Memory != nil {
 		d.Memory, _ = f.loop.term.Memory.Reserve(ctx, d.Batch.Size())
 	}
@@ -133,8 +140,10 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	if l.Workflow.Stats.Delivered(now); !now.After(f.arrival) {
 		now = f.arrival.Add(time.Nanosecond)
 	}
+	anonymous := d.MessageID == ""
+	d.MessageID = f.messageID(d.MessageID)
 	t := l.deliveryTask(d)
-	f.arrival = now
+	f.arrival, t.anonymous = now, anonymous
 	t.progress.setReceived(now)
 	if t.rejectIfReused() { // without waiting for a worker
 		d.Memory.Release()
@@ -144,7 +153,11 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	l.Workflow.Stats.Queue(1)
 	defer l.Workflow.Stats.Queue(-1)
 	overtakes := f.left && l.Workflow.Config.Pool == 1
-	if !overtakes && f.handOut(t) {
+	ctx := l.ctx
+	if l.Workflow.Policy.Source.Transient { // its message may be left as soon as waiting ones may
+		ctx = l.waiting
+	}
+	if !overtakes && f.handOut(ctx, t) {
 		return true
 	}
 	f.left = true
@@ -152,22 +165,16 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	return false
 }
 
-// handOut waits until a worker takes the task, or the window has room for it. It returns false if the loop ends first or, with a
-// transient consumer, as soon as waiting messages may be left.
-func (f *feeder) handOut(t *task) bool {
-	l := f.loop
-	ctx := l.ctx
-	if l.Workflow.Policy.Source.Transient {
-		ctx = l.waiting
+// handOut waits until the pipeline or a worker takes the task. It returns false if ctx ends first.
+func (f *feeder) handOut(ctx context.Context, t *task) bool {
+	p := f.loop.pipeline
+	if p.takes(t) {
+		return p.enter(ctx, t)
 	}
-	if l.window == nil {
-		return send(ctx, l.queue.fed, t)
-	}
-	if !l.window.admit(ctx, t) {
+	if p != nil && f.loop.Workflow.Config.Pool == 1 && !p.window.awaitEmpty(ctx) { // or it would overtake the messages there
 		return false
 	}
-	l.queue.fed <- t // a worker takes it in any case
-	return true
+	return send(ctx, f.loop.queue.fed, t)
 }
 
 // send returns false if ctx ends while the channel has no room.

@@ -25,12 +25,15 @@ type Loop struct {
 	ctx, receiving, waiting context.Context // they are the lifetime of the loop
 	cancel                  context.CancelCauseFunc
 	stopReceiving           context.CancelFunc
+	// committing outlasts a ctx that ends alone, so that the outcome of a shared commit is known. deferring is ctx with Call.Deferring.
+	committing, deferring context.Context
 	// rewinds is Workflow.mayRewind.
 	rewinds bool
-	// slots is nil unless the producer gathers messages into batches; window is nil unless commits cover several messages.
-	slots  *gatherSlots
-	window *window
-	queue  queue
+	// slots is nil unless the producer gathers messages into batches; pipeline is nil unless commits may cover several messages.
+	slots    *gatherSlots
+	pipeline *pipeline
+	queue    queue
+	resuming resumptions
 	// blocked is set when a workflow with a pool of one has left a message. To keep the order it leaves all later messages too.
 	blocked atomic.Bool
 	// produceFailures counts the messages in a row that the producer has not taken. broken is why the workflow has to be restarted.
@@ -55,15 +58,12 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 			leave()
 		}
 	})
+	l.deferring = ports.WithCall(l.ctx, func(c *ports.Call) { c.Deferring = true })
 	if w.Gathers > 0 {
 		l.slots = newGatherSlots(w.Config.Pool)
 	}
 	// With several workers one task is buffered, so that a worker that finishes a message need not wait for the consumer.
-	buffer := min(1, w.Config.Pool-1)
-	if l.window = newWindow(l); l.window != nil {
-		buffer = cap(l.window.places)
-	}
-	l.queue = queue{fed: make(chan *task, buffer), injected: make(chan *task)}
+	l.queue = queue{fed: make(chan *task, min(1, w.Config.Pool-1)), injected: make(chan *task)}
 	return l
 }
 
@@ -71,22 +71,34 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 // continues to serve operators. limiter may be nil. An error means that the workflow has failed too often, and has to be rebuilt.
 func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error {
 	defer close(l.finished)
-	var workers, helpers sync.WaitGroup
+	committing, cancel := context.WithCancel(l.term.Work)
+	defer cancel()
+	defer context.AfterFunc(l.ctx, func() { time.AfterFunc(l.term.Grace/4, cancel) })()
+	l.committing = committing
+	var admitter, workers, helpers sync.WaitGroup
+	if l.pipeline = newPipeline(l); l.pipeline != nil {
+		l.queue.ready = make(chan *task, l.pipeline.window.largest)
+		admitter.Go(l.pipeline.admit)
+		helpers.Go(func() { l.withWorker(l.pipeline.finish) })
+	}
 	for range l.Workflow.Config.Pool + l.Workflow.Gathers {
 		workers.Go(func() { l.withWorker((*worker).serve) })
 	}
 	watching, unwatch := context.WithCancel(l.receiving)
 	helpers.Go(func() { l.awaitSource(watching) })
 	helpers.Go(func() { watchConnections(watching, l.Workflow) })
-	if l.window != nil {
-		helpers.Go(func() { l.withWorker(l.window.finishAll) })
-	}
 
 	endOfInput := (&feeder{loop: l, limiter: limiter}).run(replays)
+	if l.pipeline != nil {
+		close(l.pipeline.entered)
+		admitter.Wait()
+	}
 	close(l.queue.fed)
 	l.slots.end(l.ctx)
 	workers.Wait()
-	l.window.close()
+	if l.pipeline != nil {
+		close(l.pipeline.finishing)
+	}
 	unwatch()
 	helpers.Wait()
 	l.withWorker(func(w *worker) {

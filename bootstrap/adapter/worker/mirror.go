@@ -106,8 +106,12 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 	}
 	first := e
 	first.State, first.Step = cluster.EntryReceived, ""
-	if e.PossibleDuplicate && e.Step != "" {
-		first.State = cluster.EntryProducing
+	ops := []cluster.Op{ports.Received(e)}
+	if e.PossibleDuplicate {
+		ops = append(ops, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID})
+	}
+	if e.Step != "" {
+		ops = append(ops, cluster.Op{Kind: cluster.OpStepped, MessageID: e.MessageID, Step: e.Step, Payload: payload})
 	}
 	progress := func(ctx context.Context) error {
 		switch {
@@ -120,10 +124,9 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 	}
 	err = w.Write(ctx, e.MessageID, "received", func(ctx context.Context) error {
 		var err, changed error
-		if w.mirror.Pipelines() && (e.Step != "" || e.PossibleDuplicate) {
-			answer := w.mirror.Introduce(ctx, first)
-			changed = progress(ctx)
-			done, err = answer(ctx)
+		if w.mirror.Pipelines() && len(ops) > 1 {
+			results := w.mirror.Commit(ctx, ops)(ctx)
+			done, err, changed = results[0].Done, results[0].Err, firstError(results[1:])
 		} else if done, err = w.mirror.Receive(ctx, first); err == nil && !done {
 			changed = progress(ctx)
 		}

@@ -143,7 +143,7 @@ func (t *task) timed(request flow.Request) flow.Event {
 	var wait stats.Wait
 	switch request.(type) {
 	case flow.Receive, flow.Insert, flow.Save, flow.RecordProducing, flow.ReadReceipt, flow.WriteReceipt, flow.Finish:
-		if wait = stats.WaitMirror; t.loop.term.Unmirrored {
+		if wait = stats.WaitMirror; t.loop.term.Unmirrored || t.mirror.defers {
 			return t.dispatch(request)
 		}
 	case flow.Acknowledge:
@@ -157,4 +157,14 @@ func (t *task) timed(request flow.Request) flow.Event {
 	}
 	defer t.loop.Workflow.Stats.Waited(wait, stats.Now())
 	return t.dispatch(request)
+}
+
+// waitedFor records that a worker was idle until it got a task, which may be nil. In a pipeline it has last waited for the task's reception.
+func (l *Loop) waitedFor(t *task, since time.Duration) {
+	if t != nil && t.place != nil && !l.term.Unmirrored {
+		reception := min(time.Since(t.place.since), stats.Now()-since)
+		l.Workflow.Stats.Waits[stats.WaitMirror].Add(reception, false)
+		since += reception
+	}
+	l.Workflow.Stats.Waited(stats.WaitSource, since)
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // dispatch is perform without regard to an order to fail the message.
@@ -16,15 +15,17 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		defer t.showBookmark()
 		defer t.joinTrace()
 		return t.load(r)
+	case flow.Turn:
+		return flow.Event{}
 	case flow.Keep:
 		return t.content.keep()
 	case flow.Rewind:
 		return t.content.rewind()
 
 	case flow.Receive:
-		return t.mirror.receive(t.entry(cluster.EntryReceived))
+		return t.mirror.receive(t.entry())
 	case flow.ReceiveAtStop:
-		return t.mirror.receiveAtStop(t.entry(cluster.EntryReceived))
+		return t.mirror.receiveAtStop(t.entry())
 	case flow.Insert:
 		e := r.Record.Entry
 		if t.parent != nil {
@@ -43,7 +44,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		}
 		return t.mirror.producing()
 	case flow.Finish:
-		return t.mirror.finish(t.worker)
+		return t.mirror.finish()
 	case flow.Drop:
 		_, err := l.writer.Done(l.ctx, t.id)
 		return halted(err)
@@ -96,6 +97,9 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.PutBack:
 		t.putBack(e)
 	case flow.Park:
+		if t.delivery != nil && t.delivery.Parked != nil {
+			t.delivery.Parked()
+		}
 		table.Park(t.id, l.Workflow.Config.ID, t.source.takeSettle())
 	case flow.GiveBack:
 		t.source.giveBack(e.Err)
@@ -137,7 +141,7 @@ func (t *task) beginSpan(e flow.Begin) {
 	switch e.Span {
 	case flow.SpanWork: // its time counts from when the worker took the task
 	case flow.SpanProduce:
-		t.producer = t.loop.Workflow.producer(e)
+		t.producer, t.diverted = t.loop.Workflow.producer(e), t.diverted || e.OnError
 		t.progress.setStep(&t.producer.ID)
 		t.produceStart = t.watch.Start(&t.producer.Probe)
 	case flow.SpanTrial:

@@ -22,17 +22,24 @@ func (p produceCall) produce() flow.Event {
 	if !w.acquireSlot(w.ctx, true) {
 		return p.interruptionOr(halted(l.stopping()))
 	}
+	if err := l.commitDeferred(p.task); err != nil {
+		return halted(err)
+	}
 	if e := p.interruption(); e.Result != flow.OK {
 		return e
 	}
 	p.progress.producing.Store(true)
-	var e flow.Event
 	start := stats.Now()
 	err := p.produceOnce(p.observed(ports.WithCall(w.ctx, p.describe), &p.producer.Step, p.produceStart))
 	p.producer.Writes.Add(stats.Now()-start, err != nil)
+	return p.result(err)
+}
+
+// result returns the result of a call of the producer.
+func (p produceCall) result(err error) (e flow.Event) {
 	switch {
 	case errors.Is(err, component.ErrNotSent):
-		e = p.interruptionOr(halted(l.stopping()))
+		e = p.interruptionOr(halted(p.loop.stopping()))
 	case err != nil:
 		p.producer.Counts.Failed(err)
 		e = p.interruptionOr(produceFailure(err))

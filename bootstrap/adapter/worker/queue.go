@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,8 @@ import (
 type queue struct {
 	// fed has those of the feeder, in order. injected has the others: retries and releases of operators, and late replays.
 	fed, injected chan *task
+	// ready has those of the feeder that come through the pipeline. None is added by that once fed is closed.
+	ready chan *task
 	// lastOffered keeps released messages in order: it is closed when a worker has the latest one; nil if none was released.
 	lastOffered atomic.Pointer[chan struct{}]
 }
@@ -42,11 +45,9 @@ type Retry struct {
 }
 
 // replay hands messages to the workers one by one. If receiving ends first, it keeps the rest for the next start, and returns false.
-func (l *Loop) replay(replays []Replay, to chan<- *task) bool {
+func (l *Loop) replay(replays []Replay, handOut func(context.Context, *task) bool) bool {
 	for i, r := range replays {
-		select {
-		case to <- l.replayTask(r):
-		case <-l.receiving.Done():
+		if l.receiving.Err() != nil || !handOut(l.receiving, l.replayTask(r)) {
 			for _, r := range replays[i:] {
 				l.term.Table.Put(inflight.Waiting{Record: r.Record, Status: flow.Leftover})
 				r.Claim.Release()
@@ -61,7 +62,8 @@ func (l *Loop) replay(replays []Replay, to chan<- *task) bool {
 // ReplayLater hands messages to the workers of a running loop, in the background.
 func (l *Loop) ReplayLater(replays ...Replay) {
 	if len(replays) > 0 {
-		l.term.Background.Go(func() { l.replay(replays, l.queue.injected) })
+		inject := func(ctx context.Context, t *task) bool { return send(ctx, l.queue.injected, t) }
+		l.term.Background.Go(func() { l.replay(replays, inject) })
 	}
 }
 
@@ -130,9 +132,35 @@ func (l *Loop) awaitSource(ctx context.Context) {
 			return
 		}
 	}
-	if wait.Sleep(ctx, delay) {
-		l.ReplayLater(l.giveUpWaiting(reason)...)
+	for rest := delay; rest > 0; rest = delay - l.resuming.idle() {
+		if !wait.Sleep(ctx, rest) {
+			return
+		}
 	}
+	l.ReplayLater(l.giveUpWaiting(reason)...)
+}
+
+// resumptions tracks the resumed messages in the pipeline of an ordered workflow. While they wait, for example for their receiver, the
+// source cannot deliver the awaited messages behind them, and a replay of those would overtake them.
+type resumptions struct {
+	active atomic.Int64
+	ended  atomic.Pointer[time.Time]
+}
+
+func (r *resumptions) end() {
+	r.ended.Store(new(time.Now()))
+	r.active.Add(-1)
+}
+
+// idle returns for how long there has been none.
+func (r *resumptions) idle() time.Duration {
+	if r.active.Load() > 0 {
+		return 0
+	}
+	if ended := r.ended.Load(); ended != nil {
+		return time.Since(*ended)
+	}
+	return math.MaxInt64
 }
 
 // giveUpWaiting claims the awaited messages that have not arrived, in their order. Should the source deliver one after all, the mirror

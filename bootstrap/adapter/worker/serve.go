@@ -100,6 +100,14 @@ func (t *task) save(r flow.Save) flow.Event {
 	if !r.Whole && bytes.Equal(payload, c.saved.encoded) {
 		payload = nil
 	}
+	// For a resumed message the core may remove marks that this change replaces, and the mirror may refuse a large one.
+	if t.mirror.defers && !r.Wait && t.record == nil && len(payload) <= maxGroupBytes && l.term.Mirror.Pipelines() {
+		t.mirror.deferStep(s.ID, payload)
+		return flow.Event{}
+	}
+	if err := l.commitDeferred(t); err != nil {
+		return halted(err)
+	}
 	return t.mirror.step(s.ID, payload, r.Wait)
 }
 

@@ -17,6 +17,8 @@ type source struct {
 	// settle ends the delivery; nil if there is none, or no longer.
 	settle   inflight.Settle
 	response *response
+	// deferring says that Delivery.Flush follows the acknowledgement.
+	deferring bool
 }
 
 // takeSettle passes the function that settles the delivery on to the caller.
@@ -43,6 +45,9 @@ func (s *source) acknowledge(r flow.Acknowledge) flow.Event {
 	}
 	ctx, cancel := l.lingering()
 	defer cancel()
+	if s.deferring && ctx == l.ctx {
+		ctx = l.deferring
+	}
 	if r.Response {
 		s.response.send(*s.response.made.Load())
 	}
@@ -51,6 +56,35 @@ func (s *source) acknowledge(r flow.Acknowledge) flow.Event {
 		l.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "message-id", s.id, "error", err)
 	}
 	return flow.Event{}
+}
+
+// acknowledgements lets the messages of a group share one acknowledgement to their source.
+type acknowledgements struct {
+	loop *Loop
+	// pending is the Delivery.Flush that is due, or nil.
+	pending func(context.Context) error
+}
+
+// perform performs the request of a task. If that is an acknowledgement, the source may defer it until flush.
+func (a *acknowledgements) perform(t *task) {
+	if _, is := t.request.(flow.Acknowledge); is && t.delivery != nil && t.delivery.Flush != nil {
+		t.source.deferring, a.pending = true, t.delivery.Flush
+	}
+	t.advance()
+}
+
+func (a *acknowledgements) flush() {
+	if a.pending == nil {
+		return
+	}
+	flush := func() (err error) {
+		defer ports.Recover("settling", &err)
+		return a.pending(a.loop.committing)
+	}
+	if err := flush(); err != nil {
+		a.loop.Workflow.Stats.Failure(err)
+		a.loop.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "error", err)
+	}
 }
 
 // giveBack fails the delivery. It has time for that even when everything has been cancelled.

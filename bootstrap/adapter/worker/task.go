@@ -33,9 +33,13 @@ type task struct {
 	message *flow.Message
 	// request is what the message waits for.
 	request flow.Request
-	// inWindow says that the task has a place in the loop's window. memory is its reservation there after it has left its worker.
-	inWindow bool
-	memory   *budget.Reservation
+	// place is nil unless the task is in the loop's pipeline. memory is its reservation while no worker has it.
+	place  *place
+	memory *budget.Reservation
+	// anonymous says that the engine has made its id. alone says that it joins no group at the producer, diverted that an on-error has got it.
+	anonymous, alone, diverted bool
+	// resumes says that Loop.resuming counts it.
+	resumes bool
 
 	source   source
 	mirror   mirrorEntry
@@ -67,6 +71,7 @@ func (l *Loop) newTask(id string) *task {
 func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 	t := l.newTask(d.MessageID)
 	t.delivery, t.digest, t.source.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
+	t.memory = d.Memory
 	if l.Workflow.Responds {
 		t.source.response = newResponse(d.Batch)
 	}
@@ -96,6 +101,45 @@ func (t *task) tryClaim() (claimed bool, released <-chan struct{}) {
 	return true, nil
 }
 
+// awaitClaim waits until the id of a delivery is free, and claims it. It returns false if receiving ended first. Meanwhile w, if not nil,
+// handles injected tasks: they wait for a worker with their claims, and one of them may have this very id.
+func (t *task) awaitClaim(w *worker) bool {
+	var injected <-chan *task
+	if w != nil {
+		injected = t.loop.queue.injected
+	}
+	for {
+		claimed, released := t.tryClaim()
+		if released == nil {
+			return claimed
+		}
+		select {
+		case <-released:
+		case other := <-injected:
+			w.handleAside(other)
+		case <-t.loop.receiving.Done():
+			return false
+		}
+	}
+}
+
+// size returns about how many bytes the message has now.
+func (t *task) size() (bytes int64) {
+	switch {
+	case t.content.batches != nil:
+		if bytes = int64(t.content.size()); bytes == 0 {
+			for _, b := range t.content.batches {
+				bytes += b.Size()
+			}
+		}
+	case t.record != nil:
+		bytes = int64(len(t.record.Payload))
+	case t.delivery.Batch != nil:
+		bytes = t.delivery.Batch.Size()
+	}
+	return bytes
+}
+
 func (t *task) arrival() flow.Arrival {
 	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.source.settle != nil, Redelivered: t.delivery.Redelivered}
 	if t.delivery.Batch != nil {
@@ -109,10 +153,10 @@ func (t *task) arrival() flow.Arrival {
 }
 
 // entry returns a new message for the mirror.
-func (t *task) entry(state cluster.EntryState) ports.Entry {
+func (t *task) entry() ports.Entry {
 	return ports.Entry{Entry: cluster.Entry{
-		MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, State: state, Payload: t.content.saved.encoded, Received: t.progress.received(),
-		Receipt: t.digest,
+		MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, State: cluster.EntryReceived, Payload: t.content.saved.encoded,
+		Received: t.progress.received(), Receipt: t.digest,
 	}}
 }
 
@@ -173,25 +217,51 @@ func (t *task) step(e flow.Event) {
 	}
 }
 
+// advance performs the current request.
+func (t *task) advance() {
+	if _, produces := t.request.(flow.Produce); !produces && !t.mirror.defers {
+		t.sendDeferred()
+	}
+	t.step(t.perform(t.request))
+}
+
+// sendDeferred keeps the changes of a message in order if its produce has not sent the deferred ones. If the mirror does not take them,
+// the next produce fails.
+func (t *task) sendDeferred() {
+	if len(t.mirror.deferred) > 0 {
+		_ = t.loop.commitDeferred(t)
+	}
+}
+
+func (t *task) hasEnded() bool {
+	_, ended := t.request.(flow.End)
+	return ended
+}
+
 // run performs requests until the message has ended.
-func (t *task) run() flow.Outcome {
-	for {
-		if end, ended := t.request.(flow.End); ended {
-			return end.Outcome
-		}
-		t.step(t.perform(t.request))
+func (t *task) run() {
+	for !t.hasEnded() {
+		t.advance()
 	}
 }
 
 // complete releases what a task has, after the end of its message.
 func (t *task) complete() {
+	if t.release(); t.place != nil {
+		t.loop.pipeline.window.leave(t)
+	}
+}
+
+// release is complete without the place in the window.
+func (t *task) release() {
+	t.sendDeferred()
 	if t.claim != nil {
 		t.claim.Release()
 	}
-	if t.inWindow {
-		t.memory.Release()
-		t.loop.window.vacate()
+	if t.resumes {
+		t.loop.resuming.end()
 	}
+	t.memory.Release()
 	t.work.End(t.content.size())
 	if end, _ := t.request.(flow.End); t.retry != nil {
 		t.retry.Outcome <- end.Outcome
@@ -235,8 +305,18 @@ func (t *task) interruption() flow.Event {
 	if err := t.loop.halted(); err != nil {
 		return halted(err)
 	}
-	if t.dropping() != nil {
+	return t.ownInterruption()
+}
+
+// ownInterruption is interruption without the gate.
+func (t *task) ownInterruption() flow.Event {
+	switch {
+	case t.dropping() != nil:
 		return flow.Event{Result: flow.DropOrdered}
+	case t.place != nil && t.loop.blocked.Load(): // it has begun before the earlier message was left
+		return halted(t.loop.stopping())
+	case t.delivery != nil && t.delivery.Revoked != nil && t.source.settle != nil && t.delivery.Revoked():
+		return halted(flow.Halt(ports.ErrRevoked))
 	}
 	return flow.Event{}
 }

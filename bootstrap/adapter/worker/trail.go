@@ -90,8 +90,10 @@ func (r *trail) findKeys(batches []ports.Batch) {
 }
 
 // answer records what the receiver of the worker's current step has answered.
-func (w *worker) answer(a ports.Answer) {
-	if r := w.answered.Load(); r != nil {
+func (w *worker) answer(a ports.Answer) { w.answered.Load().answer(a) }
+
+func (r *trail) answer(a ports.Answer) {
+	if r != nil {
 		a.Destination, a.Text = r.hide(a.Destination), r.hide(a.Text)
 		r.Answer(a)
 		r.parts.answer(a)

@@ -2,151 +2,91 @@ package worker
 
 import (
 	"context"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"sync"
+	"time"
 )
 
-// The round trip to the standbys is most of what a mirror costs, and a message needs three commits: received, producing and done. This
-// file has the two ways in which one round trip covers several of them.
+const (
+	// maxAutomatic and maxAutomaticBytes bound a window whose size the adapter file does not set.
+	maxAutomatic      = 4 * maxGroup
+	maxAutomaticBytes = 4 * maxGroupBytes
+	// maxStay is how long a message should stay in such a window. It is about what the window adds to a stop.
+	maxStay = time.Second
+)
 
-// lookAhead takes the next task, if there is one, right before the current message is recorded as done. The reception of the next message
-// then travels with that record, and a message needs one round trip. Nothing else is done for the next message before its turn.
-func (w *worker) lookAhead() {
-	l := w.loop
-	mirror := l.term.Mirror
-	if !mirror.Pipelines() || !w.pooled || w.next != nil || l.slots != nil || l.window != nil || l.term.Unmirrored {
-		return
-	}
-	select {
-	case w.next = <-l.queue.fed:
-		if t := w.next; t != nil && t.delivery != nil && l.receiving.Err() == nil {
-			if claimed, _ := t.tryClaim(); claimed {
-				t.receiveAhead(mirror.Introduce)
-			}
-		}
-	case w.next = <-l.queue.injected: // or operators would wait for a pause in the work
-	default:
-	}
-}
-
-// receiveAhead loads a new message and sends its reception to the mirror, without waiting for the commit. It does nothing if the id
-// waits in the table.
-func (t *task) receiveAhead(send func(context.Context, ports.Entry) func(context.Context) (bool, error)) {
-	l := t.loop
-	if l.term.Table.Get(t.id).Status != flow.NotWaiting || l.halted() != nil || !t.begin() {
-		return
-	}
-	t.step(t.perform(t.request))
-	r, receives := t.request.(flow.Receive)
-	if !receives {
-		return
-	}
-	state := cluster.EntryReceived
-	if r.Producing {
-		state = cluster.EntryProducing
-	}
-	answer := send(l.ctx, t.entry(state))
-	t.mirror.answer = func(ctx context.Context) (flow.Event, error) {
-		done, err := answer(ctx)
-		e := inserted(done, nil)
-		e.Attempted, e.Producing = true, r.Producing
-		return e, err
-	}
-}
-
-// window lets no worker wait for a round trip while work is ready. The feeder sends the reception of each message, with the record of its
-// produce, as soon as the window has a place. A worker waits for that commit, runs the steps, and sends the end. One more goroutine waits
-// for the commits of the ends, and acknowledges the source.
+// window bounds the messages in a pipeline. Its size begins at smallest. It grows by one for each message that leaves within maxStay while
+// another one waits for a place, and shrinks by one for each that leaves later. So a slow workflow does not take a backlog from its source.
 //
-// The mirror commits changes in the order of sending. So the entries that a crash leaves are consecutive messages, at most one window of
-// them, and the next master replays them in their order.
+// One goroutine waits for places.
 type window struct {
-	loop   *Loop
-	mirror ports.Mirror
-	// places has one element for each message in the window.
-	places    chan struct{}
-	finishing chan *task
+	smallest, largest int
+	vacated           chan struct{}
+
+	mu         sync.Mutex // guards the fields below
+	size, used int
+	bytes      int64
+	waiting    bool
 }
 
-// newWindow returns nil if the workflow has no window, or the mirror has no use for one.
-func newWindow(l *Loop) *window {
-	mirror := l.term.Mirror
-	if !mirror.Pipelines() || l.term.Unmirrored || !l.Workflow.Policy.Windowed {
+// place is what a message has of a window.
+type place struct {
+	since time.Time
+	bytes int64
+}
+
+func newWindow(smallest, largest int) *window {
+	return &window{smallest: smallest, largest: largest, size: smallest, vacated: make(chan struct{}, 1)}
+}
+
+// enter waits for a place. It returns nil if ctx ends first.
+func (w *window) enter(ctx context.Context, bytes int64) *place {
+	if !w.await(ctx, func() bool { return w.used < w.smallest || w.used < w.size && w.bytes+bytes <= maxAutomaticBytes }) {
 		return nil
 	}
-	size := max(l.Workflow.Config.Window, l.Workflow.Config.Pool+l.Workflow.Gathers) // or workers would be idle, and batches never full
-	return &window{loop: l, mirror: mirror, places: make(chan struct{}, size), finishing: make(chan *task, size)}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.used, w.bytes = w.used+1, w.bytes+bytes
+	return &place{since: time.Now(), bytes: bytes}
 }
 
-// admit waits for a place, claims the id and sends the reception. It returns false if ctx or receiving ends first.
-func (w *window) admit(ctx context.Context, t *task) bool {
-	if !send(ctx, w.places, struct{}{}) {
-		return false
-	}
-	// The feeder waits for the claim. If a worker did, a later delivery of the same id could get it first, and wait behind that worker.
+// awaitEmpty returns false if ctx ends first.
+func (w *window) awaitEmpty(ctx context.Context) bool {
+	return w.await(ctx, func() bool { return w.used == 0 })
+}
+
+// await waits until reached, which it calls under the lock.
+func (w *window) await(ctx context.Context, reached func() bool) bool {
 	for {
-		claimed, released := t.tryClaim()
-		if claimed {
-			t.inWindow = true
-			t.receiveAhead(w.mirror.SendReceived) //nolint:contextcheck // ctx only bounds the wait for a place
+		w.mu.Lock()
+		waiting := !reached()
+		w.waiting = waiting
+		w.mu.Unlock()
+		if !waiting {
 			return true
 		}
-		if released != nil {
-			select {
-			case <-released:
-				continue
-			case <-w.loop.receiving.Done():
-			}
-		}
-		w.vacate()
-		return false
-	}
-}
-
-func (w *window) vacate() { <-w.places }
-
-// runUntilLastCommit is run up to a request that window.finishLater can send. It returns false if there is none.
-func (t *task) runUntilLastCommit() bool {
-	for {
-		switch r := t.request.(type) {
-		case flow.Finish:
-			return t.loop.halted() == nil
-		case flow.Release:
-			return r.AtStop
-		case flow.End:
+		select {
+		case <-w.vacated:
+		case <-ctx.Done():
 			return false
 		}
-		t.step(t.perform(t.request))
 	}
 }
 
-// finishLater sends the end of a message whose request is Finish, or Release at a stop, and takes over its task.
-func (w *window) finishLater(t *task) {
-	if _, releases := t.request.(flow.Release); releases { // a stop has no time for a round trip for each message of the window
-		released := make(chan flow.Event, 1)
-		go func() { released <- t.mirror.releaseAtStop() }()
-		t.mirror.answer = func(context.Context) (flow.Event, error) { return <-released, nil }
-	} else {
-		committed := w.mirror.SendDone(w.loop.ctx, t.id)
-		t.mirror.answer = func(ctx context.Context) (flow.Event, error) { return flow.Event{}, committed(ctx) }
+// leave frees the places of tasks.
+func (w *window) leave(tasks ...*task) {
+	late := time.Now().Add(-maxStay)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, t := range tasks {
+		if t.place.since.Before(late) {
+			w.size = max(w.size-1, w.smallest)
+		} else if w.waiting {
+			w.size = min(w.size+1, w.largest)
+		}
+		w.used, w.bytes, t.place = w.used-1, w.bytes-t.place.bytes, nil
 	}
-	w.finishing <- t
-}
-
-// finishAll completes the tasks of finishLater in their order, until close.
-func (w *window) finishAll(finisher *worker) {
-	for t := range w.finishing {
-		t.worker = finisher
-		t.setScope()
-		t.run()
-		t.complete()
-	}
-}
-
-func (w *window) close() {
-	if w != nil {
-		close(w.finishing)
+	select {
+	case w.vacated <- struct{}{}:
+	default:
 	}
 }

@@ -30,9 +30,11 @@ type worker struct {
 	answered atomic.Pointer[trail]
 	// pauses counts the pauses after failed messages since the last one that succeeded.
 	pauses int
-	// pooled says that the worker takes tasks from the feeder. next is the task that lookAhead has taken, or nil.
+	// pooled says that the worker takes tasks from the feeder. next is the task that finishWithNext has taken, or nil.
 	pooled bool
 	next   *task
+	// behind are the tasks that its last group has left, in order.
+	behind []*task
 	// retried says that its last task was an operator's retry.
 	retried bool
 	// slot is the channel of the loop's gatherSlots in which the worker has a slot, or nil.
@@ -75,11 +77,12 @@ func (w *worker) serve() {
 			break
 		}
 		w.retried = t.retry != nil && !t.retry.Order.Release
-		w.handle(t)
+		if p := w.loop.pipeline; t.place != nil && p.sharesProduce() && p.isOpen() {
+			w.handleGroup(t)
+		} else {
+			w.handle(t)
+		}
 		w.releaseSlot()
-	}
-	for t := range w.loop.queue.fed { // after a cancellation, tasks are left without a slot; the feeder may be waiting for room
-		w.handle(t)
 	}
 }
 
@@ -100,102 +103,137 @@ func (w *worker) take() (t *task) {
 	if t, w.next = w.next, nil; t != nil {
 		return t
 	}
+	// Mostly a task is ready, and polling a channel costs a tenth of a select on several.
 	q := &w.loop.queue
-	if w.retried { // the source has a turn between two retries, or a retry of many messages would stall it
-		select {
-		case t = <-q.fed:
+	if !w.retried { // the source has a turn between two retries, or a retry of many messages would stall it
+		if t = poll(q.injected); t != nil {
 			return t
-		default:
 		}
 	}
-	// Mostly a task is ready, and polling one channel costs a tenth of a select on both.
-	select {
-	case t = <-q.injected:
+	if t = w.takeReady(); t != nil {
 		return t
-	default:
 	}
-	if len(q.fed) > 0 {
-		select {
-		case t = <-q.fed:
-			return t
-		default:
-		}
+	if t = poll(q.fed); t != nil {
+		return t
 	}
-	defer w.loop.Workflow.Stats.Waited(stats.WaitSource, stats.Now())
+	idle := stats.Now()
+	defer func() { w.loop.waitedFor(t, idle) }()
 	select {
-	case t = <-q.fed:
+	case t = <-q.ready:
 	case t = <-q.injected:
+	case t = <-q.fed:
+	}
+	if t == nil {
+		return w.takeReady()
 	}
 	return t
 }
 
-// handle runs a task to its end or, in a window, until its end is on its way to the mirror.
-func (w *worker) handle(t *task) {
-	if t.delivery != nil {
-		w.memory.Absorb(t.delivery.Memory)
-	} else {
-		_ = budget.Grow(w.ctx, int64(len(t.record.Payload))) // if the workflow stops meanwhile, the first step notices that
+// takeReady returns the next task of the pipeline, or nil if none is ready.
+func (w *worker) takeReady() (t *task) {
+	if len(w.behind) == 0 {
+		return poll(w.loop.queue.ready)
 	}
-	defer w.memory.Release()
-	t.worker, t.work = w, w.loop.Workflow.Stats.Begin()
-	t.workStart = t.watch.Start(&w.loop.Workflow.Step.Probe)
-	if t.claim == nil && !w.claim(t) {
+	t, w.behind[0] = w.behind[0], nil
+	w.behind = w.behind[1:]
+	return t
+}
+
+func poll(tasks <-chan *task) *task {
+	select {
+	case t := <-tasks:
+		return t
+	default:
+		return nil
+	}
+}
+
+// handle runs a task to its end, or until the last stage of the pipeline can end it.
+func (w *worker) handle(t *task) {
+	if !w.pickUp(t) {
+		return
+	}
+	for !t.hasEnded() {
+		if t.isFinishing() {
+			w.putDown(t)
+			t.mirror.deferred, w.pauses = nil, 0
+			w.loop.pipeline.finishing <- t
+			return
+		}
+		if _, finishes := t.request.(flow.Finish); finishes {
+			w.finishWithNext(t)
+		}
+		if !t.hasEnded() {
+			t.advance()
+		}
+	}
+	w.end(t)
+}
+
+// pickUp begins or continues the worker's part in a task. It returns false if the task has ended instead.
+func (w *worker) pickUp(t *task) bool {
+	w.memory.Absorb(t.memory)
+	if t.worker == nil {
+		if t.delivery == nil {
+			_ = budget.Grow(w.ctx, int64(len(t.record.Payload))) // if the workflow stops meanwhile, the first step notices that
+		}
+		t.work, t.workStart = w.loop.Workflow.Stats.Begin(), t.watch.Start(&w.loop.Workflow.Step.Probe)
+	}
+	if t.worker = w; t.claim == nil && !t.awaitClaim(w) {
 		t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), w.loop.stopping(), false))
 		t.run()
-		t.complete()
-		return
+		w.end(t)
+		return false
 	}
 	t.claim.Carry(t, w.cancel)
 	w.current.Store(t)
+	if _, produces := t.request.(flow.Produce); produces {
+		w.answered.Store(t.trail)
+	}
 	t.setScope()
 	if t.message == nil && !t.begin() {
-		w.putDown(t, t.complete)
-		return
+		w.end(t)
+		return false
 	}
-	if t.inWindow && t.runUntilLastCommit() {
-		w.putDown(t, func() { t.claim.Carry(t, nil) })
-		t.memory, w.pauses = w.memory.Move(), 0
-		w.loop.window.finishLater(t)
-		return
-	}
-	w.observe(t.run())
-	w.putDown(t, t.complete)
+	return true
 }
 
-// putDown ends the worker's part in a task. After detach, no drop of the message may interrupt the worker any more.
-func (w *worker) putDown(t *task, detach func()) {
-	detach()
+// putDown interrupts the worker's part in a task, which takes its memory along.
+func (w *worker) putDown(t *task) {
+	if t.memory == nil {
+		t.memory = w.loop.term.Memory.Empty()
+	}
+	t.memory.Absorb(w.memory)
+	w.detach(t)
+}
+
+// detach makes sure that no order for the task's message interrupts the worker any more.
+func (w *worker) detach(t *task) {
+	t.claim.Carry(t, nil)
+	w.forget(t)
+}
+
+// end completes a task whose message has ended.
+func (w *worker) end(t *task) {
+	if end, ended := t.request.(flow.End); ended {
+		switch end.Outcome.Kind {
+		case flow.Done, flow.OnError, flow.Stored, flow.Dropped:
+			w.pauses = 0
+		}
+	}
+	t.complete()
+	w.forget(t)
+	w.memory.Release()
+}
+
+// forget readies the worker for another task.
+func (w *worker) forget(t *task) {
 	w.current.Store(nil)
+	w.answered.Store(nil)
 	w.scope.Set("", "")
-	if t.claim.Dropping() != nil || t.claim.Failing() != nil {
+	if t.dropping() != nil || t.failing() != nil {
 		w.cancel()
 		w.renew()
-	}
-}
-
-// observe adjusts the next messages to the outcome of one.
-func (w *worker) observe(o flow.Outcome) {
-	switch o.Kind {
-	case flow.Done, flow.OnError, flow.Stored, flow.Dropped:
-		w.pauses = 0
-	}
-}
-
-// claim waits until the id of a delivery is free, and claims it. It returns false if receiving ended first. Meanwhile it handles injected
-// tasks: they wait for a worker with their claims, and one of them may have this very id.
-func (w *worker) claim(t *task) bool {
-	for {
-		claimed, released := t.tryClaim()
-		if released == nil {
-			return claimed
-		}
-		select {
-		case <-released:
-		case other := <-w.loop.queue.injected:
-			w.handleAside(other)
-		case <-w.loop.receiving.Done():
-			return false
-		}
 	}
 }
 

@@ -2,7 +2,7 @@
 // gate before each call that has an effect.
 //
 // A [Term] is one period as master, a [Loop] one workflow at work in it. A loop has one goroutine that receives, and a pool of workers.
-// A worker runs one task at a time, and a task is one message with its state machine.
+// A worker runs one task at a time, and a task is one message with its state machine. In a pipeline, tasks share their commits.
 package worker
 
 import (
@@ -81,8 +81,12 @@ func (w *Workflow) producer(span flow.Begin) *Producer {
 // it was, or because it must not start over.
 func (w *Workflow) mayRewind() bool {
 	p := &w.Policy
-	hooked := w.Step.Hook != nil || w.Producer.Hook != nil || // the changes of an agent must not get into the snapshot
-		slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
+	hooked := w.isHooked() // the changes of an agent must not get into the snapshot
 	affects := slices.ContainsFunc(p.Services, func(s flow.Service) bool { return s.Affects })
 	return hooked || affects || p.Retry.Services || p.Source.EarlyAck || p.Source.EarlyResponse || p.Source.Transient || len(p.Errors.Handlers) > 0
+}
+
+// isHooked reports whether an agent sees messages before a step.
+func (w *Workflow) isHooked() bool {
+	return w.Step.Hook != nil || w.Producer.Hook != nil || slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
 }

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -41,25 +40,18 @@ func (n *Node) AdoptFailed(ctx context.Context, failed ports.Failed) (adopted bo
 // added is false without an error if the message is done.
 func (m *mirror) addHeld(ctx context.Context, e ports.Entry) (added bool, err error) {
 	mark := flow.InsertionMark(&e)
-	ops := []contract.Op{received(mark), received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
+	ops := []contract.Op{ports.Received(mark), ports.Received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
 	if e.Step != "" {
 		ops = append(ops, contract.Op{Kind: contract.OpStepped, MessageID: e.MessageID, Step: e.Step})
 	}
 	ops = append(ops, contract.Op{Kind: contract.OpHeld, MessageID: e.MessageID, Reason: e.Reason},
 		contract.Op{Kind: contract.OpReleased, MessageID: mark.MessageID})
-	var commits []func(context.Context) (contract.CommitResult, error)
-	for i, op := range ops {
-		op.More = i < len(ops)-1
-		commits = append(commits, m.send(ctx, op))
+	results := m.Commit(ctx, ops)(ctx)
+	if received := results[1]; received.Err != nil || received.Done {
+		return false, received.Err
 	}
-	switch result, err := commits[1](ctx); {
-	case err != nil, result == contract.DoneBefore:
-		return false, err
-	case result != contract.Committed:
-		return false, fmt.Errorf("mirror message %s: %s", e.MessageID, result)
-	}
-	for _, commit := range commits[2:] {
-		if _, err := commit(ctx); err != nil {
+	for _, result := range results[2:] {
+		if err := result.Err; err != nil {
 			return false, errors.Join(err, m.Release(ctx, e.MessageID)) // otherwise the next master would replay it
 		}
 	}

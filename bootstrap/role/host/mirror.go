@@ -28,100 +28,61 @@ type mirror struct {
 var _ ports.Mirror = (*mirror)(nil)
 
 // commit sends one change and waits until it is committed.
-func (m *mirror) commit(ctx context.Context, op contract.Op) (contract.CommitResult, error) {
-	return m.send(ctx, op)(ctx)
+func (m *mirror) commit(ctx context.Context, op contract.Op) (done bool, err error) {
+	result := m.Commit(ctx, []contract.Op{op})(ctx)[0]
+	return result.Done, result.Err
 }
 
-// send sends one change, unless ctx ends before there is room for it; the function that it returns waits until the change is committed.
-func (m *mirror) send(ctx context.Context, op contract.Op) func(context.Context) (contract.CommitResult, error) {
-	type outcome struct {
-		result contract.CommitResult
-		err    error
+// Commit implements ports.Mirror.
+func (m *mirror) Commit(ctx context.Context, ops []contract.Op) ports.Committed {
+	now := m.now()
+	for i := range ops {
+		ops[i].Time = now
 	}
-	settled := make(chan outcome, 1)
-	op.Time = m.now()
+	results, settled := make([]ports.CommitResult, len(ops)), make(chan struct{})
+	var count atomic.Int64
 	m.waiting.Add(1)
-	m.sync.Commit(ctx, m.term, op, false, func(result contract.CommitResult, err error) {
-		settled <- outcome{result, err}
+	contract.CommitGroup(ctx, m.sync, m.term, ops, func(i int, result contract.CommitResult, err error) {
+		results[i] = ports.CommitResult{Done: result == contract.DoneBefore && err == nil, Err: m.judge(ops[i].MessageID, result, err)}
+		if int(count.Add(1)) == len(ops) {
+			close(settled)
+		}
 	})
 	m.waiting.Add(-1)
-	return func(ctx context.Context) (contract.CommitResult, error) {
+	return func(ctx context.Context) []ports.CommitResult {
 		m.waiting.Add(1)
 		defer m.waiting.Add(-1)
 		select {
-		case o := <-settled:
-			return o.result, m.judge(op, o.result, o.err)
+		case <-settled:
+			return results
 		case <-ctx.Done():
-			return 0, context.Cause(ctx)
+			return slices.Repeat([]ports.CommitResult{{Err: context.Cause(ctx)}}, len(ops))
 		}
 	}
 }
 
 // judge converts a rejected commit to an error, and closes the gate if another term writes the mirror.
-func (m *mirror) judge(op contract.Op, result contract.CommitResult, err error) error {
+func (m *mirror) judge(messageID string, result contract.CommitResult, err error) error {
 	switch {
 	case result == contract.NotLeading:
 		m.lost("another term writes the mirror")
 		return ports.ErrNotLeading
 	case result == contract.Invalid:
-		return fmt.Errorf("mirror message %s: %w: %w", op.MessageID, ports.ErrRefused, err)
+		return fmt.Errorf("mirror message %s: %w: %w", messageID, ports.ErrRefused, err)
 	case err != nil:
-		return fmt.Errorf("mirror message %s: %w", op.MessageID, err)
+		return fmt.Errorf("mirror message %s: %w", messageID, err)
+	case result == contract.NoRoom:
+		return fmt.Errorf("mirror message %s: %s", messageID, result)
 	}
 	return nil
 }
 
-func received(entry ports.Entry) contract.Op {
-	payload := entry.Payload
-	if payload == nil {
-		payload = []byte{}
-	}
-	return contract.Op{Kind: contract.OpReceived, MessageID: entry.MessageID, WorkflowID: entry.WorkflowID, Payload: payload, Receipt: entry.Receipt}
-}
-
 func (m *mirror) Receive(ctx context.Context, entry ports.Entry) (bool, error) {
-	result, err := m.commit(ctx, received(entry))
-	return result == contract.DoneBefore, err
+	return m.commit(ctx, ports.Received(entry))
 }
 
 // Pipelines implements ports.Mirror.
 func (*mirror) Pipelines() bool { return true }
-
-// Introduce implements ports.Mirror.
-func (m *mirror) Introduce(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
-	return m.sendReceived(ctx, entry, true)
-}
-
-// SendReceived implements ports.Mirror.
-func (m *mirror) SendReceived(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
-	return m.sendReceived(ctx, entry, false)
-}
-
-// SendDone implements ports.Mirror.
-func (m *mirror) SendDone(ctx context.Context, messageID string) func(context.Context) error {
-	committed := m.send(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
-	return func(ctx context.Context) error {
-		_, err := committed(ctx)
-		return err
-	}
-}
-
-// sendReceived sends OpReceived, followed by OpProducing if the entry is in that state. more is set if another change follows immediately.
-func (m *mirror) sendReceived(ctx context.Context, entry ports.Entry, more bool) func(context.Context) (bool, error) {
-	op := received(entry)
-	op.More = more || entry.State == cluster.EntryProducing
-	taken, producing := m.send(ctx, op), func(context.Context) (contract.CommitResult, error) { return 0, nil }
-	if entry.State == cluster.EntryProducing {
-		producing = m.send(ctx, contract.Op{Kind: contract.OpProducing, MessageID: entry.MessageID, More: more})
-	}
-	return func(ctx context.Context) (bool, error) {
-		result, err := taken(ctx)
-		if err == nil && result != contract.DoneBefore { // Otherwise OpProducing was refused, too: do not wait for it.
-			_, err = producing(ctx)
-		}
-		return result == contract.DoneBefore, err
-	}
-}
 
 func (m *mirror) Step(ctx context.Context, messageID, step string, payload []byte, wait bool) error {
 	op := contract.Op{Kind: contract.OpStepped, MessageID: messageID, Step: step, Payload: payload}
@@ -136,7 +97,7 @@ func (m *mirror) Step(ctx context.Context, messageID, step string, payload []byt
 	op.Time = m.now()
 	m.sync.Commit(ctx, m.term, op, true, func(result contract.CommitResult, err error) {
 		// A rejected step loses nothing: the service runs again. The next commit reports a lost term.
-		_ = m.judge(op, result, err)
+		_ = m.judge(messageID, result, err)
 	})
 	return nil
 }
@@ -147,7 +108,8 @@ func (m *mirror) Producing(ctx context.Context, messageID string) error {
 }
 
 func (m *mirror) Done(ctx context.Context, messageID string) error {
-	return m.SendDone(ctx, messageID)(ctx)
+	_, err := m.commit(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
+	return err
 }
 
 func (m *mirror) Release(ctx context.Context, messageID string) error {

@@ -73,37 +73,29 @@ func (t *tally) Receive(ctx context.Context, entry ports.Entry) (done bool, err 
 	return done, err
 }
 
-// Introduce implements ports.Mirror.
-func (t *tally) Introduce(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
-	return t.sendReceived(ctx, entry, t.Mirror.Introduce)
-}
-
-// SendReceived implements ports.Mirror.
-func (t *tally) SendReceived(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
-	return t.sendReceived(ctx, entry, t.Mirror.SendReceived)
-}
-
-// SendDone implements ports.Mirror.
-func (t *tally) SendDone(ctx context.Context, messageID string) func(context.Context) error {
-	committed := t.Mirror.SendDone(ctx, messageID)
-	return func(ctx context.Context) error {
-		err := committed(ctx)
-		if err == nil {
-			t.end(messageID)
+// Commit implements ports.Mirror.
+func (t *tally) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	before := make([]struct{ held, known bool }, len(ops))
+	for i := range ops {
+		switch op := &ops[i]; op.Kind {
+		case cluster.OpReceived:
+			before[i].held, before[i].known = t.begin(op.MessageID)
+		case cluster.OpStepped, cluster.OpProducing:
+			t.takeUp(op.MessageID)
 		}
-		return err
 	}
-}
-
-func (t *tally) sendReceived(
-	ctx context.Context, entry ports.Entry, send func(context.Context, ports.Entry) func(context.Context) (bool, error),
-) func(context.Context) (bool, error) {
-	before, known := t.begin(entry.MessageID)
-	answer := send(ctx, entry)
-	return func(ctx context.Context) (bool, error) {
-		done, err := answer(ctx)
-		t.answered(entry.MessageID, done, err, before, known)
-		return done, err
+	committed := t.Mirror.Commit(ctx, ops)
+	return func(ctx context.Context) []ports.CommitResult {
+		results := committed(ctx)
+		for i, r := range results {
+			switch op := &ops[i]; {
+			case op.Kind == cluster.OpReceived:
+				t.answered(op.MessageID, r.Done, r.Err, before[i].held, before[i].known)
+			case r.Err == nil && (op.Kind == cluster.OpDone || op.Kind == cluster.OpReleased):
+				t.end(op.MessageID)
+			}
+		}
+		return results
 	}
 }
 

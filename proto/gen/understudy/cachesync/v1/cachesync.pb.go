@@ -1648,7 +1648,10 @@ type CommitRequest struct {
 	Quiet bool `protobuf:"varint,4,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	// Another change follows at once, so the standbys can be sent both together. It is a hint: a plugin that does not know it sends
 	// each by itself.
-	More          bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// Several changes, in place of op. They are applied in order, and get one response when all are settled. The host sends them only
+	// after a response with takes_groups.
+	Group         []*v11.Op `protobuf:"bytes,6,rep,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1718,11 +1721,23 @@ func (x *CommitRequest) GetMore() bool {
 	return false
 }
 
+func (x *CommitRequest) GetGroup() []*v11.Op {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
 type CommitResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Result        CommitResult           `protobuf:"varint,2,opt,name=result,proto3,enum=understudy.cachesync.v1.CommitResult" json:"result,omitempty"`
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Result   CommitResult           `protobuf:"varint,2,opt,name=result,proto3,enum=understudy.cachesync.v1.CommitResult" json:"result,omitempty"`
+	Error    string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The plugin supports CommitRequest.group.
+	TakesGroups bool `protobuf:"varint,4,opt,name=takes_groups,json=takesGroups,proto3" json:"takes_groups,omitempty"`
+	// For a group, in place of result and error: the result of each change, and the errors by the indexes of their changes.
+	GroupResults  []CommitResult    `protobuf:"varint,5,rep,packed,name=group_results,json=groupResults,proto3,enum=understudy.cachesync.v1.CommitResult" json:"group_results,omitempty"`
+	GroupErrors   map[uint32]string `protobuf:"bytes,6,rep,name=group_errors,json=groupErrors,proto3" json:"group_errors,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1776,6 +1791,27 @@ func (x *CommitResponse) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *CommitResponse) GetTakesGroups() bool {
+	if x != nil {
+		return x.TakesGroups
+	}
+	return false
+}
+
+func (x *CommitResponse) GetGroupResults() []CommitResult {
+	if x != nil {
+		return x.GroupResults
+	}
+	return nil
+}
+
+func (x *CommitResponse) GetGroupErrors() map[uint32]string {
+	if x != nil {
+		return x.GroupErrors
+	}
+	return nil
 }
 
 type WatchRequest struct {
@@ -2552,17 +2588,24 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\rFollowRequest\"L\n" +
 	"\x0eFollowResponse\x12:\n" +
 	"\n" +
-	"refused_by\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\trefusedBy\"\xb0\x01\n" +
+	"refused_by\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\trefusedBy\"\xe0\x01\n" +
 	"\rCommitRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12/\n" +
 	"\x04term\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
 	"\x02op\x18\x03 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\x12\x14\n" +
 	"\x05quiet\x18\x04 \x01(\bR\x05quiet\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"\x81\x01\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12.\n" +
+	"\x05group\x18\x06 \x03(\v2\x18.understudy.mirror.v1.OpR\x05group\"\x8d\x03\n" +
 	"\x0eCommitResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12=\n" +
 	"\x06result\x18\x02 \x01(\x0e2%.understudy.cachesync.v1.CommitResultR\x06result\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\x0e\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12!\n" +
+	"\ftakes_groups\x18\x04 \x01(\bR\vtakesGroups\x12J\n" +
+	"\rgroup_results\x18\x05 \x03(\x0e2%.understudy.cachesync.v1.CommitResultR\fgroupResults\x12[\n" +
+	"\fgroup_errors\x18\x06 \x03(\v28.understudy.cachesync.v1.CommitResponse.GroupErrorsEntryR\vgroupErrors\x1a>\n" +
+	"\x10GroupErrorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x0e\n" +
 	"\fWatchRequest\"\xc3\x04\n" +
 	"\vMirrorState\x12;\n" +
 	"\bposition\x18\x01 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x12\x17\n" +
@@ -2674,7 +2717,7 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
@@ -2719,86 +2762,90 @@ var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(*ShutdownResponse)(nil),          // 40: understudy.cachesync.v1.ShutdownResponse
 	nil,                               // 41: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
 	nil,                               // 42: understudy.cachesync.v1.Backlog.CountsEntry
-	nil,                               // 43: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	nil,                               // 44: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	(*v1.Term)(nil),                   // 45: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 46: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 47: understudy.cluster.v1.Position
-	(*v11.SnapshotChunk)(nil),         // 48: understudy.mirror.v1.SnapshotChunk
-	(*v11.Op)(nil),                    // 49: understudy.mirror.v1.Op
+	nil,                               // 43: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	nil,                               // 44: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	nil,                               // 45: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	(*v1.Term)(nil),                   // 46: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 47: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 48: understudy.cluster.v1.Position
+	(*v11.SnapshotChunk)(nil),         // 49: understudy.mirror.v1.SnapshotChunk
+	(*v11.Op)(nil),                    // 50: understudy.mirror.v1.Op
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
 	41, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	45, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	46, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	47, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	45, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	46, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	47, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	48, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	46, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
 	5,  // 5: understudy.cachesync.v1.LeadResponse.backlog:type_name -> understudy.cachesync.v1.Backlog
 	42, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
-	46, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	47, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
 	10, // 8: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
 	10, // 9: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	47, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
-	48, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
+	48, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	49, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
 	15, // 12: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
 	34, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	46, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	47, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	47, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	48, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
 	16, // 16: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
 	16, // 17: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	45, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	45, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	45, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	49, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
-	0,  // 22: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
-	47, // 23: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	45, // 24: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	45, // 25: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	34, // 26: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	47, // 27: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	34, // 28: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	37, // 29: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	43, // 30: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
-	44, // 31: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	1,  // 32: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
-	3,  // 33: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
-	29, // 34: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
-	31, // 35: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	33, // 36: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	36, // 37: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
-	6,  // 38: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
-	8,  // 39: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
-	13, // 40: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
-	11, // 41: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
-	17, // 42: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	19, // 43: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
-	21, // 44: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	23, // 45: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	25, // 46: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	27, // 47: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	39, // 48: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 49: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	4,  // 50: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	30, // 51: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	32, // 52: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	35, // 53: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	38, // 54: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	7,  // 55: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	9,  // 56: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	14, // 57: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	12, // 58: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
-	18, // 59: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	20, // 60: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
-	22, // 61: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	24, // 62: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	26, // 63: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	28, // 64: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	40, // 65: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	49, // [49:66] is the sub-list for method output_type
-	32, // [32:49] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	46, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	46, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	46, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	50, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	50, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
+	0,  // 23: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
+	0,  // 24: understudy.cachesync.v1.CommitResponse.group_results:type_name -> understudy.cachesync.v1.CommitResult
+	43, // 25: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	48, // 26: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	46, // 27: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	46, // 28: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	34, // 29: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	48, // 30: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	34, // 31: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	37, // 32: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	44, // 33: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	45, // 34: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	1,  // 35: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
+	3,  // 36: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
+	29, // 37: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
+	31, // 38: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
+	33, // 39: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	36, // 40: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	6,  // 41: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
+	8,  // 42: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
+	13, // 43: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
+	11, // 44: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
+	17, // 45: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
+	19, // 46: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	21, // 47: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	23, // 48: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	25, // 49: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	27, // 50: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	39, // 51: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 52: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	4,  // 53: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	30, // 54: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	32, // 55: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	35, // 56: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	38, // 57: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	7,  // 58: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	9,  // 59: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	14, // 60: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	12, // 61: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
+	18, // 62: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	20, // 63: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	22, // 64: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	24, // 65: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	26, // 66: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	28, // 67: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	40, // 68: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	52, // [52:69] is the sub-list for method output_type
+	35, // [35:52] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_understudy_cachesync_v1_cachesync_proto_init() }
@@ -2813,7 +2860,7 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
