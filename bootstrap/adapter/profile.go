@@ -28,7 +28,7 @@ func (a *Adapter) Profiles() (all []Profile) {
 	}
 	for _, u := range a.units() {
 		w := u.shown.Load()
-		p := Profile{Workflow: w.Config.ID, Consumer: w.Config.Consumer, Stats: u.stats, Since: u.stats.Began()}
+		p := Profile{Workflow: w.Config.ID, Consumer: w.Config.Consumer, Stats: u.stats, Since: cmp.Or(u.stats.Began(), time.Now())}
 		p.Steps = append(outlines(w.Services), w.Producer.Outline)
 		for _, handler := range w.OnErrors {
 			// The on-errors of several levels may have one id, and then share their counters.

@@ -149,7 +149,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 		newStatusCommand(dataDir), newHealthCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
 		newBackupCommand(dataDir), newAuditCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
-		newDeployCommand(dataDir), newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
+		newDeployCommand(dataDir), newReloadCommand(dataDir), newProfileCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
 		newInitCommand(), newRestoreCommand(dataDir), newImportCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, dataDir, withComponents),
 		newTestConnectionCommand(node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}),

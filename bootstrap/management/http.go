@@ -207,6 +207,7 @@ func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes
 	serveHistory(rs, source)
 	serveLogin(rs)
 	servePage(rs)
+	serveProfile(rs, source)
 	return rs
 }
 

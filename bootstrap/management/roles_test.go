@@ -36,6 +36,11 @@ func (guarded) ServeWorker(_ context.Context, _ string, request []byte) ([]byte,
 	return request, nil
 }
 
+func (guarded) Profile(context.Context, *controlv1.ProfileRequest) (*controlv1.ProfileResponse, error) {
+	steps := []*controlv1.StepProfile{{Steps: []*controlv1.StepProfile{{Condition: `this.name == "Smith"`}}}}
+	return &controlv1.ProfileResponse{Workflows: []*controlv1.WorkflowProfile{{Steps: steps}}}, nil
+}
+
 func order() *historyv1.Summary {
 	return &historyv1.Summary{Keys: []*historyv1.Key{{Values: []string{"4711"}}}, Error: quotingError}
 }
@@ -99,7 +104,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		everybody: {
 			"GET /", "GET /ui/", "GET /login", "POST /login", "POST /logout", "GET /login/oidc", "GET /login/oidc/callback",
 			"GET /status", "GET /status?of=cluster", "GET /failed", "GET /inflight", "GET /inflight/active", "GET /takeovers",
-			"GET /history", "GET /history/show?id=m",
+			"GET /history", "GET /history/show?id=m", "GET /profile", "GET /activity",
 		},
 		viewersUp: {"GET /history?key=order=4711"},
 		operatorsUp: {
@@ -189,7 +194,7 @@ func TestWorkerCannotSendCommands(t *testing.T) {
 	for i := range fields.Len() {
 		request := &controlv1.ForwardedRequest{}
 		request.ProtoReflect().Mutable(fields.Get(i))
-		check(request, among("report_share adopt_failed exchange_audit", string(fields.Get(i).Name())))
+		check(request, among("report_share adopt_failed exchange_audit exchange_activity", string(fields.Get(i).Name())))
 		if history := request.GetExchangeHistory(); history != nil {
 			history.UploadOnly = true
 			check(request, true)

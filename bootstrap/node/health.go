@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
+	"github.com/understudy-ha/understudy/bootstrap/history/activity"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/component"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -53,6 +54,7 @@ func (r *runner) notifyTakeover(c host.Change) {
 	if p == nil || p.After == "" {
 		return
 	}
+	r.commands.ActivityLog.Add(time.Now(), "", activity.Counts{activity.Takeovers: 1})
 	text := fmt.Sprintf("%s has taken over in term %s, after term %s: %s; of the messages in flight %d were replayed, %d held and %d dropped",
 		c.Node, c.Term, p.After, c.Reason, p.Replayed, p.Held, p.Dropped)
 	if p.Gap != "" {

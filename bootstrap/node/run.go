@@ -242,6 +242,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	defer over()
 	go r.watchInboxes(supervised)
 	defer r.watchHealth(ctx)()
+	defer r.watchActivity(ctx)()
 	return r.live(ctx, node)
 }
 

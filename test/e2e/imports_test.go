@@ -233,7 +233,7 @@ var importRules = []importRule{
 			"bootstrap/node", "bootstrap/config", "bootstrap/management/control", "bootstrap/management", "bootstrap/config/scaffold", "bootstrap/components/benthos/pipelinetest", "bootstrap/role/supervisor",
 			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 			"bootstrap/components", "bootstrap/components/config/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/config/interlok",
-			"bootstrap/backup", "internal/durable",
+			"bootstrap/backup", "internal/durable", "bootstrap/management/profile",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -282,8 +282,15 @@ var importRules = []importRule{
 		why:      "reading the configuration starts nothing and needs nobody",
 	},
 	{
+		packages: []string{"bootstrap/management/profile"},
+		ours:     []string{"proto/gen/..."},
+		third:    []string{"github.com/google/pprof/profile"},
+		why:      "the node and the command rank a profile by the same code",
+	},
+	{
 		packages: []string{"bootstrap/management/control"},
 		ours: []string{
+			"bootstrap/management/profile",
 			"bootstrap/config/release/...", "bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
 			"proto/gen/...", "bootstrap/audit",
 		},

@@ -115,6 +115,7 @@ func TestPage(t *testing.T) {
 	browser.sees("h1", "Failing")
 	browser.sees("title", "Failing")
 	browser.sees(".step.bad", "producer")
+	browser.sees(".totals", " failed")
 	browser.fits()
 
 	browser.types("#search input", "4711\r")
@@ -134,6 +135,8 @@ func TestPage(t *testing.T) {
 	browser.sees("[data-key=master]", next.ID+" is the master")
 	browser.sees("[data-key=nodes]", "unreachable, was master")
 	browser.sees("[data-key=takeovers]", next.ID)
+	browser.sees(".legend", "takeover at")
+	browser.sees(".totals", " failed") // on the previous master
 
 	browser.presses("[data-key=tab-failed]")
 	browser.sees("[data-key=failed]", "<b>no such customer</b>") // as text

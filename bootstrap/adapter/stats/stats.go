@@ -15,6 +15,7 @@ type Workflow struct {
 	// Latency has the time of each message from when a worker takes it.
 	Latency Timing
 	Waits   [waits]Timing
+	Idle    Idle
 
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
 
@@ -28,7 +29,7 @@ type Workflow struct {
 	queued      atomic.Int64
 	// lastMessage is when the newest message arrived, in Unix nanoseconds.
 	lastMessage atomic.Int64
-	// began is the time of the first Configure, likewise.
+	// began is the time of the first Started, likewise.
 	began atomic.Int64
 }
 
@@ -71,11 +72,18 @@ type Unconnected struct {
 func (w *Workflow) Configure(length time.Duration, slices int) {
 	w.times.configure(length, slices)
 	w.hour.begin(time.Now())
-	w.began.CompareAndSwap(0, time.Now().UnixNano())
 }
 
-// Began returns when counting began.
-func (w *Workflow) Began() time.Time { return time.Unix(0, w.began.Load()) }
+// Started is called when a worker starts. A standby has built its workflows long before that.
+func (w *Workflow) Started() { w.began.CompareAndSwap(0, time.Now().UnixNano()) }
+
+// Began returns when the first worker started, or the zero time.
+func (w *Workflow) Began() time.Time {
+	if nanos := w.began.Load(); nanos != 0 {
+		return time.Unix(0, nanos)
+	}
+	return time.Time{}
+}
 
 // Delivered counts a message from the source.
 func (w *Workflow) Delivered(now time.Time) {
@@ -266,4 +274,14 @@ func (w *Workflow) Step(id string) *Step {
 		w.steps.byID[id] = &Step{}
 	}
 	return w.steps.byID[id]
+}
+
+// Errors returns how many attempts of the consumer, the services and the producer have failed.
+func (w *Workflow) Errors() (sum uint64) {
+	w.steps.mu.Lock()
+	defer w.steps.mu.Unlock()
+	for _, s := range w.steps.byID {
+		sum += s.errors.Load()
+	}
+	return sum
 }

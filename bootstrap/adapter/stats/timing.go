@@ -2,6 +2,7 @@ package stats
 
 import (
 	"math/bits"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -84,3 +85,24 @@ func Now() time.Duration { return time.Since(epoch) }
 
 // Waited records a wait that began at a value of Now.
 func (w *Workflow) Waited(what Wait, since time.Duration) { w.Waits[what].Add(Now()-since, false) }
+
+// Idle tracks the workers that wait for a message now. Such a wait may last for hours before it is recorded. It is safe for concurrent use.
+type Idle struct {
+	mu      sync.Mutex // guards what follows
+	workers int64
+	starts  time.Duration
+}
+
+// Add counts 1 worker that waits since a value of Now, and -1 when that wait has ended.
+func (i *Idle) Add(workers int64, since time.Duration) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.workers, i.starts = i.workers+workers, i.starts+time.Duration(workers)*since
+}
+
+// Total returns the sum of the current waits.
+func (i *Idle) Total() time.Duration {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return time.Duration(i.workers)*Now() - i.starts
+}

@@ -24,3 +24,12 @@ func TestHistogramIsAccurate(t *testing.T) {
 		t.Error("a call beyond the last bucket is not counted")
 	}
 }
+
+func TestIdleHasOnlyTheCurrentWaits(t *testing.T) {
+	var idle Idle
+	since := Now() - time.Hour
+	idle.Add(3, since)
+	if idle.Add(-1, since); idle.Total().Round(time.Hour) != 2*time.Hour {
+		t.Errorf("two workers have waited %s", idle.Total())
+	}
+}

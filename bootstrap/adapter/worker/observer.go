@@ -161,6 +161,7 @@ func (t *task) timed(request flow.Request) flow.Event {
 
 // waitedFor records that a worker was idle until it got a task, which may be nil. In a pipeline it has last waited for the task's reception.
 func (l *Loop) waitedFor(t *task, since time.Duration) {
+	l.Workflow.Stats.Idle.Add(-1, since)
 	if t != nil && t.place != nil && !l.term.Unmirrored {
 		reception := min(time.Since(t.place.since), stats.Now()-since)
 		l.Workflow.Stats.Waits[stats.WaitMirror].Add(reception, false)

@@ -70,6 +70,7 @@ func (w *worker) triesAgain(failure error, pause time.Duration) {
 // serve is the main loop of a worker of the pool.
 func (w *worker) serve() {
 	w.pooled = true
+	w.loop.Workflow.Stats.Started()
 	for {
 		w.acquireSlot(w.loop.ctx, false) // in a cancelled loop, tasks end without one
 		t := w.take()
@@ -117,6 +118,7 @@ func (w *worker) take() (t *task) {
 		return t
 	}
 	idle := stats.Now()
+	w.loop.Workflow.Stats.Idle.Add(1, idle)
 	defer func() { w.loop.waitedFor(t, idle) }()
 	select {
 	case t = <-q.ready:

@@ -24,6 +24,7 @@ type handler func(ctx context.Context, s *Service, request proto.Message) (proto
 var handlers = func() map[protoreflect.FullName]handler {
 	table := map[protoreflect.FullName]handler{
 		// These are not rpcs of the control socket.
+		proto.MessageName(&controlv1.ActivityExchange{}):       handle((*Service).exchangeActivity),
 		proto.MessageName(&controlv1.TakeoversRequest{}):       handle((*Service).Takeovers),
 		proto.MessageName(&controlv1.ReportShareRequest{}):     handle((*Service).recordShare),
 		proto.MessageName(&controlv1.AdoptFailedRequest{}):     handle((*Service).adoptFailed),

@@ -10,6 +10,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -19,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/history/activity"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -73,6 +75,7 @@ type Service struct {
 	*failedHandler
 	*historyHandler
 	*inflightHandler
+	*profileHandler
 	*reloadHandler
 	*statusHandler
 	*strandedHandler
@@ -90,6 +93,7 @@ func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.
 	s.historyHandler = &historyHandler{router: r, patience: cfg.FailoverPatience()}
 	s.failedHandler = &failedHandler{r, s.historyHandler, s.strandedHandler}
 	s.inflightHandler = &inflightHandler{r, s.historyHandler}
+	s.profileHandler = &profileHandler{r, activity.New(rand.Uint64())}
 	s.workflowHandler = &workflowHandler{router: r, stopTimeout: cfg.StopTimeout}
 	s.deployHandler = &deployHandler{router: r, store: release.Store{DataDir: cfg.DataDir}, stopTimeout: cfg.StopTimeout, workflows: s.workflowHandler}
 	s.reloadHandler = &reloadHandler{r, cfg.StopTimeout, s.workflowHandler}

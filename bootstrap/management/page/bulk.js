@@ -2,7 +2,7 @@
 import { get, post } from './api.js';
 import { buttons, closeButton, isDone, isShown, mainButton, onSubmit, openDialog, report } from './dialog.js';
 import { element, facts, paragraph, warnings } from './elements.js';
-import { number, plural, short } from './text.js';
+import { number, plural, short, unquoted } from './text.js';
 
 const idsPerPage = 5000;
 const idsPerBatch = 1000;
@@ -48,7 +48,7 @@ async function run(ids) {
   outcomes.delete('done');
   report(title, paragraph(done === ids.length ? 'good' : 'bad', `${number(done)} of ${plural(ids.length, 'message')} done`),
     facts([...[...outcomes].map(([outcome, n]) => [outcome, number(n)]), finished < ids.length && ['no result', number(ids.length - finished)],
-      lastError && ['last error', short(lastError, 400)]]));
+      lastError && ['last error', short(unquoted(lastError), 400)]]));
 }
 
 // retryMatching fixes the set of messages before it asks, so that it retries exactly the number that the operator confirms.

@@ -2,7 +2,7 @@
 import { get, post } from './api.js';
 import { buttons, closeButton, isShown, mainButton, messageLine, onSubmit, openDialog, outcomeLine, perform, report } from './dialog.js';
 import { button, element, facts, field, paragraph, warnings } from './elements.js';
-import { momentOf, number, visible } from './text.js';
+import { momentOf, number, unquoted, visible } from './text.js';
 
 const maxShown = 65536; // characters of a content
 const maxEditedParts = 50;
@@ -39,7 +39,7 @@ async function withMessage(title, path, id, use) {
 }
 
 const summary = (m) => facts([['Workflow', m.workflow], m.source && ['Source', m.source], ['Received', momentOf(m.receivedUnixNano)],
-  (m.error || m.reason) && ['Error', m.errorStep && `${m.errorStep}: `, m.error || m.reason]]);
+  (m.error || m.reason) && ['Error', m.errorStep && `${m.errorStep}: `, unquoted(m.error || m.reason)]]);
 
 export function showMessage({ id, path }) {
   withMessage('Message', path, id, ({ message, parts, truncated, fault, warnings: notes }) => report('Message', messageLine(id), summary(message),

@@ -17,7 +17,7 @@ export function element(name, attributes, ...content) {
   return fill(document.createElement(name), { role: roles[name], ...attributes }, content);
 }
 
-const drawing = (name, attributes, ...content) => fill(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, content);
+export const drawing = (name, attributes, ...content) => fill(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, content);
 
 export const styled = (style, ...content) => element('span', { class: style }, ...content);
 export const name = (id) => element('bdi', null, id);
@@ -66,13 +66,6 @@ export function table(columns, rows) {
 
 export function facts(rows) {
   return element('dl', null, rows.filter((row) => row).map(([title, ...content]) => [element('dt', null, title), element('dd', null, ...content)]));
-}
-
-// bars draws a number for each minute, the newest on the right.
-export function bars(counts, most, label) {
-  const top = Math.max(1, ...counts);
-  return drawing('svg', { class: 'bars', viewBox: `0 0 ${most} 16`, preserveAspectRatio: 'none', role: 'img', 'aria-label': label },
-    counts.map((n, i) => (n > 0 ? drawing('rect', { x: most - counts.length + i, y: 16 - (15 * n) / top - 1, width: 0.8, height: (15 * n) / top + 1 }) : '')));
 }
 
 // update makes an element of the document equal to a new one. It changes only what differs, so that a selected text stays selected, and a

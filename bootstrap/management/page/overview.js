@@ -10,7 +10,7 @@ import { sharesSection } from './shares.js';
 import { loadTakeovers, takeoversSection } from './takeovers.js';
 import { number } from './text.js';
 import { verdictSection } from './verdict.js';
-import { workflowsSection } from './workflows.js';
+import { loadMeasures, workflowsSection } from './workflows.js';
 
 const shownCauses = 5;
 const shownTakeovers = 3;
@@ -19,15 +19,15 @@ const shownTakeovers = 3;
 const settle = (request) => request.then((value) => ({ value }), (error) => ({ fault: error.message }));
 
 async function load({ cluster }) {
-  const [failed, takeovers] = await Promise.all([
+  const [measures, failed, takeovers] = await Promise.all([loadMeasures(cluster),
     hasMessages(cluster.own) && (waitingCount(cluster) > 0 || !cluster.leader) && settle(get('failed', { of: 'cluster' })), !cluster.own.alone && settle(loadTakeovers())]);
-  return { failed, takeovers };
+  return { measures, failed, takeovers };
 }
 
-function draw(context, { failed, takeovers }) {
+function draw(context, { measures = {}, failed, takeovers }) {
   const list = failed && failed.value;
   const problem = (key, title, result) => result && result.fault && section(key, heading(title), paragraph('bad', result.fault));
-  return [verdictSection(context), nodesSection(context), workflowsSection(context, list ? list.causes : []), sharesSection(context),
+  return [verdictSection(context), nodesSection(context), workflowsSection(context, measures, list ? list.causes : []), sharesSection(context),
     problem('causes', 'Failed messages', failed),
     list && list.causes.length > 0 && section('causes', heading('Failed messages by cause', link('failed', null, `Show all ${number(list.total)}`)), causesTable(context, list, shownCauses)),
     releaseSection(context), problem('takeovers', 'Latest takeovers', takeovers), takeovers && takeovers.value && takeoversSection(context, takeovers.value, shownTakeovers)];

@@ -14,12 +14,13 @@ import { takeoversView } from './takeovers.js';
 import { duration, millis, moment, visible } from './text.js';
 import { timelineView } from './timeline.js';
 import { pageTitle, takeoverNotice, verdictBadge, verdictOf } from './verdict.js';
+import { workflowView } from './workflows.js';
 
 const statusInterval = 2000; // milliseconds
 const listInterval = 6000; // lists cost the nodes more
 
 // A view has load(context), which fetches its data, and draw(context, data). The context has cluster, at, operator and parameters.
-const views = new Map([['', overview], ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView], ['audit', auditView]]);
+const views = new Map([['', overview], ['workflow', workflowView], ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView], ['audit', auditView]]);
 
 let status = null; // cluster and at, of the last response
 let loaded = null; // the data of a view: hash, operator, at, clusterState, and data or fault

@@ -13,8 +13,12 @@ export function short(text, most) {
   return signs.length > most ? `${signs.slice(0, half).join('').replace(/ \S{0,40}$/, '')} … ${signs.slice(-half).join('').replace(/^\S{0,40} /, '')}` : text;
 }
 
+// unquoted shows the JSON or XML that an error quotes, such as the answer of a receiver, as it was sent. The quote may be cut off.
+export const unquoted = (error) => error.replace(/"([[{<](?:[^"\\]|\\.)*)(?:"|$)/g,
+  (quote, inner) => (inner.includes('\\"') ? inner.replace(/(?:\\[nrt] *)+|\\(["\\])/g, (escape, sign) => sign || ' ').trim() : quote));
+
 // withoutPath removes the path of the component, adapter/channel/workflow/step, from an error whose workflow and step are shown beside it.
-export const withoutPath = (error, workflow) => error.replace(/[^\s/]+\/[^\s/]+\/([^\s/]+)\/[^\s/]+: (?:produce: )?/, (path, id) => (id === workflow ? '' : path));
+export const withoutPath = (error, workflow) => unquoted(error).replace(/[^\s/]+\/[^\s/]+\/([^\s/]+)\/[^\s/]+: (?:produce: )?/, (path, id) => (id === workflow ? '' : path));
 
 // messageID is an id as the commands take it, on a command line as well.
 export function messageID(id) {
@@ -31,6 +35,14 @@ export function duration(ms) {
   if (s < 3600) return parts(Math.floor(s / 60), 'min', s % 60, 's');
   if (s < 86400) return parts(Math.floor(s / 3600), 'h', Math.floor(s / 60) % 60, 'min');
   return parts(Math.floor(s / 86400), 'd', Math.floor(s / 3600) % 24, 'h');
+}
+
+// stepTime writes nanoseconds with three significant digits.
+export function stepTime(nanos) {
+  const n = Number(count(nanos).toPrecision(3));
+  if (n >= 6e10) return duration(millis(n));
+  const [unit, size] = [['s', 1e9], ['ms', 1e6]].find(([, least]) => n >= least) || ['µs', 1e3];
+  return n > 0 ? `${n / size} ${unit}` : '–';
 }
 
 const two = (n) => String(n).padStart(2, '0');

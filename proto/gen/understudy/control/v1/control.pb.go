@@ -41,6 +41,8 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_ListFailed
 	//	*ForwardedRequest_ListInflight
 	//	*ForwardedRequest_Status
+	//	*ForwardedRequest_Profile
+	//	*ForwardedRequest_ExchangeActivity
 	//	*ForwardedRequest_Takeovers
 	//	*ForwardedRequest_ShowFailed
 	//	*ForwardedRequest_ShowInflight
@@ -167,6 +169,24 @@ func (x *ForwardedRequest) GetStatus() *StatusRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_Status); ok {
 			return x.Status
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetProfile() *ProfileRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_Profile); ok {
+			return x.Profile
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetExchangeActivity() *ActivityExchange {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ExchangeActivity); ok {
+			return x.ExchangeActivity
 		}
 	}
 	return nil
@@ -361,6 +381,14 @@ type ForwardedRequest_Status struct {
 	Status *StatusRequest `protobuf:"bytes,7,opt,name=status,proto3,oneof"`
 }
 
+type ForwardedRequest_Profile struct {
+	Profile *ProfileRequest `protobuf:"bytes,85,opt,name=profile,proto3,oneof"`
+}
+
+type ForwardedRequest_ExchangeActivity struct {
+	ExchangeActivity *ActivityExchange `protobuf:"bytes,86,opt,name=exchange_activity,json=exchangeActivity,proto3,oneof"`
+}
+
 type ForwardedRequest_Takeovers struct {
 	Takeovers *TakeoversRequest `protobuf:"bytes,8,opt,name=takeovers,proto3,oneof"`
 }
@@ -445,6 +473,10 @@ func (*ForwardedRequest_ListInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_Status) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_Profile) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_ExchangeActivity) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_Takeovers) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ShowFailed) isForwardedRequest_Request() {}
@@ -494,6 +526,8 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_ListFailed
 	//	*ForwardedResponse_ListInflight
 	//	*ForwardedResponse_Status
+	//	*ForwardedResponse_Profile
+	//	*ForwardedResponse_ExchangeActivity
 	//	*ForwardedResponse_Takeovers
 	//	*ForwardedResponse_ShowFailed
 	//	*ForwardedResponse_ShowInflight
@@ -634,6 +668,24 @@ func (x *ForwardedResponse) GetStatus() *StatusResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_Status); ok {
 			return x.Status
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetProfile() *ProfileResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_Profile); ok {
+			return x.Profile
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetExchangeActivity() *ActivityExchange {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ExchangeActivity); ok {
+			return x.ExchangeActivity
 		}
 	}
 	return nil
@@ -828,6 +880,14 @@ type ForwardedResponse_Status struct {
 	Status *StatusResponse `protobuf:"bytes,9,opt,name=status,proto3,oneof"`
 }
 
+type ForwardedResponse_Profile struct {
+	Profile *ProfileResponse `protobuf:"bytes,85,opt,name=profile,proto3,oneof"`
+}
+
+type ForwardedResponse_ExchangeActivity struct {
+	ExchangeActivity *ActivityExchange `protobuf:"bytes,86,opt,name=exchange_activity,json=exchangeActivity,proto3,oneof"`
+}
+
 type ForwardedResponse_Takeovers struct {
 	Takeovers *TakeoversResponse `protobuf:"bytes,10,opt,name=takeovers,proto3,oneof"`
 }
@@ -911,6 +971,10 @@ func (*ForwardedResponse_ListFailed) isForwardedResponse_Response() {}
 func (*ForwardedResponse_ListInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_Status) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_Profile) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ExchangeActivity) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_Takeovers) isForwardedResponse_Response() {}
 
@@ -7022,7 +7086,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xfe\x0f\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\x99\x11\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12Q\n" +
@@ -7033,7 +7097,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vlist_failed\x18\x05 \x01(\v2(.understudy.control.v1.ListFailedRequestH\x00R\n" +
 	"listFailed\x12Q\n" +
 	"\rlist_inflight\x18\x06 \x01(\v2*.understudy.control.v1.ListInflightRequestH\x00R\flistInflight\x12>\n" +
-	"\x06status\x18\a \x01(\v2$.understudy.control.v1.StatusRequestH\x00R\x06status\x12G\n" +
+	"\x06status\x18\a \x01(\v2$.understudy.control.v1.StatusRequestH\x00R\x06status\x12A\n" +
+	"\aprofile\x18U \x01(\v2%.understudy.control.v1.ProfileRequestH\x00R\aprofile\x12V\n" +
+	"\x11exchange_activity\x18V \x01(\v2'.understudy.control.v1.ActivityExchangeH\x00R\x10exchangeActivity\x12G\n" +
 	"\ttakeovers\x18\b \x01(\v2'.understudy.control.v1.TakeoversRequestH\x00R\ttakeovers\x12K\n" +
 	"\vshow_failed\x18\t \x01(\v2(.understudy.control.v1.ShowFailedRequestH\x00R\n" +
 	"showFailed\x12Q\n" +
@@ -7054,7 +7120,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistory\x12R\n" +
 	"\x0eexchange_audit\x187 \x01(\v2).understudy.audit.v1.ExchangeAuditRequestH\x00R\rexchangeAuditB\t\n" +
-	"\arequest\"\xc3\x10\n" +
+	"\arequest\"\xdf\x11\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -7067,7 +7133,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vlist_failed\x18\a \x01(\v2).understudy.control.v1.ListFailedResponseH\x00R\n" +
 	"listFailed\x12R\n" +
 	"\rlist_inflight\x18\b \x01(\v2+.understudy.control.v1.ListInflightResponseH\x00R\flistInflight\x12?\n" +
-	"\x06status\x18\t \x01(\v2%.understudy.control.v1.StatusResponseH\x00R\x06status\x12H\n" +
+	"\x06status\x18\t \x01(\v2%.understudy.control.v1.StatusResponseH\x00R\x06status\x12B\n" +
+	"\aprofile\x18U \x01(\v2&.understudy.control.v1.ProfileResponseH\x00R\aprofile\x12V\n" +
+	"\x11exchange_activity\x18V \x01(\v2'.understudy.control.v1.ActivityExchangeH\x00R\x10exchangeActivity\x12H\n" +
 	"\ttakeovers\x18\n" +
 	" \x01(\v2(.understudy.control.v1.TakeoversResponseH\x00R\ttakeovers\x12L\n" +
 	"\vshow_failed\x18\v \x01(\v2).understudy.control.v1.ShowFailedResponseH\x00R\n" +
@@ -7622,7 +7690,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xb2\x15\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xe9\x16\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -7654,6 +7722,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
 	"\rReloadCluster\x12+.understudy.control.v1.ReloadClusterRequest\x1a,.understudy.control.v1.ReloadClusterResponse\x12U\n" +
 	"\x06Deploy\x12$.understudy.control.v1.DeployRequest\x1a%.understudy.control.v1.DeployResponse\x12X\n" +
+	"\aProfile\x12%.understudy.control.v1.ProfileRequest\x1a&.understudy.control.v1.ProfileResponse\x12[\n" +
+	"\bActivity\x12&.understudy.control.v1.ActivityRequest\x1a'.understudy.control.v1.ActivityResponse\x12X\n" +
 	"\aAspects\x12%.understudy.control.v1.AspectsRequest\x1a&.understudy.control.v1.AspectsResponseB\xee\x01\n" +
 	"\x19com.understudy.control.v1B\fControlProtoP\x01ZMgithub.com/understudy-ha/understudy/proto/gen/understudy/control/v1;controlv1\xa2\x02\x03UCX\xaa\x02\x15Understudy.Control.V1\xca\x02\x15Understudy\\Control\\V1\xe2\x02!Understudy\\Control\\V1\\GPBMetadata\xea\x02\x17Understudy::Control::V1b\x06proto3"
 
@@ -7750,30 +7820,35 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*AgentEvents)(nil),               // 76: understudy.control.v1.AgentEvents
 	nil,                               // 77: understudy.control.v1.MessagePart.MetadataEntry
 	nil,                               // 78: understudy.control.v1.Figure.LabelsEntry
-	(*ExchangeHealthRequest)(nil),     // 79: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),        // 80: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),   // 81: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),  // 82: understudy.audit.v1.ExchangeAuditRequest
-	(*ExchangeHealthResponse)(nil),    // 83: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),       // 84: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),  // 85: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil), // 86: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                    // 87: understudy.history.v1.Key
-	(*v12.Position)(nil),              // 88: understudy.cluster.v1.Position
-	(*v12.Term)(nil),                  // 89: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),              // 90: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                     // 91: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),        // 92: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),        // 93: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                    // 94: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),   // 95: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),     // 96: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),    // 97: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),      // 98: understudy.audit.v1.ListAuditRequest
-	(*v1.SearchHistoryResponse)(nil),  // 99: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),    // 100: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),   // 101: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),     // 102: understudy.audit.v1.ListAuditResponse
+	(*ProfileRequest)(nil),            // 79: understudy.control.v1.ProfileRequest
+	(*ActivityExchange)(nil),          // 80: understudy.control.v1.ActivityExchange
+	(*ExchangeHealthRequest)(nil),     // 81: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 82: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 83: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 84: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),           // 85: understudy.control.v1.ProfileResponse
+	(*ExchangeHealthResponse)(nil),    // 86: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 87: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 88: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 89: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 90: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 91: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 92: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 93: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 94: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 95: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 96: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 97: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 98: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 99: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 100: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 101: understudy.audit.v1.ListAuditRequest
+	(*ActivityRequest)(nil),           // 102: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),  // 103: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 104: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 105: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 106: understudy.audit.v1.ListAuditResponse
+	(*ActivityResponse)(nil),          // 107: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -7784,155 +7859,163 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
 	57,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	59,  // 8: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
-	6,   // 9: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	27,  // 10: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	51,  // 11: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	38,  // 12: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	18,  // 13: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	11,  // 14: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 15: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	40,  // 16: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	48,  // 17: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
-	79,  // 18: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 19: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	53,  // 20: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	41,  // 21: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	80,  // 22: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	81,  // 23: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	82,  // 24: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
-	31,  // 25: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 26: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	35,  // 27: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
-	10,  // 28: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 29: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 30: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 31: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	72,  // 32: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	60,  // 33: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 34: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 35: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	52,  // 36: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	39,  // 37: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	23,  // 38: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 39: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 40: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	44,  // 41: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	49,  // 42: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	83,  // 43: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 44: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	54,  // 45: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	42,  // 46: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	84,  // 47: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	85,  // 48: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	86,  // 49: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	87,  // 50: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 51: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 52: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	77,  // 53: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 54: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 55: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 56: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 57: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 58: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 59: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	88,  // 60: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 61: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 62: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 63: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 64: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	61,  // 65: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	43,  // 66: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	44,  // 67: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	43,  // 68: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	50,  // 69: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	50,  // 70: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	44,  // 71: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	89,  // 72: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	89,  // 73: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	90,  // 74: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	72,  // 75: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	66,  // 76: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	65,  // 77: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	62,  // 78: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	64,  // 79: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	67,  // 80: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	67,  // 81: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	78,  // 82: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	91,  // 83: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	89,  // 84: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	61,  // 85: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	67,  // 86: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	92,  // 87: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	93,  // 88: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	70,  // 89: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	47,  // 90: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	63,  // 91: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	58,  // 92: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	71,  // 93: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	94,  // 94: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 95: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	75,  // 96: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	76,  // 97: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	57,  // 98: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	51,  // 99: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	53,  // 100: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	55,  // 101: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 102: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 103: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 104: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 105: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 106: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 107: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 108: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 109: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 110: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 111: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 112: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 113: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	95,  // 114: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	96,  // 115: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	81,  // 116: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	97,  // 117: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	98,  // 118: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 119: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	68,  // 120: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	40,  // 121: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	41,  // 122: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	45,  // 123: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	73,  // 124: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	72,  // 125: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	52,  // 126: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	54,  // 127: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	56,  // 128: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 129: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 130: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 131: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 132: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 133: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 134: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 135: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 136: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 137: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 138: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 139: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 140: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	99,  // 141: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	100, // 142: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	85,  // 143: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	101, // 144: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	102, // 145: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 146: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	69,  // 147: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	44,  // 148: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	42,  // 149: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	46,  // 150: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	74,  // 151: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	125, // [125:152] is the sub-list for method output_type
-	98,  // [98:125] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	79,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	80,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	59,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	6,   // 11: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
+	27,  // 12: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	51,  // 13: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	38,  // 14: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	18,  // 15: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11,  // 16: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 17: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	40,  // 18: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	48,  // 19: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
+	81,  // 20: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 21: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	53,  // 22: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	41,  // 23: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	82,  // 24: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	83,  // 25: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	84,  // 26: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	31,  // 27: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 28: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 29: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 30: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 31: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 32: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 33: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	72,  // 34: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	85,  // 35: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	80,  // 36: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	60,  // 37: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 38: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 39: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	52,  // 40: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 41: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	23,  // 42: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 43: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 44: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	44,  // 45: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	49,  // 46: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	86,  // 47: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 48: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	54,  // 49: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	42,  // 50: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	87,  // 51: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	88,  // 52: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	89,  // 53: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	90,  // 54: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 55: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 56: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	77,  // 57: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 58: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 59: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 60: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 61: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 62: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 63: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	91,  // 64: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 65: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 66: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 67: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 68: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	61,  // 69: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	43,  // 70: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	44,  // 71: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	43,  // 72: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	50,  // 73: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	50,  // 74: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	44,  // 75: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	92,  // 76: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	92,  // 77: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	93,  // 78: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	72,  // 79: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	66,  // 80: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	65,  // 81: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	62,  // 82: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	64,  // 83: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	67,  // 84: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	67,  // 85: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	78,  // 86: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	94,  // 87: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	92,  // 88: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	61,  // 89: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	67,  // 90: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	95,  // 91: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	96,  // 92: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	70,  // 93: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	47,  // 94: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	63,  // 95: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	58,  // 96: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	71,  // 97: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	97,  // 98: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 99: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	75,  // 100: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	76,  // 101: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	57,  // 102: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	51,  // 103: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	53,  // 104: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	55,  // 105: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 106: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 107: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 108: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 109: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 110: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 111: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 112: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 113: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 114: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 115: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 116: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 117: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	98,  // 118: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	99,  // 119: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	83,  // 120: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	100, // 121: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	101, // 122: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 123: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	68,  // 124: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	40,  // 125: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	41,  // 126: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	45,  // 127: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	79,  // 128: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	102, // 129: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	73,  // 130: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	72,  // 131: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	52,  // 132: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	54,  // 133: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	56,  // 134: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 135: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 136: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 137: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 138: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 139: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 140: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 141: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 142: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 143: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 144: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 145: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 146: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	103, // 147: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	104, // 148: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	88,  // 149: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	105, // 150: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	106, // 151: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 152: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	69,  // 153: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	44,  // 154: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	42,  // 155: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	46,  // 156: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	85,  // 157: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	107, // 158: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	74,  // 159: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	131, // [131:160] is the sub-list for method output_type
+	102, // [102:131] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -7941,6 +8024,7 @@ func file_understudy_control_v1_control_proto_init() {
 		return
 	}
 	file_understudy_control_v1_health_proto_init()
+	file_understudy_control_v1_profile_proto_init()
 	file_understudy_control_v1_control_proto_msgTypes[0].OneofWrappers = []any{
 		(*ForwardedRequest_ReleaseInflight)(nil),
 		(*ForwardedRequest_DropInflight)(nil),
@@ -7950,6 +8034,8 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_ListFailed)(nil),
 		(*ForwardedRequest_ListInflight)(nil),
 		(*ForwardedRequest_Status)(nil),
+		(*ForwardedRequest_Profile)(nil),
+		(*ForwardedRequest_ExchangeActivity)(nil),
 		(*ForwardedRequest_Takeovers)(nil),
 		(*ForwardedRequest_ShowFailed)(nil),
 		(*ForwardedRequest_ShowInflight)(nil),
@@ -7977,6 +8063,8 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_ListFailed)(nil),
 		(*ForwardedResponse_ListInflight)(nil),
 		(*ForwardedResponse_Status)(nil),
+		(*ForwardedResponse_Profile)(nil),
+		(*ForwardedResponse_ExchangeActivity)(nil),
 		(*ForwardedResponse_Takeovers)(nil),
 		(*ForwardedResponse_ShowFailed)(nil),
 		(*ForwardedResponse_ShowInflight)(nil),

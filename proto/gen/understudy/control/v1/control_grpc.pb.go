@@ -49,6 +49,8 @@ const (
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
 	ControlService_ReloadCluster_FullMethodName    = "/understudy.control.v1.ControlService/ReloadCluster"
 	ControlService_Deploy_FullMethodName           = "/understudy.control.v1.ControlService/Deploy"
+	ControlService_Profile_FullMethodName          = "/understudy.control.v1.ControlService/Profile"
+	ControlService_Activity_FullMethodName         = "/understudy.control.v1.ControlService/Activity"
 	ControlService_Aspects_FullMethodName          = "/understudy.control.v1.ControlService/Aspects"
 )
 
@@ -116,6 +118,10 @@ type ControlServiceClient interface {
 	ReloadCluster(ctx context.Context, in *ReloadClusterRequest, opts ...grpc.CallOption) (*ReloadClusterResponse, error)
 	// Deploy sends the release of this node to all nodes, which check and activate it.
 	Deploy(ctx context.Context, in *DeployRequest, opts ...grpc.CallOption) (*DeployResponse, error)
+	// Profile returns the times of the steps. A standby asks the master.
+	Profile(ctx context.Context, in *ProfileRequest, opts ...grpc.CallOption) (*ProfileResponse, error)
+	// Activity returns this node's copy of the cluster's counts.
+	Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error)
 	// Aspects tells for each component who hooks its joinpoints, and what became of the step events. Every node answers it.
 	Aspects(ctx context.Context, in *AspectsRequest, opts ...grpc.CallOption) (*AspectsResponse, error)
 }
@@ -397,6 +403,26 @@ func (c *controlServiceClient) Deploy(ctx context.Context, in *DeployRequest, op
 	return out, nil
 }
 
+func (c *controlServiceClient) Profile(ctx context.Context, in *ProfileRequest, opts ...grpc.CallOption) (*ProfileResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProfileResponse)
+	err := c.cc.Invoke(ctx, ControlService_Profile_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ActivityResponse)
+	err := c.cc.Invoke(ctx, ControlService_Activity_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) Aspects(ctx context.Context, in *AspectsRequest, opts ...grpc.CallOption) (*AspectsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AspectsResponse)
@@ -471,6 +497,10 @@ type ControlServiceServer interface {
 	ReloadCluster(context.Context, *ReloadClusterRequest) (*ReloadClusterResponse, error)
 	// Deploy sends the release of this node to all nodes, which check and activate it.
 	Deploy(context.Context, *DeployRequest) (*DeployResponse, error)
+	// Profile returns the times of the steps. A standby asks the master.
+	Profile(context.Context, *ProfileRequest) (*ProfileResponse, error)
+	// Activity returns this node's copy of the cluster's counts.
+	Activity(context.Context, *ActivityRequest) (*ActivityResponse, error)
 	// Aspects tells for each component who hooks its joinpoints, and what became of the step events. Every node answers it.
 	Aspects(context.Context, *AspectsRequest) (*AspectsResponse, error)
 	mustEmbedUnimplementedControlServiceServer()
@@ -560,6 +590,12 @@ func (UnimplementedControlServiceServer) ReloadCluster(context.Context, *ReloadC
 }
 func (UnimplementedControlServiceServer) Deploy(context.Context, *DeployRequest) (*DeployResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Deploy not implemented")
+}
+func (UnimplementedControlServiceServer) Profile(context.Context, *ProfileRequest) (*ProfileResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Profile not implemented")
+}
+func (UnimplementedControlServiceServer) Activity(context.Context, *ActivityRequest) (*ActivityResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Activity not implemented")
 }
 func (UnimplementedControlServiceServer) Aspects(context.Context, *AspectsRequest) (*AspectsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Aspects not implemented")
@@ -1046,6 +1082,42 @@ func _ControlService_Deploy_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_Profile_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProfileRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).Profile(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_Profile_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).Profile(ctx, req.(*ProfileRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_Activity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivityRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).Activity(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_Activity_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).Activity(ctx, req.(*ActivityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_Aspects_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AspectsRequest)
 	if err := dec(in); err != nil {
@@ -1170,6 +1242,14 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Deploy",
 			Handler:    _ControlService_Deploy_Handler,
+		},
+		{
+			MethodName: "Profile",
+			Handler:    _ControlService_Profile_Handler,
+		},
+		{
+			MethodName: "Activity",
+			Handler:    _ControlService_Activity_Handler,
 		},
 		{
 			MethodName: "Aspects",

@@ -1,0 +1,112 @@
+package node
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/bootstrap/history/activity"
+	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/wait"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+const (
+	// activityFile has the counts of the last hours. They only feed the web page, so a backup omits them and a damaged file is ignored.
+	activityFile = "activity"
+	// activityInterval is how often they are read and shared, and activitySaveInterval how often they are stored.
+	activityInterval, activitySaveInterval = time.Second, time.Minute
+)
+
+// watchActivity keeps the counts of the last hours until stop is called. It outlasts ctx, so that it counts the messages of the drain.
+func (r *runner) watchActivity(ctx context.Context) (stop func()) {
+	if r.engine.Config() == nil {
+		return func() {}
+	}
+	a := &activityKeeper{runner: r, log: r.commands.ActivityLog, path: filepath.Join(r.setup.cfg.DataDir, activityFile), release: r.setup.releases.status().GetDigest()}
+	a.load()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var work sync.WaitGroup
+	every := func(period time.Duration, do func()) {
+		work.Go(func() {
+			for wait.Sleep(ctx, period) {
+				do()
+			}
+		})
+	}
+	var cursor activity.Cursor
+	every(activityInterval, a.sample)
+	every(activityInterval, func() { r.commands.ShareActivity(ctx, &cursor) })
+	every(activitySaveInterval, a.save)
+	return func() {
+		cancel()
+		work.Wait()
+		a.sample()
+		a.save()
+	}
+}
+
+// activityKeeper fills and stores the activity.Log of a node.
+type activityKeeper struct {
+	runner *runner
+	log    *activity.Log
+	path   string
+	// workflows, counted and release are what sample has seen last.
+	workflows []adapter.Profile
+	counted   map[*stats.Workflow]activity.Counts
+	release   string
+	// saved is the last change that save has written.
+	saved uint64
+}
+
+// sample also reads the workflows of the previous call, which a new term or a reload may have replaced since.
+func (a *activityKeeper) sample() {
+	now, r := time.Now(), a.runner
+	current, counted := slices.Concat(r.engine.Adapter().Profiles(), r.shared.adapter().Profiles()), map[*stats.Workflow]activity.Counts{}
+	for _, w := range slices.Concat(current, a.workflows) {
+		if _, done := counted[w.Stats]; !done {
+			c, latency := w.Stats.Counts(), w.Stats.Latency.Times()
+			counted[w.Stats] = activity.Counts{
+				activity.Received: c.Received, activity.Produced: c.Produced, activity.Filtered: c.Filtered, activity.Failed: c.Failed,
+				activity.Errors: w.Stats.Errors(), activity.Finished: latency.Count, activity.Nanos: uint64(latency.Total),
+			}
+			a.log.Add(now, w.Workflow, counted[w.Stats].Minus(a.counted[w.Stats]))
+		}
+	}
+	a.workflows, a.counted = current, counted
+	if release := r.setup.releases.status().GetDigest(); release != a.release {
+		if a.release = release; r.Probe().Active { // the other nodes change over at other times
+			a.log.Add(now, "", activity.Counts{activity.Deployments: 1})
+		}
+	}
+}
+
+func (a *activityKeeper) load() {
+	stored := &controlv1.ActivityExchange{}
+	if content, err := os.ReadFile(a.path); err == nil && proto.Unmarshal(content, stored) == nil {
+		a.log.Merge(stored)
+	}
+}
+
+func (a *activityKeeper) save() {
+	snapshot := a.log.Snapshot(time.Now())
+	if snapshot.Change == a.saved {
+		return
+	}
+	content, err := proto.Marshal(snapshot)
+	if err == nil {
+		err = durable.WriteFile(a.path, content)
+	}
+	if err != nil {
+		a.runner.log.Warn("could not store the counts for the charts of the web page", "error", err)
+		return
+	}
+	a.saved = snapshot.Change
+}
