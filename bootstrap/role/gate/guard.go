@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -107,7 +108,9 @@ func (p *guardedProducer) Produce(ctx context.Context, batch ports.Batch) error 
 	}
 	for {
 		lease := pass.leased()
-		err := p.Producer.Produce(lease.during(ctx), batch)
+		leased, release := lease.duringCall(ctx)
+		err := p.Producer.Produce(leased, batch)
+		release()
 		again := err != nil && lease.lapsed() && ctx.Err() == nil
 		if errors.Is(err, component.ErrFenced) {
 			p.factory.fenceOff(pass.term, err)
@@ -124,3 +127,32 @@ func (p *guardedProducer) Produce(ctx context.Context, batch ports.Batch) error 
 		}
 	}
 }
+
+// Grouping implements ports.GroupProducer.
+func (p *guardedProducer) Grouping() ports.Grouping { return ports.GroupingOf(p.Producer) }
+
+// ProduceGroup is cancelled with the lease, too. It repeats nothing: the engine produces the messages of a failed group again.
+func (p *guardedProducer) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	producer, pass := p.Producer.(ports.GroupProducer), p.factory.gate.current()
+	if pass == nil {
+		return producer.ProduceGroup(ctx, group)
+	}
+	ctx, release := pass.leased().duringCall(ctx)
+	defer release()
+	for i := range group.Writes {
+		group.Writes[i].Context = withValues{ctx, group.Writes[i].Context}
+	}
+	results := producer.ProduceGroup(ctx, group)
+	if i := slices.IndexFunc(results, func(err error) bool { return errors.Is(err, component.ErrFenced) }); i >= 0 {
+		p.factory.fenceOff(pass.term, results[i])
+	}
+	return results
+}
+
+// withValues is a context with the values of another one.
+type withValues struct {
+	context.Context
+	values context.Context
+}
+
+func (c withValues) Value(key any) any { return c.values.Value(key) }

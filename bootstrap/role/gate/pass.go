@@ -143,8 +143,17 @@ func newLease(pass context.Context) *lease {
 
 func (l *lease) lapsed() bool { return l.ctx.Err() != nil }
 
-// during returns a context that ends with ctx or with the lease. It is made once for each ctx and kept until that ends, because a
-// worker uses one ctx for many messages.
+// duringCall returns a context that ends with ctx, with the lease, or by release.
+func (l *lease) duringCall(ctx context.Context) (_ context.Context, release func()) {
+	bounded, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
+	return bounded, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// during is duringCall for a ctx that serves many calls, as that of a consumer does. The result is kept until ctx or the lease ends.
 func (l *lease) during(ctx context.Context) context.Context {
 	if known, ok := l.bounded.Load(ctx); ok {
 		return known.(context.Context)

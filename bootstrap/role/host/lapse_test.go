@@ -284,24 +284,42 @@ func TestGuardedProduce(t *testing.T) {
 	})
 }
 
-// A worker produces many messages under one context, and the lease is asked for each of them.
-func TestGuardedProduceDoesNotAllocate(t *testing.T) {
+// Each produce has its own context, which refers to its message. The lease must not keep it.
+func TestGuardedProduceReleasesItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)
-		producer, err := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(context.Context) error { return nil }}}).Producer(ports.Spec{})
-		if err != nil {
-			t.Fatal(err)
+		var ended func() error
+		producer, _ := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(ctx context.Context) error {
+			ended = ctx.Err
+			return ctx.Err()
+		}}}).Producer(ports.Spec{})
+		if err := producer.Produce(t.Context(), fakeBatch{}); err != nil || ended() == nil {
+			t.Errorf("the produce returned %v, and its context has %v", err, ended())
 		}
-		worker, end := context.WithCancel(t.Context())
-		defer end()
-		var batch ports.Batch = fakeBatch{}
-		if n := testing.AllocsPerRun(100, func() {
-			if err := producer.Produce(worker, batch); err != nil {
-				t.Error(err)
-			}
-		}); n != 0 {
-			t.Errorf("%v allocations", n)
+		s.end(t)
+	})
+}
+
+func (fakeProducer) Grouping() ports.Grouping { return ports.TakesGroups }
+
+func (p fakeProducer) ProduceGroup(_ context.Context, g ports.Group) []error {
+	return []error{nil, p.produce(g.Writes[1].Context)}
+}
+
+func TestGuardedGroupEndsWithTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := leading(t)
+		producer, _ := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(ctx context.Context) error {
+			s.failover.become(lapsedMaster)
+			<-ctx.Done()
+			return errors.New(ports.CallOf(ctx).RetryID)
+		}}}).Producer(ports.Spec{})
+		own := ports.WithCall(t.Context(), func(c *ports.Call) { c.RetryID = "its own" })
+		results := producer.(ports.GroupProducer).ProduceGroup(t.Context(), ports.Group{Writes: []ports.Write{{Context: t.Context()}, {Context: own}}})
+		if ports.GroupingOf(producer) != ports.TakesGroups || results[0] != nil || results[1].Error() != "its own" {
+			t.Error(results)
 		}
+		s.failover.promote(term7)
 		s.end(t)
 	})
 }
