@@ -1,11 +1,13 @@
 // Package jolt has the service jolt, which transforms JSON by a JOLT specification.
 //
-// shift.go has the operation shift, reference.go its references and output paths, and operations.go the other operations.
+// shift.go has the operation shift, reference.go its references and output paths, modify.go and cardinality.go those
+// operations, and operations.go the others.
 package jolt
 
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -26,13 +28,14 @@ func Components() []component.Definition {
 			{Name: "file", Type: component.TypeFile, Doc: "A file with that list, instead of `spec`."},
 			{Name: "variables", Type: component.TypeExpressions,
 				Doc: "Expressions that return objects, such as `metadata()`. Their values replace `${name}` in the constants of the specification."},
+			{Name: "context", Type: component.TypeExpressions, Doc: "Expressions that return objects, whose values the `modify` operations read as `^name`."},
 		},
 	}, newService)}
 }
 
 type service struct {
-	chain     Chain
-	variables bool
+	chain              Chain
+	variables, context bool
 }
 
 func newService(options *component.Config, _ component.Env) (*service, error) {
@@ -47,7 +50,7 @@ func newService(options *component.Config, _ component.Env) (*service, error) {
 		}
 	}
 	chain, err := Compile(text, options.Has("variables"))
-	return &service{chain, options.Has("variables")}, err
+	return &service{chain, options.Has("variables"), options.Has("context")}, err
 }
 
 // Open implements component.Service.
@@ -66,47 +69,75 @@ func (s *service) Process(_ context.Context, parts []*component.Message) ([]*com
 	return parts, nil
 }
 
-func (s *service) transform(part *component.Message) error {
-	values := variables{}
+func (s *service) transform(part *component.Message) (err error) {
+	var v Variables
 	if s.variables {
-		objects, err := part.Values("variables")
-		if err != nil {
+		if v.Values, err = mergedObjects(part, "variables"); err != nil {
 			return err
 		}
-		for _, given := range objects {
-			object, is := given.(map[string]any)
-			if !is {
-				return errors.New("variables: an expression did not return an object")
-			}
-			for name, value := range object {
-				if value != nil {
-					values[name] = fmt.Sprint(value)
-				}
-			}
+	}
+	if s.context {
+		if v.Context, err = contextOf(part); err != nil {
+			return err
 		}
 	}
-	result, err := s.chain.Apply(part.Content, values)
+	result, err := s.chain.Apply(part.Content, v)
 	if err == nil {
 		part.Content = result
 	}
 	return err
 }
 
-// variables are inserted into constants after the specification has been parsed, so their values cannot change it.
-type variables map[string]string
+// mergedObjects returns the entries of the objects that the expressions of an option return. null does not replace a value.
+func mergedObjects(part *component.Message, option string) (map[string]any, error) {
+	objects, err := part.Values(option)
+	merged := map[string]any{}
+	for _, given := range objects {
+		object, is := given.(map[string]any)
+		if !is {
+			return nil, fmt.Errorf("%s: an expression did not return an object", option)
+		}
+		for name, value := range object {
+			if value != nil || merged[name] == nil {
+				merged[name] = value
+			}
+		}
+	}
+	return merged, err
+}
+
+func contextOf(part *component.Message) (any, error) {
+	merged, err := mergedObjects(part, "context")
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(merged)
+	if err != nil {
+		return nil, fmt.Errorf("context: %w", err)
+	}
+	return jsontree.Parse(text)
+}
+
+// Variables are the inputs of a transformation beside the document.
+type Variables struct {
+	// Values are inserted into constants after the specification has been parsed, so they cannot change it.
+	Values map[string]any
+	// Context is a value of package jsontree.
+	Context any
+}
 
 var variable = regexp.MustCompile(`\$\{[^{}]+\}`)
 
 // expand returns a deep copy of a constant with its variables replaced. Unknown variables stay.
-func (v variables) expand(constant any) any {
+func (v Variables) expand(constant any) any {
 	return jsontree.Map(constant, func(scalar any) any {
 		text, is := scalar.(string)
 		if !is {
 			return scalar
 		}
 		return variable.ReplaceAllStringFunc(text, func(reference string) string {
-			if value, found := v[reference[2:len(reference)-1]]; found {
-				return value
+			if value := v.Values[reference[2:len(reference)-1]]; value != nil {
+				return fmt.Sprint(value)
 			}
 			return reference
 		})
@@ -114,7 +145,7 @@ func (v variables) expand(constant any) any {
 }
 
 // operation transforms a value, which it may change.
-type operation func(input any, v variables) (any, error)
+type operation func(input any, v Variables) (any, error)
 
 // Chain is a compiled specification. It is safe for concurrent use.
 type Chain []operation
@@ -160,20 +191,22 @@ func compileOperation(item any, withVariables bool) (operation, error) {
 	}
 	name, _ := entry.Get("operation")
 	if name == "sort" {
-		return func(input any, _ variables) (any, error) { sortKeys(input); return input, nil }, nil
+		return func(input any, _ Variables) (any, error) { sortKeys(input); return input, nil }, nil
 	}
 	compile, known := map[string]func(*jsontree.Object) (operation, error){
-		"shift": compileShift, "default": compileDefault, "remove": compileRemove,
+		"shift": compileShift, "default": compileDefault, "remove": compileRemove, "cardinality": compileCardinality,
+		"modify-overwrite-beta": modeOverwrite.compile, "modify-default-beta": modeDefault.compile, "modify-define-beta": modeDefine.compile,
 	}[jsontree.Text(name)]
 	given, _ := entry.Get("spec")
 	spec, is := given.(*jsontree.Object)
 	switch {
 	case !known:
-		return nil, fmt.Errorf("%s is not supported; use shift, default, remove or sort, or a mapping", jsontree.Text(name))
+		return nil, fmt.Errorf("%s is not supported; use shift, default, remove, sort, cardinality, "+
+			"modify-overwrite-beta, modify-default-beta or modify-define-beta, or a mapping", jsontree.Text(name))
 	case !is:
 		return nil, errors.New("spec must be an object")
 	case withVariables && variableInKey(spec):
-		return nil, errors.New("a variable may stand only in a value of default, or in a # constant of shift")
+		return nil, errors.New("a variable may stand only in a value of default or modify, or in a # constant of shift")
 	}
 	return compile(spec)
 }
@@ -189,7 +222,7 @@ func variableInKey(spec *jsontree.Object) bool {
 }
 
 // Apply transforms a JSON document.
-func (c Chain) Apply(document []byte, values map[string]string) ([]byte, error) {
+func (c Chain) Apply(document []byte, values Variables) ([]byte, error) {
 	value, err := jsontree.Parse(document)
 	for i := 0; err == nil && i < len(c); i++ {
 		value, err = c[i](value, values)
@@ -197,7 +230,12 @@ func (c Chain) Apply(document []byte, values map[string]string) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	result := jsontree.Append(nil, value)
+	result := jsontree.Append(nil, jsontree.Map(value, func(scalar any) any {
+		if _, is := scalar.(long); is {
+			return json.Number(javaText(scalar))
+		}
+		return scalar
+	}))
 	if !utf8.Valid(result) {
 		return nil, errors.New("the value of a variable is not UTF-8")
 	}

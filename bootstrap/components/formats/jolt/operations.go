@@ -19,7 +19,7 @@ func compileDefault(spec *jsontree.Object) (operation, error) {
 		return nil, err
 	}
 	fitsArray := checkDefault(spec, true) == nil
-	return func(input any, v variables) (any, error) {
+	return func(input any, v Variables) (any, error) {
 		if input == nil {
 			input = &jsontree.Object{}
 		}
@@ -55,7 +55,7 @@ func precedence(key string) int {
 	return strings.Count(key, "|")
 }
 
-func applyDefaults(spec *jsontree.Object, target any, ofArray bool, v variables) {
+func applyDefaults(spec *jsontree.Object, target any, ofArray bool, v Variables) {
 	object, isObject := target.(*jsontree.Object)
 	array, isArray := target.(*jsontree.Array)
 	if ofArray && !isArray || !ofArray && !isObject {
@@ -89,7 +89,7 @@ func applyDefaults(spec *jsontree.Object, target any, ofArray bool, v variables)
 	}
 }
 
-func withDefault(current, value any, holdsArray bool, v variables) any {
+func withDefault(current, value any, holdsArray bool, v Variables) any {
 	inner, nested := value.(*jsontree.Object)
 	switch {
 	case current != nil:
@@ -115,7 +115,7 @@ type removal struct {
 
 func compileRemove(spec *jsontree.Object) (operation, error) {
 	rules, err := compileRemovals(spec)
-	return func(input any, _ variables) (any, error) { remove(rules, input); return input, nil }, err
+	return func(input any, _ Variables) (any, error) { remove(rules, input); return input, nil }, err
 }
 
 func compileRemovals(spec *jsontree.Object) ([]removal, error) {

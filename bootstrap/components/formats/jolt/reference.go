@@ -3,6 +3,7 @@ package jolt
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -118,8 +119,15 @@ func (s *shifter) fill(t template) (text string, found bool) {
 
 func (s *shifter) look(l *lookup) (any, bool) {
 	start, found := s.above(l.up)
-	value := start.value
-	for _, step := range l.path {
+	if !found {
+		return nil, false
+	}
+	return s.follow(start.value, l.path)
+}
+
+func (s *shifter) follow(value any, path []pathStep) (any, bool) {
+	found := true
+	for _, step := range path {
 		key, index, valid := s.resolve(step)
 		switch container := value.(type) {
 		case *jsontree.Object:
@@ -154,7 +162,10 @@ func (s *shifter) resolve(step pathStep) (key string, index int, valid bool) {
 		switch value.(type) {
 		case nil, *jsontree.Object, *jsontree.Array:
 		default:
-			key, valid = jsontree.Text(value), true
+			key, valid = javaText(value), true
+		}
+		if f, is := fraction(value); is && math.Abs(f) <= math.MaxInt32 { // JOLT takes the integer part
+			key = strconv.Itoa(int(f))
 		}
 	case step.name == nil:
 		return "", -1, true
@@ -207,7 +218,7 @@ func (s *shifter) write(path []pathStep, value any) {
 		}
 		current, set = array.Items[index], func(v any) { array.Items[index] = v }
 	}
-	value = jsontree.Map(value, func(scalar any) any { s.reserve(1); return scalar })
+	value = s.copyOf(value)
 	switch existing := current.(type) {
 	case nil:
 		set(value)
@@ -216,6 +227,10 @@ func (s *shifter) write(path []pathStep, value any) {
 	default:
 		set(&jsontree.Array{Items: []any{existing, value}})
 	}
+}
+
+func (s *shifter) copyOf(value any) any {
+	return jsontree.Map(value, func(scalar any) any { s.reserve(1); return scalar })
 }
 
 func (s *shifter) reserve(values int) bool {

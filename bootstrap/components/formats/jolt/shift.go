@@ -53,11 +53,11 @@ type level struct {
 	matches *int
 }
 
-// shifter is the state of one shift.
+// shifter is the state of one shift or modify operation.
 type shifter struct {
 	levels    []level
 	output    any
-	variables variables
+	variables Variables
 	// room is how many more values may be created.
 	room int
 	err  error
@@ -71,7 +71,7 @@ func compileShift(spec *jsontree.Object) (operation, error) {
 	if err := root.compileChildren(spec); err != nil {
 		return nil, err
 	}
-	return func(input any, v variables) (any, error) {
+	return func(input any, v Variables) (any, error) {
 		s := &shifter{levels: []level{{input, []string{"root"}, new(int)}}, variables: v, room: maxValues}
 		if s.apply(root, "root", input); s.err != nil {
 			return nil, fmt.Errorf("shift: %w", s.err)
@@ -104,14 +104,17 @@ func (r *rule) compileChildren(spec *jsontree.Object) error {
 			}
 		}
 	}
-	slices.SortStableFunc(r.computed, func(a, b *rule) int {
-		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(len(b.text), len(a.text)), cmp.Compare(a.text, b.text))
-	})
+	slices.SortStableFunc(r.computed, compareRules)
 	for _, computed := range r.computed {
 		r.inputOrder = r.inputOrder || computed.pattern == nil ||
 			slices.ContainsFunc(r.literals, func(literal *rule) bool { return computed.pattern.MatchString(literal.text) })
 	}
 	return nil
+}
+
+// compareRules orders computed keys, the most specific first.
+func compareRules(a, b *rule) int {
+	return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(len(b.text), len(a.text)), cmp.Compare(a.text, b.text))
 }
 
 func compileRule(key string, value any) (*rule, error) {
@@ -283,5 +286,5 @@ func entries(value any) (keys []string, children []any) {
 		}
 		return keys, value.Items
 	}
-	return []string{jsontree.Text(value)}, []any{nil}
+	return []string{javaText(value)}, []any{nil}
 }
