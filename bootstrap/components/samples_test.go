@@ -123,6 +123,12 @@ var varyingResult = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v[47]|nano
 var mappingSamples = map[string][]string{
 	"error_source_path":           {`error_source_path().or("none")`},
 	"calculate":                   {`calculate("$1 * 1.5", this.n)`},
+	"plus":                        {`this.n.plus(0.1)`},
+	"minus":                       {`this.n.minus(0.1)`},
+	"times":                       {`this.n.times(1.5)`},
+	"divided_by":                  {`this.n.divided_by(3, 2)`},
+	"round_to":                    {`this.n.round_to(2)`},
+	"sum_exact":                   {`[this.n, 0.1].sum_exact()`},
 	"decode_mime_base64":          {`this.text.encode("base64").decode_mime_base64()`},
 	"encode_mime_base64":          {`content().encode_mime_base64()`},
 	"json_fields":                 {`content().json_fields()`},

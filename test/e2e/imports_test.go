@@ -418,7 +418,7 @@ var importRules = []importRule{
 			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
 			"github.com/pkg/sftp", "golang.org/x/crypto/ssh/...", "github.com/jlaffaye/ftp", "github.com/minio/minio-go/v7/...",
 			"golang.org/x/net/proxy", "github.com/ProtonMail/go-crypto/...",
-			"github.com/Azure/go-amqp", "github.com/dop251/goja/...",
+			"github.com/Azure/go-amqp", "github.com/dop251/goja/...", "github.com/cockroachdb/apd/v3",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",

@@ -12,12 +12,16 @@ import (
 func dateMethods() map[string]method {
 	define := func(build func(datepattern.Pattern, *time.Location) bloblang.Method) method {
 		return method{
-			params(bloblang.NewStringParam("pattern"), bloblang.NewStringParam("zone").Default("Local")),
+			params(bloblang.NewStringParam("pattern"), bloblang.NewStringParam("zone").Default("Local"), bloblang.NewStringParam("language").Default("en")),
 			func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 				text, name, err := stringArguments(args, "pattern", "zone")
 				pattern, patternErr := datepattern.Compile(text)
+				language, languageErr := args.GetString("language")
+				if languageErr == nil {
+					pattern, languageErr = pattern.In(language)
+				}
 				zone, zoneErr := datepattern.Zone(name)
-				return build(pattern, zone), errors.Join(err, patternErr, zoneErr)
+				return build(pattern, zone), errors.Join(err, patternErr, languageErr, zoneErr)
 			},
 		}
 	}

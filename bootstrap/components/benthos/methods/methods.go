@@ -16,7 +16,7 @@ type method struct {
 
 // init uses the global Bloblang environment, the only one that interpolations use.
 func init() {
-	for _, group := range []map[string]method{jsonMethods(), dateMethods(), textMethods(), charsetMethods()} {
+	for _, group := range []map[string]method{jsonMethods(), dateMethods(), decimalMethods(), textMethods(), charsetMethods()} {
 		for name, m := range group {
 			spec := bloblang.NewPluginSpec()
 			for _, param := range m.params {

@@ -3,6 +3,7 @@ package datepattern
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,12 +13,17 @@ import (
 const firstYear = 1583
 
 var (
-	generalZone = regexp.MustCompile(`^(?:([-+])([01]\d|2[0-3])([0-5]\d)|GMT([-+])([01]?\d|2[0-3]):([0-5]\d)|GMT|UTC)`)
+	generalZone = regexp.MustCompile(`^(?:([-+])([01]\d|2[0-3])([0-5]\d)|(?:GMT|UTC)(?: ?([-+])(2[0-3]|[01]?\d)(?::?([0-5]\d))?)?)`)
 	isoZones    = [3]*regexp.Regexp{
 		regexp.MustCompile(`^(?:Z|([-+])([01]\d|2[0-3])(?::?([0-5]\d))?)`),
 		regexp.MustCompile(`^(?:Z|([-+])([01]\d|2[0-3])([0-5]\d))`),
 		regexp.MustCompile(`^(?:Z|([-+])([01]\d|2[0-3]):([0-5]\d))`),
 	}
+	// moreOffset matches the rest of an offset that was read only in part.
+	moreOffset = regexp.MustCompile(`^(?::| ?[-+−] ?)?\d`)
+	// unread matches what follows the last field: further digits of the time, AM or PM, and an offset or the name of a zone.
+	unread = regexp.MustCompile(`^[\d:.,]*\s*(?i:([ap])\.?m\b\.?)?[\s(\[]*` +
+		`(?:(?:GMT|UTC)? ?([-+])(1[0-4]|0?\d)(?::?([034][05]))?\b|(Z|UTC?|MES?Z|MSK|[A-Z]{2,4}T|[A-Z][a-z]+/[A-Z][\w/-]+)\b)?`)
 )
 
 // reading is the state of one Parse.
@@ -29,8 +35,9 @@ type reading struct {
 	shortYear bool
 }
 
-// Parse reads a time from the start of a text, and ignores what follows. now gives the zone of a text without an offset, and the century
-// of a year with two digits. Missing fields are those of 1 January 1970, 00:00.
+// Parse reads a time from the start of a text, and ignores what follows unless that would change the time.
+// now gives the zone of a text without an offset, and the century of a year with two digits.
+// Missing fields are those of 1 January 1970, 00:00.
 func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
 	r := &reading{rest: text, values: map[byte]int{}, zone: now.Location()}
 	for i, f := range p {
@@ -54,7 +61,38 @@ func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
 			return time.Time{}, fmt.Errorf("%.60q is not a time that exists in the zone %s", text, r.zone)
 		}
 	}
+	if p.has("ZX") && p[len(p)-1:].has("ZX") && moreOffset.MatchString(r.rest) {
+		return time.Time{}, fmt.Errorf("%.60q does not match the date pattern at %.20q", text, r.rest)
+	}
+	if p.has("HkKh") && contradicts(r.rest, t, p.has("ZX")) {
+		return time.Time{}, fmt.Errorf("%.60q ends with %.30q, which the date pattern does not read; add X or Z for an offset, or a for AM and PM", text, r.rest)
+	}
 	return t, nil
+}
+
+// has reports whether the pattern has one of some letters.
+func (p Pattern) has(letters string) bool {
+	return slices.ContainsFunc(p, func(f field) bool { return strings.IndexByte(letters, f.letter) >= 0 })
+}
+
+// contradicts reports whether the text after a time names another half of the day or, unless an offset was read, another zone.
+func contradicts(rest string, t time.Time, hasOffset bool) bool {
+	groups := unread.FindStringSubmatch(rest)
+	half, sign, name := groups[1], groups[2], groups[5]
+	abbreviation, offset := t.Zone()
+	switch {
+	case half != "" && strings.EqualFold(half, "p") != (t.Hour() >= 12):
+		return true
+	case hasOffset:
+		return false
+	case sign != "" || name == "Z" || name == "UT" || name == "UTC" || name == "GMT":
+		return offset != offsetSeconds(sign, groups[3], groups[4])
+	}
+	if zone, err := time.LoadLocation(name); err == nil && strings.Contains(name, "/") {
+		_, named := t.In(zone).Zone()
+		return named != offset
+	}
+	return name != "" && strings.NewReplacer("MEZ", "CET", "MESZ", "CEST").Replace(name) != abbreviation
 }
 
 // read consumes one field. A number directly before another one has exactly the width of its field.
@@ -84,6 +122,9 @@ func (r *reading) read(f field, beforeNumber bool) (found bool) {
 		return r.name('E', 1, "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 	}
 	if !f.numeric() {
+		if head := strings.ToLower(r.rest[:min(len(r.rest), len("septe"))]); f.british && strings.HasPrefix(head, "sept") && head != "septe" {
+			return r.name('M', int(time.September), "Sept")
+		}
 		return r.name('M', 1, "January", "February", "March", "April", "May", "June", "July", "August", "September", "October", "November", "December")
 	}
 	text := strings.TrimLeft(r.rest, " \t")

@@ -5,6 +5,7 @@ package datepattern
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ type field struct {
 	letter byte
 	width  int
 	text   string
+	// british selects the names Sept, am and pm.
+	british bool
 }
 
 const letters = "yMdDEuaHkKhmsSZX"
@@ -45,6 +48,18 @@ func Compile(source string) (pattern Pattern, err error) {
 		return nil, fmt.Errorf("date pattern %q: a quote is not closed", source)
 	}
 	return pattern, nil
+}
+
+// In returns the pattern with the names of a language, as Java 17 has them.
+func (p Pattern) In(language string) (Pattern, error) {
+	if language != "en" && language != "en-US" && language != "en-GB" {
+		return nil, fmt.Errorf("dates in the language %s are not supported; the languages are en, en-US and en-GB", language)
+	}
+	p = slices.Clone(p)
+	for i := range p {
+		p[i].british = language == "en-GB"
+	}
+	return p, nil
 }
 
 // HasNames reports whether the pattern has a part that depends on the language.
@@ -118,6 +133,10 @@ func (p Pattern) Format(t time.Time) string {
 			out = append(out, f.text...)
 		case f.letter == 'y' && f.width == 2:
 			out = t.AppendFormat(out, "06")
+		case f.british && f.letter == 'a':
+			out = t.AppendFormat(out, "pm")
+		case f.british && f.letter == 'M' && f.width == 3 && t.Month() == time.September:
+			out = append(out, "Sept"...)
 		case f.numeric():
 			out = fmt.Appendf(out, "%0*d", f.width, numberOf(f.letter, t))
 		default:

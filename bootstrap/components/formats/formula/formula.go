@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/cockroachdb/apd/v3"
 )
 
 // quotientDigits is the number of decimal places of a result that has no finite decimal form.
@@ -23,7 +25,7 @@ type Formula struct {
 	evaluate node
 }
 
-// value is a number, or a truth value if number is nil.
+// value is a number, or a truth value if number is nil. It is a fraction, so that 1.0 / 3 * 3 is 1.0.
 type value struct {
 	number *big.Rat
 	// decimal is set for a number that is written or calculated with a decimal point. Other numbers divide without a remainder.
@@ -35,9 +37,8 @@ type node func(operands []string) (value, error)
 
 var (
 	// The syntax of formulas is a subset of that of Go expressions, once $1 is written as _1.
-	alphabet      = regexp.MustCompile(`^(?:[-+*/%()<>=!&|.\d\s]|\$[1-9]|true|false|round)*$`)
-	numberPattern = regexp.MustCompile(`^[-+]?(?:\d{1,100}(?:\.\d{0,100})?|\.\d{1,100})(?:[eE][-+]?\d{1,3})?$`)
-	octalPattern  = regexp.MustCompile(`^0\d+$`)
+	alphabet     = regexp.MustCompile(`^(?:[-+*/%()<>=!&|.\d\s]|\$[1-9]|true|false|round)*$`)
+	octalPattern = regexp.MustCompile(`^0\d+$`)
 )
 
 // Compile parses a formula in which $1 to $count stand for operands.
@@ -76,12 +77,11 @@ func parseValue(text string) (value, error) {
 	if text == "true" || text == "false" {
 		return value{truth: text == "true"}, nil
 	}
-	if numberPattern.MatchString(text) {
-		if number, valid := new(big.Rat).SetString(text); valid {
-			return value{number: number, decimal: strings.ContainsAny(text, ".eE")}, nil
-		}
+	d, err := ParseDecimal(text)
+	if err != nil {
+		return value{}, err
 	}
-	return value{}, fmt.Errorf("%.40q is not a number", text)
+	return value{number: fractionOf(d), decimal: strings.ContainsAny(text, ".eE")}, nil
 }
 
 func compile(tree ast.Expr, count int) (node, error) {
@@ -125,8 +125,7 @@ func compileRound(argument ast.Expr, count int) (node, error) {
 		if err != nil || v.number == nil {
 			return value{}, cmp.Or(err, errors.New("round requires a number"))
 		}
-		rounded, _ := new(big.Rat).SetString(v.number.FloatString(0))
-		return value{number: rounded}, nil
+		return value{number: fractionOf(Rounding{0, apd.RoundHalfUp}.round(v.number))}, nil
 	}, err
 }
 
@@ -175,7 +174,7 @@ func apply(a value, operator string, b value) (value, error) {
 		result.number.Mul(a.number, b.number)
 	case "/", "%":
 		if b.number.Sign() == 0 {
-			return value{}, errors.New("division by zero")
+			return value{}, errDivisionByZero
 		}
 		quotient := result.number.Quo(a.number, b.number)
 		whole := new(big.Rat).SetInt(new(big.Int).Quo(quotient.Num(), quotient.Denom()))

@@ -18,7 +18,7 @@ func newStrptime(asText bool) bloblang.MethodConstructorV2 {
 		format, err := args.GetString("format")
 		hasOffset := offsetDirective.MatchString(strings.ReplaceAll(format, "%%", ""))
 		return bloblang.StringMethod(func(text string) (any, error) {
-			parsed, err := timefmt.ParseInLocation(text, format, time.UTC)
+			parsed, err := strptime(text, format)
 			day := parsed.Day()
 			if err == nil && !hasOffset {
 				parsed, err = resolveZone(parsed)
@@ -34,6 +34,34 @@ func newStrptime(asText bool) bloblang.MethodConstructorV2 {
 			return parsed, nil
 		}), err
 	}
+}
+
+// strptime corrects or refuses the times that timefmt misreads. It finds them as overflowsMonth does, by parsing again with one field replaced.
+func strptime(text, format string) (time.Time, error) {
+	parsed, err := timefmt.ParseInLocation(text, format, time.UTC)
+	if err != nil {
+		return parsed, err
+	}
+	has := func(directive string) bool { return strings.Contains(strings.ReplaceAll(format, "%%", ""), directive) }
+	with := func(directive, value string) time.Time {
+		t, _ := timefmt.ParseInLocation(text+"|"+value, format+"|"+directive, time.UTC) // both halves are valid
+		return t
+	}
+	isoYear := func(t time.Time) int { year, _ := t.ISOWeek(); return year }
+	switch {
+	case has("%s"): // seconds since 1970 do not depend on the offset
+		return with("%z", "Z").In(parsed.Location()), nil
+	case has("%j") && with("%H", "0").Year() != with("%j", "1").Year():
+		return parsed, fmt.Errorf("failed to parse %q with %q: the year has no such day", text, format)
+	case has("%V") && isoYear(with("%H", "0")) != isoYear(with("%V", "1")):
+		return parsed, fmt.Errorf("failed to parse %q with %q: the year has no such week", text, format)
+	case (has("%p") || has("%P")) && with("%p%S", "AM0").Hour() >= 12: // PM adds 12 to any hour
+		if written := with("%p", "AM"); !written.Equal(parsed) {
+			return written, nil
+		}
+		return parsed, fmt.Errorf("failed to parse %q with %q: the hour contradicts AM; use %%I for hours from 1 to 12", text, format)
+	}
+	return parsed, nil
 }
 
 // overflowsMonth reports whether timefmt has moved a day that its month lacks into the next month. It does not return the day that it has

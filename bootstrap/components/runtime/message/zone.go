@@ -18,6 +18,8 @@ func newParseTime(asText bool) bloblang.MethodConstructorV2 {
 			parsed, err := time.Parse(layout, text)
 			if err == nil && !hasOffset {
 				err = checkZone(parsed, "-0700")
+			} else if err == nil && strings.Contains(text, "UTC") {
+				parsed = withOffset(parsed, layout, text)
 			}
 			switch {
 			case err != nil:
@@ -28,6 +30,16 @@ func newParseTime(asText bool) bloblang.MethodConstructorV2 {
 			return parsed, nil
 		}), err
 	}
+}
+
+// withOffset corrects a time such as 12:00 UTC+0200. Package time ignores an offset beside the name UTC, but not beside another name.
+func withOffset(parsed time.Time, layout, text string) time.Time {
+	renamed, err := time.Parse(strings.ReplaceAll(layout, "UTC", "WET"), strings.ReplaceAll(text, "UTC", "WET"))
+	if err != nil || renamed.Equal(parsed) {
+		return parsed
+	}
+	_, offset := renamed.Zone()
+	return renamed.In(time.FixedZone("", offset))
 }
 
 // universalZone matches the names of zones whose offset is always 0.
