@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -110,17 +108,11 @@ func (res *resources) programStatus() *controlv1.ProgramStatus {
 	}
 }
 
-// shimCommand returns the command line of a shim. It is this binary; on Linux the one that runs, even if an upgrade has replaced the file.
+// shimCommand returns the command line of a shim.
 func shimCommand() ([]string, error) {
-	path, err := os.Executable()
+	path, err := supervisor.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find this binary, which is the shim of the program as well: %w", err)
-	}
-	const self = "/proc/self/exe"
-	if running, err := os.Stat(self); err == nil && runtime.GOOS != "windows" { // Wine shows that file too
-		if named, err := os.Stat(path); err != nil || !os.SameFile(running, named) {
-			path = self
-		}
 	}
 	return []string{path, supervisor.ShimArgument}, nil
 }

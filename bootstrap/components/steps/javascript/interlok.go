@@ -17,7 +17,7 @@ import (
 const MetaCharset = "understudy-charset"
 
 // javaPrelude adds the methods of Java's strings that scripts for Interlok use, and print.
-const javaPrelude = `;(function (methods) {
+const javaPrelude = `(function (methods) {
 	Object.keys(methods).forEach(function (name) {
 		Object.defineProperty(String.prototype, name, {writable: true, configurable: true, value: function (other) {
 			return methods[name](String(this), other);

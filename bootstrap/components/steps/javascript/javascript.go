@@ -1,23 +1,26 @@
 // Package javascript has the service javascript, which runs a script for each part of a message.
+//
+// Scripts run in worker processes. The interpreter neither counts its memory nor interrupts a built-in function, so only the exit of a process
+// can enforce the limits.
 package javascript
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
+	"regexp"
 	"time"
 
-	"github.com/dop251/goja"
-	"github.com/dop251/goja/parser"
-
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// maxCallDepth ends a recursion long before the Go stack overflows.
-const maxCallDepth = 1000
+// stallAllowance is how long after a script's timeout a worker that has not answered is replaced.
+const stallAllowance = time.Minute
 
 // Components returns the definition of the service javascript.
 func Components() []component.Definition {
@@ -28,28 +31,18 @@ func Components() []component.Definition {
 			{Name: "code", Type: component.TypeString, Example: `message.addMetadata("seen", "yes")`, Doc: "The script."},
 			{Name: "file", Type: component.TypeFile, Doc: "A file with the script, instead of `code`."},
 			{Name: "timeout", Type: component.TypeDuration, Default: "10s", Doc: "The time for one part."},
-			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "How much the node's heap may grow while the script runs."},
+			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "The memory for one part."},
 			{Name: "interlok", Type: component.TypeBool, Default: "false", Doc: "Run a script that was [written for Interlok](../adapter-xml.md#scripts)."},
 		},
 	}, newService)}
 }
 
 type service struct {
-	// prelude applies the restrictions.
-	prelude, program *goja.Program
-	timeout          time.Duration
-	maxMemory        int64
-	interlok         bool
-	log              *slog.Logger
-}
-
-// Compile parses a script.
-func Compile(code string) (*goja.Program, error) {
-	parsed, err := goja.Parse("script", code, parser.WithDisableSourceMaps) // a source map would be read from a file
-	if err != nil {
-		return nil, err
-	}
-	return goja.CompileAST(parsed, false)
+	code     []byte
+	limits   limits
+	interlok bool
+	log      *slog.Logger
+	workers  *workers
 }
 
 func newService(options *component.Config, env component.Env) (*service, error) {
@@ -64,18 +57,14 @@ func newService(options *component.Config, env component.Env) (*service, error) 
 		}
 		code = string(content)
 	}
-	s := &service{timeout: options.Duration("timeout"), maxMemory: options.Size("max-memory"), interlok: options.Bool("interlok"), log: env.Logger}
-	if s.timeout <= 0 || s.maxMemory <= 0 {
+	s := &service{
+		code: []byte(code), limits: limits{options.Duration("timeout"), options.Size("max-memory")}, interlok: options.Bool("interlok"),
+		log: env.Logger, workers: component.Shared(env.Process, newWorkers),
+	}
+	if s.limits.Timeout <= 0 || s.limits.MaxMemory <= 0 {
 		return nil, errors.New("timeout and max-memory must be positive")
 	}
-	prelude := fmt.Sprintf(restrictions, s.maxMemory)
-	if s.interlok {
-		prelude += javaPrelude
-	}
-	var err error
-	if s.prelude, err = Compile(prelude); err == nil {
-		s.program, err = Compile(code)
-	}
+	_, err := Compile(code)
 	return s, err
 }
 
@@ -83,63 +72,88 @@ func newService(options *component.Config, env component.Env) (*service, error) 
 func (*service) Open(context.Context) error { return nil }
 
 // Close implements component.Service.
-func (*service) Close(context.Context) error { return nil }
+func (s *service) Close(context.Context) error {
+	s.workers.StopIdle()
+	return nil
+}
 
 // Process implements component.Service. A part that fails stays as it was, except for its metadata with the option interlok.
 func (s *service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
 	for i, part := range parts {
 		changed := part.Derive(part.Content)
-		err := s.run(ctx, changed)
-		if errors.Is(err, errMemory) { // another workflow may have filled the heap
-			runtime.GC()
-			changed = part.Derive(part.Content)
-			err = s.run(ctx, changed)
-		}
-		switch {
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case err != nil:
+		switch err := s.run(ctx, changed); {
+		case err == nil:
+			parts[i] = changed
+		case component.IsContent(err):
 			if s.interlok {
 				keepMetadata(part, changed)
 			}
-			part.Err = component.Content(fmt.Errorf("script: %w", err))
+			part.Err = err
 		default:
-			parts[i] = changed
+			return nil, fmt.Errorf("script: %w", err)
 		}
 	}
 	return parts, nil
 }
 
-// run uses a new runtime, so that nothing passes from one message to another.
-func (s *service) run(ctx context.Context, part *component.Message) (err error) {
-	vm := goja.New()
-	vm.SetMaxCallStackSize(maxCallDepth)
-	vm.SetParserOptions(parser.WithDisableSourceMaps)
-	defer s.watch(ctx, vm)()
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("panicked: %v", r)
+// run has a worker run the script, and applies the changes to the part.
+func (s *service) run(ctx context.Context, part *component.Message) error {
+	header, err := json.Marshal(s.request(ctx, part))
+	if err != nil {
+		return err
+	}
+	var result reply
+	var invalid error
+	err = s.workers.Call(ctx, s.limits.Timeout+stallAllowance, child.Frame{header, s.code, part.Content}, func(frame child.Frame) child.Next {
+		result = reply{}
+		switch invalid = json.Unmarshal(frame[0], &result); {
+		case invalid != nil:
+			return child.Replace
+		case len(frame) == 1:
+		case result.Next == child.More:
+			s.log.Log(ctx, result.LogLevel, string(frame[1]))
+		default:
+			part.Content = frame[1]
 		}
-	}()
-	var message map[string]any
-	if s.interlok {
-		delete(part.Metadata, MetaNextService) // a sender must not choose the next service
-		message = interlokMessage(vm, part)
-	} else {
-		message = messageObject(part, func(key string) string { return key })
+		return result.Next
+	})
+	if err := errors.Join(err, invalid); err != nil {
+		return classify(err)
 	}
-	_, err = vm.RunProgram(s.prelude)
-	if err := errors.Join(err, boundJSON(vm), vm.Set("message", message), vm.Set("log", logObject(ctx, s.log))); err != nil {
-		return err
+	for key, value := range result.Metadata {
+		if delete(part.Metadata, key); value != nil {
+			part.Metadata[key] = *value
+		}
 	}
-	if _, err = vm.RunProgram(s.program); err == nil {
-		return nil
+	if result.Failure != "" {
+		return component.Content(errors.New(result.Failure))
 	}
-	if _, is := errors.AsType[*goja.StackOverflowError](err); is {
-		return fmt.Errorf("functions are nested more than %d deep", maxCallDepth)
+	return nil
+}
+
+func (s *service) request(ctx context.Context, part *component.Message) request {
+	r := request{limits: s.limits, Interlok: s.interlok, LogLevel: slog.LevelDebug, ID: []byte(part.ID), Index: part.Index, Metadata: map[string][]byte{}}
+	for r.LogLevel <= slog.LevelError && !s.log.Enabled(ctx, r.LogLevel) {
+		r.LogLevel++
 	}
-	if _, is := errors.AsType[*goja.InterruptedError](err); is {
-		return err
+	for key := range part.Metadata {
+		if text, is := metadataText(part, key).(string); is {
+			r.Metadata[key] = []byte(text)
+		}
 	}
-	return errors.New(err.Error()) // the text of an exception is computed by the script, so it must be read while the limits apply
+	return r
+}
+
+// exhausted matches the fatal errors of Go that a script can cause.
+var exhausted = regexp.MustCompile(`stack overflow|out of memory`)
+
+// classify marks the failures of a worker that another attempt would repeat.
+func classify(err error) error {
+	if crash, is := errors.AsType[*child.CrashError](err); is && exhausted.MatchString(crash.Diagnosis) {
+		return component.Content(fmt.Errorf("script: exceeded its max-memory: %s", exhausted.FindString(crash.Diagnosis)))
+	}
+	if _, is := errors.AsType[*budget.LimitError](err); is {
+		return component.Content(fmt.Errorf("script: %w", err))
+	}
+	return err
 }

@@ -11,7 +11,9 @@ import (
 )
 
 func TestScripts(t *testing.T) {
-	const limit = 8 << 20
+	const limit = 32 << 20
+	shared := newWorkers()
+	defer shared.StopIdle()
 	for _, c := range []struct {
 		code, want string
 		timeout    time.Duration
@@ -21,16 +23,22 @@ func TestScripts(t *testing.T) {
 		{`message.addMetadata("n", 1); throw new Error("no order")`, "Tür map[] script: Error: no order", time.Minute},
 		{`message.setContent("x", "ISO-8859-1")`, "cannot write ISO-8859-1", time.Minute},
 		{`(function f() { f() })()`, "nested more than", time.Minute},
-		{`JSON.parse('[{"a":'.repeat(501))`, "JSON.parse: the text is nested more than", time.Minute},
-		{`message.setContent(JSON.parse(JSON.stringify(['"' + "[".repeat(2000)]), (k, v) => v.length))`, "1 map[] <nil>", time.Minute},
+		{`(async function () { await 1; throw new Error("late") })()`, "Tür map[] script: Error: late", time.Minute},
+		{`var p = Promise.reject("x"); (async () => { await 1; p.catch(e => message.setContent(e)) })()`, "x map[] <nil>", time.Minute},
+		{`throw ""`, "Tür map[] script: ", time.Minute},
+		{`message.setContent(new Date("2026-06-10").toLocaleString("en-GB", {timeZone: "Europe/London"}))`, "10/06/2026, 01:00:00 map", time.Minute},
+		{`new Date().toLocaleDateString("ja-JP")`, "locale ja-JP is not supported", time.Minute},
+		{`1.5.toLocaleString("de")`, "not supported", time.Minute},
+		{`message.setContent("a".localeCompare("B", "en"))`, "-1 map", time.Minute},
+		{`JSON.parse("[".repeat(1e6))`, "exceeded its max-memory", time.Minute},
+		{`/^(?=a)(\w+\s?)*$/.test("a".repeat(60) + "!")`, "exceeded its timeout", 50 * time.Millisecond},
+		{`Array.prototype.indexOf.call({length: 2 ** 50}, 1)`, "exceeded its timeout", 50 * time.Millisecond},
 		{`try { JSON.parse("{") } catch (e) { message.setContent(e.name) }`, "SyntaxError map[] <nil>", time.Minute},
-		{`"x".repeat(1e10)`, "exceed max-memory", time.Minute},
+		{`var s = "x".repeat(3e4); s.replaceAll("x", s)`, "exceeded its max-memory", time.Minute},
 		{`var all = []; for (;;) all.push("x".repeat(1e6))`, "exceeded its max-memory", time.Minute},
 		{`for (;;) try { for (;;); } catch (e) {}`, "exceeded its timeout", time.Millisecond},
 	} {
-		s := &service{timeout: c.timeout, maxMemory: limit, log: slog.New(slog.DiscardHandler)}
-		s.prelude, _ = Compile(fmt.Sprintf(restrictions, limit))
-		s.program, _ = Compile(c.code)
+		s := &service{code: []byte(c.code), limits: limits{c.timeout, limit}, log: slog.New(slog.DiscardHandler), workers: shared}
 		parts, err := s.Process(t.Context(), []*component.Message{component.NewMessage([]byte("Tür")), component.NewMessage([]byte("Tür"))})
 		if err != nil {
 			t.Fatal(err)
@@ -38,5 +46,24 @@ func TestScripts(t *testing.T) {
 		if got := fmt.Sprintf("%s %v %v", parts[1].Content, parts[1].Metadata, parts[1].Err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %s, want %s", c.code, got, c.want)
 		}
+	}
+}
+
+func TestMetadataAndLogPassThroughTheWorker(t *testing.T) {
+	var log strings.Builder
+	s := &service{
+		code:   []byte(`log.debug("hidden"); log.warn("n is {}", message.getMetadataValue("n")); message.removeMessageHeader("old"); message.setContent("")`),
+		limits: limits{time.Minute, 1 << 28}, log: slog.New(slog.NewTextHandler(&log, nil)), workers: newWorkers(),
+	}
+	defer s.workers.StopIdle()
+	parts, err := s.Process(t.Context(), []*component.Message{{Content: []byte("x"), Metadata: map[string]any{"n": 7, "old": "", "raw": "\xff"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := parts[0]; len(got.Content) != 0 || len(got.Metadata) != 2 || got.Metadata["n"] != 7 || got.Metadata["raw"] != "\xff" {
+		t.Errorf("got %+v", got)
+	}
+	if !strings.Contains(log.String(), `WARN msg="n is 7"`) || strings.Contains(log.String(), "hidden") {
+		t.Errorf("the log is %s", &log)
 	}
 }

@@ -1,7 +1,6 @@
 package javascript
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -80,13 +79,16 @@ func isMissing(value goja.Value) bool {
 }
 
 // logObject returns the methods of log. Each {} in the text is replaced by the next argument.
-func logObject(ctx context.Context, log *slog.Logger) map[string]any {
+func logObject(least slog.Level, write func(slog.Level, string)) map[string]any {
 	methods := map[string]any{}
 	for name, level := range map[string]slog.Level{
 		"trace": slog.LevelDebug, "debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
 	} {
-		methods["is"+strings.ToUpper(name[:1])+name[1:]+"Enabled"] = func() bool { return log.Enabled(ctx, level) }
+		methods["is"+strings.ToUpper(name[:1])+name[1:]+"Enabled"] = func() bool { return level >= least }
 		methods[name] = func(text string, arguments ...string) {
+			if level < least {
+				return
+			}
 			var line strings.Builder
 			for _, argument := range arguments {
 				if before, after, found := strings.Cut(text, "{}"); found {
@@ -94,7 +96,7 @@ func logObject(ctx context.Context, log *slog.Logger) map[string]any {
 					text = after
 				}
 			}
-			log.Log(ctx, level, line.String()+text)
+			write(level, line.String()+text)
 		}
 	}
 	return methods
