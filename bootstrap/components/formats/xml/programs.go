@@ -32,16 +32,20 @@ var xsdSpec = component.Spec{
 	}),
 }
 
+// The values of the option engine.
+const engineXsltproc, engineSaxon = "xsltproc", "saxon"
+
 var xsltSpec = component.Spec{
-	Name: "xslt", Summary: "Transforms a document with an XSLT 1.0 stylesheet, with xsltproc.",
-	Options: programOptions("xsltproc", []component.Option{
+	Name: "xslt", Summary: "Transforms a document with an XSLT stylesheet, with xsltproc or Saxon-HE.",
+	Options: programOptions(engineXsltproc, []component.Option{
 		{Name: "stylesheet", Type: component.TypeString, Required: true, Example: "order.xsl", Doc: "The stylesheet file. What it imports or includes must be local files."},
-		{Name: "parameters", Type: component.TypeMap, Doc: "String values for `xsl:param`, with `${! }`; at most 16 KiB together."},
+		{Name: "engine", Type: component.TypeString, Default: engineXsltproc, Choices: []string{engineXsltproc, engineSaxon},
+			Doc: "`xsltproc` runs XSLT 1.0 and EXSLT. [`saxon`](#xslt-20-and-30-with-saxon) runs XSLT up to 3.0; `program` is then Java."},
+		{Name: "parameters", Type: component.TypeMap, Doc: "String values for `xsl:param`, with `${! }`; with xsltproc at most 16 KiB together."},
 		{Name: "parameters-from", Type: component.TypeString,
 			Doc: "A Bloblang expression that returns an object with more parameters, such as `metadata()`. Keys that are not XML names are left out."},
 		{Name: "half-even", Type: component.TypeBool, Default: "false",
-			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. This applies to calls in the stylesheet file itself that have " +
-				"a literal picture and the default decimal format."},
+			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. Saxon always does."},
 		noResultOption("if-empty",
 			"If the output is empty, `fail` fails the message, and `filter` drops it."),
 		{Name: "trust-paths", Type: component.TypeBool, Default: "false",
@@ -55,7 +59,9 @@ func programConfig(options *component.Config, env component.Env) (program.Config
 	if options.Duration("timeout") <= 0 {
 		options.Errorf("timeout", "must be positive")
 	}
-	return program.Config{Dir: env.Dir, Launcher: child.LauncherOf(env), Program: options.String("program"), Timeout: options.Duration("timeout")}, options.Err()
+	return program.Config{
+		Dir: env.Dir, StateDir: env.StateDir, Launcher: child.LauncherOf(env), Program: options.String("program"), Timeout: options.Duration("timeout"),
+	}, options.Err()
 }
 
 func newXSD(options *component.Config, env component.Env) (native.Each, error) {
@@ -81,7 +87,7 @@ func newXSD(options *component.Config, env component.Env) (native.Each, error) {
 
 // transformer is the service xslt.
 type transformer struct {
-	stylesheet *program.Stylesheet
+	stylesheet program.Transformer
 	parameters map[string]*service.InterpolatedString
 	// more returns further parameters. It may be nil.
 	more *bloblang.Executor
@@ -103,12 +109,9 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 			return nil, fmt.Errorf("parameters: %s: %w", name, err)
 		}
 	}
-	stylesheet, err := program.NewStylesheet(context.Background(), config, options.String("stylesheet"), options.Bool("trust-paths"))
+	stylesheet, err := newStylesheet(config, options)
 	if err != nil {
 		return nil, err
-	}
-	if options.Bool("half-even") {
-		stylesheet = stylesheet.WithHalfEven()
 	}
 	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter}
 	if source := options.String("parameters-from"); source != "" {
@@ -123,6 +126,17 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 		}
 		return results, nil
 	}, nil
+}
+
+func newStylesheet(config program.Config, options *component.Config) (program.Transformer, error) {
+	file, chosen := options.String("stylesheet"), program.Options{TrustPaths: options.Bool("trust-paths"), HalfEven: options.Bool("half-even")}
+	if options.String("engine") == engineXsltproc {
+		return program.NewStylesheet(context.Background(), config, file, chosen)
+	}
+	if config.Program == engineXsltproc { // the default
+		config.Program = ""
+	}
+	return program.NewSaxon(context.Background(), config, file, chosen)
 }
 
 func (t transformer) transform(ctx context.Context, m *service.Message) (service.MessageBatch, error) {

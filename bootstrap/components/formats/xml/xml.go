@@ -1,5 +1,5 @@
 // Package xml provides the services xml, xsd and xslt, and the Bloblang methods for XML. The work is done in its subpackages: dom parses,
-// xpath selects, xmljson converts, and program runs xmllint and xsltproc.
+// xpath selects, xmljson converts, and program runs xmllint, xsltproc and Saxon.
 package xml
 
 import (

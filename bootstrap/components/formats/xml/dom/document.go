@@ -95,6 +95,8 @@ type Document struct {
 	doctype span
 	// hasAttributeLists is set if the DTD can change attributes.
 	hasAttributeLists bool
+	// identifiers are those of the dtd.
+	identifiers []byte
 	// unbound is the first element with an undeclared prefix, or Root.
 	unbound Node
 }

@@ -1,6 +1,10 @@
 package dom
 
-import "strings"
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
 
 // defaultsAllowance is how many bytes attribute defaults may add beyond the size of the document itself.
 const defaultsAllowance = 1 << 20
@@ -14,7 +18,12 @@ type dtd struct {
 	internalEntities map[string]bool
 	// added counts the bytes that defaults have added.
 	added int
+	// identifiers has the declarations of ID and IDREF attributes and of unparsed entities, on one line.
+	identifiers []byte
 }
+
+// unparsedEntity matches the rest of the declaration of an entity that no parser loads.
+var unparsedEntity = regexp.MustCompile(`^[\pL_][\pL\d_.-]*\s+(?:SYSTEM|PUBLIC\s+(?:"[^"]*"|'[^']*'))\s+(?:"[^"#]*"|'[^'#]*')\s+NDATA\s+[\pL_][\pL\d_.-]*\s*$`)
 
 type attributeList struct {
 	types    map[string]flags
@@ -69,7 +78,10 @@ func (d *dtd) readDeclaration(s *scanner) {
 				d.internalEntities[name] = true
 			}
 		}
-		skipTo(s, ">")
+		start := s.at
+		if skipTo(s, ">"); s.err == nil && unparsedEntity.MatchString(s.text[start:s.at]) {
+			d.identifiers = fmt.Appendf(d.identifiers, "<!ENTITY %s>", strings.NewReplacer("\n", " ", "\r", " ").Replace(s.text[start:s.at]))
+		}
 		s.expect(">")
 	default:
 		s.unexpected("a declaration of the DTD")
@@ -87,7 +99,9 @@ func (d *dtd) readAttributeList(s *scanner) {
 	for s.skipSpace(); !s.accept(">") && s.err == nil; s.skipSpace() {
 		a := attribute{name: s.name()}
 		s.expectSpace()
+		start := s.at
 		declared := readAttributeType(s)
+		typeName := s.source(s.since(start))
 		s.expectSpace()
 		hasDefault := !s.accept("#REQUIRED") && !s.accept("#IMPLIED")
 		if hasDefault {
@@ -101,6 +115,9 @@ func (d *dtd) readAttributeList(s *scanner) {
 			continue // the first declaration is binding
 		}
 		list.types[a.name] = declared
+		if typeName == "ID" || typeName == "IDREF" || typeName == "IDREFS" {
+			d.identifiers = fmt.Appendf(d.identifiers, "<!ATTLIST %s %s %s #IMPLIED>", element, a.name, typeName)
+		}
 		if hasDefault {
 			list.defaults = append(list.defaults, a)
 		}

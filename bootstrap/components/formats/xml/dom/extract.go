@@ -43,6 +43,14 @@ func (d *Document) WithoutDTD() []byte {
 	return d.appendSource(out, Root, span{at, int32(len(d.text))})
 }
 
+// WithIdentifiers is like WithoutDTD, but keeps the declarations that id() and unparsed-entity-uri() need.
+func (d *Document) WithIdentifiers() []byte {
+	if d.identifiers == nil {
+		return d.WithoutDTD()
+	}
+	return slices.Concat([]byte("<!DOCTYPE document ["), d.identifiers, []byte("]>"), d.WithoutDTD())
+}
+
 func (d *Document) afterName(element Node) int32 {
 	return d.nodes[element].start + int32(len("<")+len(d.Name(element).Qualified))
 }

@@ -145,6 +145,7 @@ func (p *parser) topLevel() bool {
 	case p.peek("<!DOCTYPE") && !p.hasRoot && p.doc.doctype.stop == 0:
 		p.dtd.read(&p.scanner)
 		p.doc.doctype, p.doc.hasAttributeLists = p.since(start), len(p.dtd.lists) > 0
+		p.doc.identifiers = p.dtd.identifiers
 	case p.peek("<") && !p.peek(cdataStart):
 		if p.sequence && p.hasRoot {
 			p.declaration()

@@ -27,6 +27,8 @@ type report struct {
 	suspect string
 	// quotesInput is set after the first message about the document. Later lines can be text of the document.
 	quotesInput bool
+	// tooDeep is set if xsltproc has ended a recursion.
+	tooDeep bool
 	// last is the last line, and partial the start of an unfinished one.
 	last    string
 	partial []byte
@@ -48,6 +50,7 @@ var inputLine = regexp.MustCompile(`^-:(\d+): (?:element \S+: )?(?:Schemas valid
 
 func (r *report) add(line string) {
 	r.last = line
+	r.tooDeep = r.tooDeep || strings.Contains(line, "potential infinite template recursion")
 	r.quotesInput = r.quotesInput || inputLine.MatchString(line)
 	if r.suspect == "" && loadFailure.MatchString(line) {
 		r.suspect = line

@@ -1,7 +1,7 @@
-// Package program validates and transforms XML with xmllint and xsltproc, one process for each document.
+// Package program validates and transforms XML with xmllint and xsltproc, one process for each document, or with a resident Saxon.
 //
-// A program gets only documents that package dom has accepted, and gets them without their DTD. So a document cannot make it load a file or
-// expand an entity. Time, memory and output are bounded.
+// A program gets only documents that package dom has accepted, and gets them without what their DTD could load. So a document
+// cannot make it read a file or expand an entity. Time, memory and output are bounded.
 package program
 
 import (
@@ -40,6 +40,8 @@ type Config struct {
 	// Dir is where relative paths start; "" is the working directory.
 	Dir     string
 	Timeout time.Duration
+	// StateDir takes temporary files if the system's folder for them cannot. It may be "".
+	StateDir string
 	// Launcher starts the program; nil starts it without a shim.
 	Launcher child.Launcher
 }
@@ -77,6 +79,20 @@ func (c *Config) prepare(file, packages string) (path string, err error) {
 	}
 	_, err = os.Stat(path)
 	return path, err
+}
+
+func (c Config) temporaryFolder() (dir string, remove func(), err error) {
+	const pattern = "understudy-xslt-*"
+	if dir, err = os.MkdirTemp("", pattern); err != nil && c.StateDir != "" && os.MkdirAll(c.StateDir, 0o700) == nil {
+		dir, err = os.MkdirTemp(c.StateDir, pattern)
+	}
+	if err == nil {
+		dir, err = filepath.Abs(dir)
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("cannot create a temporary folder: %w; set TMPDIR to a writable one", err)
+	}
+	return dir, func() { _ = os.RemoveAll(dir) }, nil // no result depends on the removal
 }
 
 // forCheck returns the configuration for a run at the start, which also happens outside of a term.

@@ -47,7 +47,8 @@ func (s *Schema) validate(ctx context.Context, input []byte) error {
 	case err != nil:
 		return err
 	case r.report.unloaded != "":
-		return fmt.Errorf("a file of the schema is missing, damaged or not local: %s", r.report.unloaded)
+		return fmt.Errorf("a file of the schema is missing, damaged or not local: %s; set its schemaLocation to a local copy, "+
+			"or map its URL to the copy in an XML catalog that the environment variable XML_CATALOG_FILES names", r.report.unloaded)
 	case r.exitCode == 0:
 		return nil
 	case r.report.last == verdictInvalid:

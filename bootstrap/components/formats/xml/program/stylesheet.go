@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
+	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
@@ -25,68 +28,82 @@ const (
 // maxParameters bounds the parameters of one transformation, which are passed on the command line. Windows allows 32 KiB there.
 const maxParameters = 16 << 10
 
-//go:embed inspect.xsl
-var inspector []byte
-
 //go:embed load.xsl
 var loader []byte
 
-// Stylesheet transforms documents with XSLT 1.0. It is safe for concurrent use.
-type Stylesheet struct {
-	config Config
-	path   string
-	// trustPaths allows a document to choose a file for the stylesheet to read.
-	trustPaths bool
-	halfEven   bool
+// Transformer is a Stylesheet or Saxon.
+type Transformer interface {
+	Transform(ctx context.Context, doc *dom.Document, parameters map[string]string) ([]byte, error)
 }
 
-// NewStylesheet checks that xsltproc runs and can compile the stylesheet. Unless trustPaths is set, it refuses a stylesheet through
-// which a document could choose a file to read.
-func NewStylesheet(ctx context.Context, config Config, file string, trustPaths bool) (*Stylesheet, error) {
+// Options are those of a Transformer.
+type Options struct {
+	// TrustPaths accepts a stylesheet through which a document could choose a file to read.
+	TrustPaths bool
+	// HalfEven makes format-number round halves to the even digit, which Saxon always does.
+	HalfEven bool
+}
+
+// Stylesheet transforms documents with XSLT 1.0, by xsltproc. It is safe for concurrent use.
+type Stylesheet struct {
+	config  Config
+	path    string
+	options Options
+	loaded  atomic.Pointer[rewritten]
+}
+
+// NewStylesheet checks that xsltproc runs, and implements all that the stylesheet uses.
+func NewStylesheet(ctx context.Context, config Config, file string, options Options) (*Stylesheet, error) {
 	path, err := config.prepare(file, "package xsltproc or libxslt")
 	if err != nil {
 		return nil, err
 	}
-	if err := (&Stylesheet{config: config.forCheck(), path: path, trustPaths: trustPaths}).check(ctx); err != nil {
+	s := &Stylesheet{config: config, path: path, options: options}
+	if err := s.load(ctx); err != nil {
 		return nil, fmt.Errorf("cannot use the stylesheet %s: %w", file, err)
 	}
-	return &Stylesheet{config: config, path: path, trustPaths: trustPaths}, nil
+	return s, nil
 }
 
-// WithHalfEven returns the stylesheet with a format-number that rounds halves to the even digit.
-func (s *Stylesheet) WithHalfEven() *Stylesheet {
-	changed := *s
-	changed.halfEven = true
-	return &changed
+// maxDepth is the nesting of templates and instructions that fits the usual stack of a process: 8 MiB, but 1 MiB on Windows.
+func maxDepth() int {
+	if runtime.GOOS == "windows" {
+		return 3000
+	}
+	return 12_000
+}
+
+func withLimits(args []string) []string {
+	// --huge lifts the limits on depth and text length, which package dom and maxMemory replace.
+	return append([]string{"--nonet", "--nowrite", "--nomkdir", "--huge", "--maxdepth", strconv.Itoa(maxDepth()), "--maxvars", "1000000"}, args...)
 }
 
 func (s *Stylesheet) run(ctx context.Context, input []byte, args ...string) (result, error) {
-	// --huge lifts the limits on depth and text length, which package dom and maxMemory replace.
-	return s.config.run(ctx, input, append([]string{"--nonet", "--nowrite", "--nomkdir", "--huge"}, args...)...)
+	return s.config.run(ctx, input, withLimits(args)...)
 }
 
-func (s *Stylesheet) check(ctx context.Context) error {
-	compiled, err := s.run(ctx, nil, s.path) // without a document it only compiles
+// inspect returns the output of a run that involves no message, and must succeed.
+func (s *Stylesheet) inspect(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+	r, err := s.config.forCheck().run(ctx, input, withLimits(args)...)
+	if err == nil && r.exitCode != 0 {
+		err = r.failure(s.config.Program)
+	}
+	return r.output, err
+}
+
+// load reads, checks and rewrites the files.
+func (s *Stylesheet) load(ctx context.Context) error {
+	modules, err := s.loadModules(ctx)
 	if err != nil {
 		return err
 	}
-	inspected, err := s.run(ctx, inspector, "-", s.path)
-	if err != nil {
+	if err := s.checkLanguage(ctx, modules); err != nil {
 		return err
 	}
-	for line := range strings.Lines(string(inspected.output)) {
-		switch kind, text, _ := strings.Cut(strings.TrimSpace(line), " "); {
-		case kind == "version" && text >= "2":
-			return fmt.Errorf("it declares XSLT %s, but xsltproc implements 1.0; declare version 1.0 if it needs no more, or run another processor with the command service", text)
-		case kind == "expression" && !s.trustPaths && choosesFile(text):
-			return fmt.Errorf("the expression %.200q lets a document choose a file to read; use a literal file name, or set trust-paths: true", text)
-		}
+	if _, err := s.inspect(ctx, nil, s.path); err != nil { // without a document it only compiles
+		return fmt.Errorf("%w; if the stylesheet needs XSLT 2.0 or 3.0, %s", err, useSaxon)
 	}
-	for _, r := range []result{compiled, inspected} {
-		if r.exitCode != 0 {
-			return r.failure(s.config.Program)
-		}
-	}
+	s.loaded.Store(rewrite(modules, s.options.HalfEven))
 	return nil
 }
 
@@ -101,31 +118,43 @@ func choosesFile(expression string) bool {
 	return readsFile.MatchString(fixedDocument.ReplaceAllString(expression, "''"))
 }
 
+func choosesFileError(expression string) error {
+	return fmt.Errorf("the expression %.200q lets a document choose a file to read; use a literal file name, or set trust-paths: true", expression)
+}
+
 // Transform returns the output of the stylesheet for a document. Parameters are passed as strings.
 func (s *Stylesheet) Transform(ctx context.Context, doc *dom.Document, parameters map[string]string) ([]byte, error) {
 	args, err := parameterArguments(parameters)
 	if err != nil {
 		return nil, &DocumentError{err}
 	}
-	path := s.path
-	if s.halfEven {
-		copied, err := halfEvenCopy(path)
-		if err != nil {
-			return nil, fmt.Errorf("cannot copy the stylesheet: %w", err)
-		}
-		if copied != "" {
-			path = copied
-			defer func() { _ = os.Remove(copied) }() // the result does not depend on it
+	if slices.ContainsFunc(s.loaded.Load().modules, (*module).edited) {
+		if err := s.load(ctx); err != nil {
+			return nil, fmt.Errorf("cannot use the edited stylesheet %s: %w", s.path, err)
 		}
 	}
-	r, err := s.runWithAllFiles(ctx, doc.WithoutDTD(), append(args, path, "-"))
+	path, originals := s.path, strings.NewReplacer()
+	if loaded := s.loaded.Load(); loaded.files != nil {
+		dir, remove, err := s.config.temporaryFolder()
+		if err != nil {
+			return nil, err
+		}
+		defer remove()
+		if originals, err = loaded.write(dir); err != nil {
+			return nil, fmt.Errorf("cannot copy the stylesheet: %w", err)
+		}
+		path = fileURL(filepath.Join(dir, fileName(0))).String()
+	}
+	r, err := s.runWithAllFiles(ctx, doc.WithIdentifiers(), append(args, path, "-"))
 	switch {
 	case err != nil:
 		return nil, err
 	case r.exitCode == 0:
 		return r.output, nil
+	case r.report.tooDeep:
+		return nil, documentErrorf("the recursion exceeds the depth of %d that xsltproc allows; if it is not endless, %s", maxDepth(), useSaxon)
 	case r.exitCode == exitDocumentError, r.exitCode == exitRuntimeError, r.exitCode == exitTerminated:
-		return nil, documentErrorf("the transformation failed: %s", r.report)
+		return nil, documentErrorf("the transformation failed: %s", originals.Replace(r.report.String()))
 	}
 	return nil, r.failure(s.config.Program)
 }
@@ -137,7 +166,7 @@ func (s *Stylesheet) runWithAllFiles(ctx context.Context, input []byte, args []s
 	if err != nil || first.report.suspect == "" || first.exitCode == exitTerminated {
 		return first, err
 	}
-	if s.trustPaths { // the document may have named the file
+	if s.options.TrustPaths { // the document may have named the file
 		return first, &DocumentError{unloadedError(first.report.suspect)}
 	}
 	loaded, err := s.run(ctx, loader, "-", s.path)
@@ -161,12 +190,19 @@ func unloadedError(warning string) error {
 	return fmt.Errorf("a file that the stylesheet reads is missing, damaged or not local: %s", warning)
 }
 
+func checkParameter(name, value string) error {
+	if !utf8.ValidString(value) || dom.IndexIllegal(value) >= 0 {
+		return fmt.Errorf("the parameter %s is not text that XML can hold", name)
+	}
+	return nil
+}
+
 func parameterArguments(parameters map[string]string) (args []string, err error) {
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		value := parameters[name]
-		if !utf8.ValidString(value) || dom.IndexIllegal(value) >= 0 {
-			return nil, fmt.Errorf("the parameter %s is not text that XML can hold", name)
+		if err := checkParameter(name, value); err != nil {
+			return nil, err
 		}
 		// An XPath literal has no escapes, and --stringparam refuses a value with both kinds of quotes.
 		expression := "concat('" + strings.ReplaceAll(value, "'", `',"'",'`) + "','')"

@@ -1,0 +1,193 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
+)
+
+// useSaxon is the remedy for what xsltproc cannot do.
+const useSaxon = "install Saxon-HE and set engine: saxon"
+
+// laterAttributes has the elements that xsltproc implements, each with the attributes that only XSLT 2.0 or 3.0 gives it.
+// xsltproc ignores those attributes, and most other elements, without an error.
+var laterAttributes = map[string]string{
+	"apply-imports": "", "apply-templates": "", "attribute-set": "", "call-template": "", "choose": "", "fallback": "", "for-each": "", "if": "",
+	"import": "", "include": "", "namespace-alias": "", "otherwise": "", "preserve-space": "", "strip-space": "", "stylesheet": "", "text": "",
+	"transform": "", "when": "",
+
+	"attribute":              "select separator type validation",
+	"comment":                "select",
+	"copy":                   "select copy-namespaces inherit-namespaces type validation",
+	"copy-of":                "copy-namespaces type validation",
+	"decimal-format":         "exponent-separator",
+	"element":                "inherit-namespaces type validation",
+	"key":                    "collation composite",
+	"message":                "select error-code",
+	"number":                 "select ordinal start-at",
+	"param":                  "as required tunnel static",
+	"processing-instruction": "select",
+	"sort":                   "collation stable",
+	"template":               "as",
+	"value-of":               "separator",
+	"variable":               "as static",
+	"with-param":             "as tunnel",
+	"output": "name use-character-maps byte-order-mark normalization-form escape-uri-attributes include-content-type undeclare-prefixes " +
+		"html-version item-separator suppress-indentation parameter-document",
+}
+
+// laterEverywhere are such attributes of any element.
+const laterEverywhere = "xpath-default-namespace use-when expand-text default-collation default-mode default-validation"
+
+// featureTest matches a condition by which a stylesheet adapts to its processor.
+var featureTest = regexp.MustCompile(`(?:function|element)-available|system-property`)
+
+// feature is a function or an extension element.
+type feature struct{ kind, namespace, name string }
+
+// languageCheck finds what is neither XSLT 1.0 nor an extension of the installed xsltproc.
+type languageCheck struct {
+	trustPaths bool
+	// used has the features in the order of their first use, and missing the error for each if it does not exist.
+	used    []feature
+	missing map[feature]error
+	defined map[feature]bool
+}
+
+func (s *Stylesheet) checkLanguage(ctx context.Context, modules []*module) error {
+	c := &languageCheck{trustPaths: s.options.TrustPaths, missing: map[feature]error{}, defined: map[feature]bool{}}
+	for _, m := range modules {
+		for n := range m.elements() {
+			if err := c.element(m, n); err != nil {
+				return err
+			}
+		}
+	}
+	var probe strings.Builder
+	for i, f := range c.used {
+		declaration, name := "", f.name
+		if f.namespace != "" {
+			declaration, name = fmt.Sprintf(` xmlns:p="%s"`, dom.AppendEscaped(nil, f.namespace)), "p:"+name
+		}
+		fmt.Fprintf(&probe, `<xsl:if%s test="not(%s-available('%s'))">[%d]</xsl:if>`, declaration, f.kind, name, i)
+	}
+	unavailable, err := s.inspect(ctx, withTemplate(probe.String()), "-", s.path)
+	for i, f := range c.used {
+		if !c.defined[f] && strings.Contains(string(unavailable), "["+strconv.Itoa(i)+"]") {
+			return c.missing[f]
+		}
+	}
+	return err
+}
+
+func (c *languageCheck) element(m *module, n dom.Node) error {
+	name, optional := m.Name(n), m.isOptional(n)
+	switch _, known := laterAttributes[name.Local()]; {
+	case name.Namespace == functionsNamespace && name.Local() == "function":
+		c.defined[m.feature(n, "function", m.attribute(n, "name"))] = true
+	case optional:
+	case name.Namespace == xslNamespace && !known:
+		return m.unsupported(n, name.Qualified)
+	case m.hasLaterContent(n):
+		return m.unsupported(n, name.Qualified+" with this content")
+	case name.Namespace != functionsNamespace && m.isExtension(n):
+		c.use(m, n, "element", name.Qualified)
+	}
+	for a := range m.Attributes(n) {
+		if what := m.laterAttribute(a); what != "" && !optional {
+			return m.unsupported(n, what)
+		}
+		var sources []string
+		m.replaceExpressions(a, func(source string, _ bool) string { sources = append(sources, source); return source })
+		for _, source := range sources {
+			if source := strings.Join(strings.Fields(source), " "); !c.trustPaths && choosesFile(source) {
+				return choosesFileError(source)
+			}
+			if _, calls := readExpression(source, false); !optional {
+				for _, function := range calls {
+					c.use(m, n, "function", function)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (c *languageCheck) use(m *module, n dom.Node, kind, name string) {
+	if f := m.feature(n, kind, name); c.missing[f] == nil {
+		c.used, c.missing[f] = append(c.used, f), m.unsupported(n, "the "+kind+" "+name)
+	}
+}
+
+func (m *module) unsupported(n dom.Node, what string) error {
+	return m.errorf(n, "xsltproc implements XSLT 1.0 and EXSLT, but not %s; %s", what, useSaxon)
+}
+
+func (m *module) feature(n dom.Node, kind, qualified string) feature {
+	name := dom.Name{Qualified: qualified}
+	for _, declaration := range m.Namespaces(n) {
+		if m.Name(declaration).Qualified == "xmlns:"+name.Prefix() {
+			name.Namespace = m.Value(declaration)
+		}
+	}
+	return feature{kind, name.Namespace, name.Local()}
+}
+
+// laterAttribute describes an attribute that xsltproc would ignore or misread, or returns "".
+func (m *module) laterAttribute(a dom.Node) string {
+	element := m.Parent(a)
+	instruction, name, value := m.instruction(element), m.Name(a).Qualified, strings.TrimSpace(m.Value(a))
+	later := laterAttributes[instruction]
+	if instruction == "" { // a literal result element
+		name, later = m.instruction(a), laterAttributes["element"]
+	}
+	if version, _ := strconv.ParseFloat(value, 64); name == "version" && instruction != "output" && version >= 2 {
+		return "XSLT " + value
+	}
+	if slices.Contains(strings.Fields(later+" "+laterEverywhere), name) || strings.HasPrefix(name, "_") ||
+		name == "mode" && strings.ContainsAny(value, "# ") || name == "terminate" && value != "yes" && value != "no" ||
+		name == "exclude-result-prefixes" && value == "#all" || name == "method" && slices.Contains([]string{"xhtml", "json", "adaptive"}, value) {
+		return fmt.Sprintf("%s=%.40q in %s", name, value, m.Name(element).Qualified)
+	}
+	return ""
+}
+
+// hasLaterContent reports whether an element that is empty in XSLT 1.0 has child elements.
+func (m *module) hasLaterContent(n dom.Node) bool {
+	return slices.Contains([]string{"value-of", "sort", "key", "apply-imports"}, m.instruction(n)) &&
+		slices.ContainsFunc(slices.Collect(m.Children(n)), func(child dom.Node) bool { return m.Kind(child) == dom.Element })
+}
+
+func (m *module) isExtension(element dom.Node) bool {
+	for n := element; n != dom.Root; n = m.Parent(n) {
+		for a := range m.Attributes(n) {
+			if m.Name(a).Local() == "extension-element-prefixes" && slices.Contains(strings.Fields(m.Value(a)), m.Name(element).Prefix()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isOptional reports whether the stylesheet provides for a processor that lacks an element or its functions, by a test or by xsl:fallback.
+func (m *module) isOptional(element dom.Node) bool {
+	for n := element; n != dom.Root; n = m.Parent(n) {
+		if featureTest.MatchString(m.attribute(n, "test")) {
+			return true
+		}
+		if m.instruction(n) != "choose" && (m.instruction(n) != "" || !m.isExtension(n)) {
+			continue
+		}
+		for child := range m.Children(n) {
+			if m.instruction(child) == "fallback" || featureTest.MatchString(m.attribute(child, "test")) {
+				return true
+			}
+		}
+	}
+	return false
+}
