@@ -266,6 +266,7 @@ var importRules = []importRule{
 			// Their compilers find the patterns, paths and scripts that are gaps.
 			"bootstrap/components/formats/datepattern", "bootstrap/components/formats/formula", "bootstrap/components/steps/javascript", "bootstrap/components/formats/jolt",
 			"bootstrap/components/connectors/cron", "bootstrap/components/formats/jsontree", "bootstrap/components/formats/xml/xpath",
+			"bootstrap/components/formats/xml/program", // finds Saxon
 		},
 		third: []string{"gopkg.in/yaml.v3"},
 		why:   "the translation of adapter.xml produces text, and builds no component",

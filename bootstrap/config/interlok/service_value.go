@@ -140,11 +140,14 @@ func readDateFormat(owner, e *element, fallback string) dateFormat {
 		return dateFormat{}
 	}
 	pattern, err := datepattern.Compile(source)
+	british := language == "en-GB" && pattern.HasNames()
 	switch {
 	case err != nil:
 		owner.gap("%v", err)
 	case language == "" && pattern.HasNames():
 		owner.differs("the names in the date pattern %s are English; Interlok uses the language of its machine", source)
+	case british:
+		owner.differs("dates in en-GB have the names of Java 17, with Sept, am and pm; older versions of Java write Sep")
 	case language != "" && language != "en" && language != "en-US" && (pattern.HasNames() || !westernDigits.MatchString(language)):
 		owner.gap("dates in the language %s are not supported", language)
 	}
@@ -154,6 +157,11 @@ func readDateFormat(owner, e *element, fallback string) dateFormat {
 			owner.gap("the time zone %s is not known; use a name such as Europe/Berlin", zone)
 		}
 		arguments += ", " + quote(zone)
+	} else if british {
+		arguments += `, "Local"`
+	}
+	if british {
+		arguments += ", " + quote(language)
 	}
 	return dateFormat{".ts_parse_pattern(" + arguments + ")", ".ts_format_pattern(" + arguments + ")"}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/program"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
 )
 
@@ -115,9 +116,13 @@ func xpathExecutions(s *scope, e *element) []step {
 func transformXML(s *scope, e *element) []step {
 	e.ignore("cache-transforms", "metadata-key") // the key counts only with allow-override
 	e.only("allow-override", "false")
+	saxon := program.SaxonInstalled()
 	if factory := e.child("xml-transformer-factory"); factory != nil {
 		choose(factory, "transformer", map[string]bool{"xslt-transformer-factory": true})
-		factory.ignore("transformer-factory-impl", "fail-on-recoverable-error")
+		factory.ignore("fail-on-recoverable-error")
+		if class := strings.TrimSpace(factory.text("transformer-factory-impl", "")); class != "" && !strings.Contains(s.resolve(class), "saxon") {
+			saxon = false // the other processors implement XSLT 1.0, like xsltproc
+		}
 		factory.child("transformer-factory-attributes")
 		factory.child("transformer-factory-features")
 		xpathNamespaces(factory)
@@ -130,20 +135,23 @@ func transformXML(s *scope, e *element) []step {
 		location = e.required("url")
 	}
 	stylesheet := fixedPath(s, location)
-	config := fields("stylesheet", stylesheet, "half-even", true)
+	config := fields("stylesheet", stylesheet).setIf(saxon, "engine", "saxon").setIf(!saxon, "half-even", true)
 	if conditions := parameterConditions(e.child("transform-parameter")); len(conditions) > 0 {
 		config.set("parameters-from", "metadata().filter(m -> "+strings.Join(conditions, " || ")+")")
 	}
 	var after []string
-	if checkStylesheet(e, s.resolve(stylesheet)) {
+	if !saxon && checkStylesheet(e, s.resolve(stylesheet)) {
 		after = append(after, `root = content().trim_suffix("\n")`)
 	}
 	if encoding := strings.TrimSpace(e.text("output-message-encoding", "")); encoding != "" { // it converts nothing
 		after, s.charsetVaries = append(after, "meta "+charsetKey+" = "+quote(encoding)), true
 	}
-	e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; " +
-		"computed numbers have about 15 digits, and 1000000 is not written as 1.0E6; " +
-		"format-number rounds halves up in an included file, with a computed picture or with another decimal format")
+	if saxon {
+		e.differs("an empty result fails, and the stylesheet cannot use the network, write files or read environment variables")
+	} else {
+		e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; " +
+			"computed numbers have about 15 digits, and 1000000 is not written as 1.0E6" + installSaxon)
+	}
 	return append([]step{{kind: "xslt", config: config}}, mappingOf(after...)...)
 }
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 )
 
+const installSaxon = "; to run it with Saxon, install Java and copy Saxon-HE*.jar and xmlresolver*.jar from Interlok's lib folder into lib"
+
 var (
 	xpathLiteral = regexp.MustCompile(`"[^"]*"|'[^']*'`)
 	// laterFunction matches the common functions of XPath 2.0, which Interlok also offers to a stylesheet of version 1.0.
@@ -47,14 +49,14 @@ func checkInstruction(e *element, instruction, attribute, value string) {
 	switch instruction + " " + attribute {
 	case "stylesheet version", "transform version":
 		if version, err := strconv.ParseFloat(value, 64); err == nil && version >= 2 {
-			e.gap("the stylesheet declares XSLT %.1f, and only 1.0 is supported; declare version 1.0 if it needs no more", version)
+			e.gap("the stylesheet declares XSLT %.1f, and xsltproc implements 1.0"+installSaxon, version)
 		}
 	case "sort lang", "sort case-order", "sort collation", "value-of separator":
-		e.gap("the stylesheet uses %s in xsl:%s, which xsltproc does not apply as Interlok does", attribute, instruction)
+		e.gap("the stylesheet uses %s in xsl:%s, which xsltproc does not apply as Interlok does"+installSaxon, attribute, instruction)
 	}
 	if attribute == "select" || attribute == "test" || attribute == "match" {
 		for _, call := range laterFunction.FindAllStringSubmatch(xpathLiteral.ReplaceAllString(value, "''"), -1) {
-			e.gap("the stylesheet calls %s, which is not a function of XSLT 1.0", call[1])
+			e.gap("the stylesheet calls %s, which is not a function of XSLT 1.0"+installSaxon, call[1])
 		}
 	}
 }
