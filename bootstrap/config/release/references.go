@@ -58,8 +58,8 @@ var (
 		`\bfile(_rel)?\(\s*(?:(?:path:\s*)?(` + quoted + `)\s*(?:(\)(?:\.\s*string\(\))?\.\s*parse_(?:json|yaml|csv|xml)\()|[,)]))?|` +
 		`"""(?s:.*?)"""|` + quoted + `|#.*`)
 	schemaToken = regexp.MustCompile(`"\$ref"\s*:\s*"([^"#]+)`)
-	// xmlToken matches a comment, a literal reference, or what makes references unpredictable.
-	xmlToken = regexp.MustCompile(`<!--(?s:.*?)-->|` +
+	// xmlToken matches a comment, text without an expression, a literal reference, or what makes references unpredictable.
+	xmlToken = regexp.MustCompile(`<!--(?s:.*?)-->|>[^<>{]*</|` +
 		`(?:<(?:[\w.-]+:)?(?:include|import|redefine|override)\s[^>]*?(?:href|schemaLocation)\s*=|` +
 		`<!(?:DOCTYPE|ENTITY)[^>\["']*(?:SYSTEM|PUBLIC\s*(?:"[^"]*"|'[^']*')))\s*(?:"([^"]*)"|'([^']*)')|` +
 		`[^\w:.-](?:fn:)?(?:document|(?:json-)?doc(?:-available)?|unparsed-text[a-z-]*|collection)\s*\((?:\s*(?:["']|&apos;|&quot;)([^"'&]*)(?:["']|&apos;|&quot;)\s*\))?|` +
@@ -108,7 +108,7 @@ func xmlReferences(text string) (found []reference) {
 		if start, end := max(at[2], at[4], at[6]), max(at[3], at[5], at[7]); start >= 0 {
 			name, _, _ := strings.Cut(text[start:end], "#")
 			found = append(found, urlReference(html.UnescapeString(name), start, start+len(name), xml)...)
-		} else if !strings.HasPrefix(text[at[0]:], "<!--") {
+		} else if !strings.HasPrefix(text[at[0]:], "<!--") && !strings.HasSuffix(text[:at[1]], "</") {
 			found = append(found, reference{relative: true})
 		}
 	}

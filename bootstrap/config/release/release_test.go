@@ -59,7 +59,7 @@ func TestWhatBelongsToARelease(t *testing.T) {
 	files := map[string]string{
 		"m/a.blobl": "# import \"unused\"\nimport \"../lib/b.blobl\"\nroot = [file(\"rates.csv\").parse_csv(), file_rel(\"pin\")]", "m/unused": "", "m/pin": "XYZ",
 		"lib/b.blobl": `map b { root = file_rel("t.json").parse_json() }`, "lib/t.json": "{}", "rates.csv": "a", "db.json": `{"password": "XYZ"}`,
-		"x/a.xsl": `<xsl:import href='../x/b%20c.xsl'/><a select="document('t.xml') | document('')"/><!-- document($x) -->`, "x/b c.xsl": "", "x/t.xml": "",
+		"x/a.xsl": `<xsl:import href='../x/b%20c.xsl'/><a select="document('t.xml') | document('')"/><!-- document($x) --><b>a document (BG-24)</b>`, "x/b c.xsl": "", "x/t.xml": "",
 		"x/open.xsl": `<a select="document($x)"/>`, "a.xsd": `<xs:include schemaLocation="x/b.xsd"/>`, "x/b.xsd": `<include schemaLocation="../a.xsd"/>`,
 		"s/a.json": `[{"$ref": "#/x"}, {"$ref": "b.json#/x"}, {"$ref": "file://./lib/t.json"}]`, "s/b.json": "{}", "a.js": "",
 	}

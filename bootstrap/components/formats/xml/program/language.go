@@ -118,8 +118,12 @@ func (c *languageCheck) element(m *module, n dom.Node) error {
 	return nil
 }
 
+// use records a feature that must exist. A stylesheet may switch off another processor's extension by any condition, and xsltproc
+// fails if it reaches one. But it copies an element whose prefix is not declared for the whole stylesheet.
 func (c *languageCheck) use(m *module, n dom.Node, kind, name string) {
-	if f := m.feature(n, kind, name); c.missing[f] == nil {
+	f := m.feature(n, kind, name)
+	standard := f.namespace == "" || strings.HasPrefix(f.namespace, "http://www.w3.org/")
+	if c.missing[f] == nil && (standard || kind == "element" && !m.isStylesheet(m.extensionScope(n)) || !m.isConditional(n)) {
 		c.used, c.missing[f] = append(c.used, f), m.unsupported(n, "the "+kind+" "+name)
 	}
 }
@@ -150,6 +154,7 @@ func (m *module) laterAttribute(a dom.Node) string {
 		return "XSLT " + value
 	}
 	if slices.Contains(strings.Fields(later+" "+laterEverywhere), name) || strings.HasPrefix(name, "_") ||
+		name == "format" && strings.ContainsAny(templatePart.ReplaceAllString(value, ""), "wW") ||
 		name == "mode" && strings.ContainsAny(value, "# ") || name == "terminate" && value != "yes" && value != "no" ||
 		name == "exclude-result-prefixes" && value == "#all" || name == "method" && slices.Contains([]string{"xhtml", "json", "adaptive"}, value) {
 		return fmt.Sprintf("%s=%.40q in %s", name, value, m.Name(element).Qualified)
@@ -163,15 +168,22 @@ func (m *module) hasLaterContent(n dom.Node) bool {
 		slices.ContainsFunc(slices.Collect(m.Children(n)), func(child dom.Node) bool { return m.Kind(child) == dom.Element })
 }
 
-func (m *module) isExtension(element dom.Node) bool {
+func (m *module) isConditional(n dom.Node) bool {
+	return n != dom.Root && (m.instruction(n) == "if" || m.instruction(n) == "choose" || m.isConditional(m.Parent(n)))
+}
+
+func (m *module) isExtension(element dom.Node) bool { return m.extensionScope(element) != dom.Root }
+
+// extensionScope returns the element that makes an element an extension, or dom.Root.
+func (m *module) extensionScope(element dom.Node) dom.Node {
 	for n := element; n != dom.Root; n = m.Parent(n) {
 		for a := range m.Attributes(n) {
 			if m.Name(a).Local() == "extension-element-prefixes" && slices.Contains(strings.Fields(m.Value(a)), m.Name(element).Prefix()) {
-				return true
+				return n
 			}
 		}
 	}
-	return false
+	return dom.Root
 }
 
 // isOptional reports whether the stylesheet provides for a processor that lacks an element or its functions, by a test or by xsl:fallback.
