@@ -78,7 +78,7 @@ func TestFileConformance(t *testing.T) {
 			out := filepath.Join(dir, "out")
 			must(t, os.Mkdir(out, 0o700))
 			return componenttest.Fixture{
-				Options: "{path: out/lines}", Dir: dir, Sample: sampleLine, Received: linesOf(filepath.Join(out, "lines")),
+				Options: "{path: out/lines, track_offsets: true}", Ordered: true, Dir: dir, Sample: sampleLine, Received: linesOf(filepath.Join(out, "lines")),
 				Outage: func() func() { // a file takes the place of the folder
 					must(t, os.Rename(out, out+".away"))
 					must(t, os.WriteFile(out, nil, 0o600))

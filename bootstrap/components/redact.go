@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -27,6 +28,9 @@ func (c *redactingConsumer) Receive(ctx context.Context) (*ports.Delivery, error
 		settle := delivery.Settle
 		delivery.Fault = c.secrets.Error(delivery.Fault)
 		delivery.Settle = func(ctx context.Context, failure error) error { return c.secrets.Error(settle(ctx, failure)) }
+		if flush := delivery.Flush; flush != nil {
+			delivery.Flush = func(ctx context.Context) error { return c.secrets.Error(flush(ctx)) }
+		}
 	}
 	return delivery, c.secrets.Error(err)
 }
@@ -68,7 +72,20 @@ func (p *redactingProducer) Open(ctx context.Context) error {
 }
 
 func (p *redactingProducer) Produce(ctx context.Context, batch ports.Batch) error {
-	err := p.Producer.Produce(ctx, batch)
+	return p.redact(p.Producer.Produce(ctx, batch))
+}
+
+func (p *redactingProducer) Grouping() ports.Grouping { return ports.GroupingOf(p.Producer) }
+
+func (p *redactingProducer) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	results := bridge.ForwardGroup(ctx, p.Producer, group, len(group.Writes))
+	for i, err := range results {
+		results[i] = p.redact(err)
+	}
+	return results
+}
+
+func (p *redactingProducer) redact(err error) error {
 	if parts, named := errors.AsType[*component.PartErrors](err); named { // the engine reports each by itself
 		for i, reason := range parts.Failed {
 			parts.Failed[i] = p.secrets.Error(reason)

@@ -60,6 +60,19 @@ type Delivery struct {
 	Respond func(ctx context.Context, response Response)
 	// Reservation is the result of [Host.Reserve] for this message, or nil. The node releases it.
 	Reservation Reservation
+
+	// The following are optional, and used only for a compiled-in consumer; see [ReadAhead].
+
+	// Defer may be called in place of Settle with a nil failure. It records the acknowledgement, and must not block. Flush then sends
+	// all that the consumer has recorded, so the node calls it for only one delivery of a group. An acknowledgement that fails must not
+	// keep the others from being sent. Set both or neither; see [Deferred].
+	Defer func()
+	Flush func(ctx context.Context) error
+	// Revoked reports whether this message must wait for an earlier one that was returned or parked. The node asks before each step
+	// with an effect, from any goroutine, and then settles the delivery with [ErrHandover].
+	Revoked func() bool
+	// Parked is called if the delivery stays unsettled until an operator decides, before any later message is produced.
+	Parked func()
 }
 
 // Service changes, splits or filters messages.

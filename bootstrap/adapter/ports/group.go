@@ -3,6 +3,8 @@ package ports
 import (
 	"context"
 	"errors"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // GroupProducer is a Producer that can deliver several messages with one commit at its receiver.
@@ -15,16 +17,13 @@ type GroupProducer interface {
 }
 
 // Grouping is what a producer does with groups.
-type Grouping uint8
+type Grouping = component.Grouping
 
 // The values of Grouping.
 const (
-	// NoGroups: ProduceGroup is not called.
-	NoGroups Grouping = iota
-	// TakesGroups: the producer gets groups while it is idempotent, or if the workflow has a window.
-	TakesGroups
-	// Appends: the producer gets groups although it is not idempotent. It looks for a possible duplicate in the file that it appends to.
-	Appends
+	NoGroups    = component.NoGroups
+	TakesGroups = component.TakesGroups
+	Appends     = component.Appends
 )
 
 // GroupingOf returns the Grouping of any producer.
@@ -49,7 +48,7 @@ type Write struct {
 
 // ErrNotAttempted is the result of a message of a group that the receiver certainly does not have. It is produced again, and that does not
 // count as a retry. If it is the result of the first message, that one is produced alone.
-var ErrNotAttempted = errors.New("not attempted, because another message of its group has failed")
+var ErrNotAttempted = component.ErrNotAttempted
 
 // ErrRevoked is the failure of a delivery that its source has taken back; see Delivery.Revoked.
 var ErrRevoked = errors.New("the source delivers it again after an earlier message")

@@ -32,17 +32,19 @@ type output struct {
 	config *ProducerConfig
 	owners *owners
 	// waiting has the keys of the parts that have found another message's file under their name, and wait for it.
-	waiting sync.Map
+	waiting *sync.Map
 	// uploads has the upload of each part whose last attempt has an unknown result; see track.
-	uploads sync.Map
+	uploads *sync.Map
 	// collector is nil if each part gets a file.
 	collector *collector
 	// ready is set when the folder is known to exist.
-	ready atomic.Bool
+	ready *atomic.Bool
+	// staged is set in the copy that writes a run of parts, and has their temporary files. writeRun syncs the folders at the end.
+	staged map[*component.Message]string
 }
 
 var (
-	_ component.Producer         = (*Producer)(nil)
+	_ component.GroupProducer    = (*Producer)(nil)
 	_ component.Connector        = (*Producer)(nil)
 	_ component.ConnectionTester = (*Producer)(nil)
 	_ component.WriteTester      = (*Producer)(nil)
@@ -66,7 +68,7 @@ func (p *Producer) Open(context.Context) error {
 	storage := p.at.Storage
 	out := &output{
 		publisher: newPublisher(p.at, storage.Features(), p.config.Temporary, join(p.at.Directory, StagingRoot)),
-		config:    &p.config, owners: newOwners(storage, p.at.Directory),
+		config:    &p.config, owners: newOwners(storage, p.at.Directory), waiting: &sync.Map{}, uploads: &sync.Map{}, ready: &atomic.Bool{},
 	}
 	out.subfolders = p.config.Subfolders
 	if p.config.Collect != nil {
@@ -82,22 +84,40 @@ func fences(features Features) bool {
 
 // Produce writes the parts in turn, and reports which are missing: an existing name does not always show whether the same part wrote it.
 func (p *Producer) Produce(ctx context.Context, parts []*component.Message) error {
+	return component.ProduceAlone(ctx, p, parts)
+}
+
+// Grouping implements component.GroupProducer. A partner may collect each file at once, so a repeated group would be many duplicates.
+func (p *Producer) Grouping() component.Grouping {
+	if p.at.isRemote() || p.config.Collect != nil || p.config.IfExists.notesOwners() {
+		return component.NoGroups
+	}
+	return component.TakesGroups
+}
+
+// ProduceGroup implements component.GroupProducer.
+func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
+	onlyFirst := func(err error) []error { return append([]error{err}, component.NotAttempted(len(group)-1)...) }
 	out := p.output
 	if out == nil {
-		return ErrNotOpen
+		return onlyFirst(ErrNotOpen)
 	}
 	if !out.ready.Load() {
 		if err := p.observe(ctx, unless(p.ensure(ctx), fs.ErrPermission)); err != nil { // a partner may allow writing, but not listing
-			return err
+			return onlyFirst(err)
 		}
 		out.ready.Store(true)
 	}
 	if out.collector != nil {
-		return p.observe(ctx, out.collector.produce(ctx, parts))
+		return onlyFirst(p.observe(ctx, out.collector.produce(ctx, group[0].Parts)))
 	}
-	return component.InTurn(parts, func(part *component.Message) error { return p.observe(ctx, out.produceOnce(ctx, part)) })
+	return component.InRuns(group, out.named, func(run []namedPart) []error {
+		results := out.writeRun(ctx, run)
+		_ = p.observe(ctx, results[len(results)-1])
+		return results
+	})
 }
 
 // observe records a failure for Unconnected, unless the server has answered.
@@ -119,12 +139,8 @@ var errOccupied = errors.New("waiting until it is collected")
 // largeFile is the size from which a name is checked before the content is sent.
 const largeFile = 1 << 20
 
-func (o *output) produce(ctx context.Context, part *component.Message) (err error) {
-	name, err := o.config.name(part, component.HostFrom(ctx).Format())
-	if err != nil {
-		return component.Content(err)
-	}
-	name, part.Answer = join(o.dir, name), ""
+func (o *output) produce(ctx context.Context, part *component.Message, name string) (err error) {
+	part.Answer = ""
 	defer func() {
 		if err == nil {
 			part.Answer = "file " + name + part.Answer
@@ -138,8 +154,6 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 		defer lock.release()
 	}
 	switch o.config.IfExists {
-	case ExistsAppend:
-		return o.fenced(ctx, part.Term, func(staging string) error { return o.config.Append(ctx, part, name, staging) })
 	case ExistsReplace:
 		err = o.replace(ctx, part, name)
 	case ExistsKeepBoth:
@@ -157,6 +171,9 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 
 // complete makes the name of a file durable, and writes its marker.
 func (o *output) complete(ctx context.Context, part *component.Message, name string) error {
+	if o.staged != nil && o.config.Marker == "" {
+		return nil
+	}
 	if err := o.sync(name); err != nil || o.config.Marker == "" {
 		return err
 	}

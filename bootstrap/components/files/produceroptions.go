@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -33,8 +34,8 @@ type ProducerConfig struct {
 	Collect *CollectConfig
 	Logger  *slog.Logger
 
-	// Append implements ExistsAppend. It must fail with fs.ErrNotExist if, and only if, the folder staging is gone.
-	Append func(ctx context.Context, part *component.Message, name, staging string) error
+	// Append implements ExistsAppend for parts of one file. It must fail with fs.ErrNotExist if, and only if, the folder staging is gone.
+	Append func(ctx context.Context, parts []appending.Part, staging string) error
 	// Written, if not nil, is called for each file that was really written.
 	Written func(part *component.Message, name string)
 }

@@ -108,7 +108,7 @@ func (t track) isOverruled(last upload) bool {
 // putPart is put for the file of a part.
 func (o *output) putPart(ctx context.Context, part *component.Message, name string, replace bool) error {
 	if !o.config.Track || part.Key == "" {
-		return o.put(ctx, part.Term, name, contentOf(part), replace)
+		return o.putStaged(ctx, part, name, replace)
 	}
 	track, tracked := o.trackOf(ctx, part), *o.publisher
 	tracked.announce = func(temporary string) error {

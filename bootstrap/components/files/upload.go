@@ -38,12 +38,12 @@ func (e *uploadError) Is(target error) bool {
 }
 
 // produceOnce is produce, unless an earlier attempt may have delivered the part.
-func (o *output) produceOnce(ctx context.Context, part *component.Message) error {
+func (o *output) produceOnce(ctx context.Context, part *component.Message, target string) error {
 	if !o.remote || part.Key == "" {
-		return o.produce(ctx, part)
+		return o.produce(ctx, part, target)
 	}
 	track := o.trackOf(ctx, part)
-	err := o.resume(ctx, part, track)
+	err := o.resume(ctx, part, target, track)
 	switch failure, is := errors.AsType[*uploadError](err); {
 	case err == nil:
 		track.confirm(part.Answer)
@@ -56,7 +56,7 @@ func (o *output) produceOnce(ctx context.Context, part *component.Message) error
 }
 
 // resume sends a part again only if its earlier upload has certainly not arrived, or an operator has decided so.
-func (o *output) resume(ctx context.Context, part *component.Message, track track) error {
+func (o *output) resume(ctx context.Context, part *component.Message, target string, track track) error {
 	earlier, err := track.load()
 	switch {
 	case err != nil:
@@ -65,7 +65,7 @@ func (o *output) resume(ctx context.Context, part *component.Message, track trac
 		part.Answer = earlier.Answer
 		return nil
 	case len(earlier.Name) == 0:
-		return o.produce(ctx, part)
+		return o.produce(ctx, part, target)
 	}
 	name := string(earlier.Name)
 	switch result, err := o.investigate(ctx, part, string(earlier.Temporary), name); {
@@ -78,7 +78,7 @@ func (o *output) resume(ctx context.Context, part *component.Message, track trac
 		if err := track.forget(); err != nil {
 			return err
 		}
-		return o.produce(ctx, part)
+		return o.produce(ctx, part, target)
 	}
 	if err := o.checkTerm(ctx, part.Term); err != nil {
 		return err

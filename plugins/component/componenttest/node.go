@@ -27,6 +27,7 @@ type node struct {
 	spec     component.Spec
 	term     component.Term
 	takeover component.Takeover
+	ahead    component.ReadAhead
 	// process is set if the node can crash.
 	process *process
 	closed  bool
@@ -147,6 +148,8 @@ func (n *node) askStatus() {
 }
 
 func (n *node) Takeover() component.Takeover { return n.takeover }
+
+func (n *node) ReadAhead() component.ReadAhead { return n.ahead }
 
 func (n *node) InFlight(id string) bool {
 	holder, found := n.mirror.inFlight.Load(id)

@@ -57,6 +57,8 @@ type Fixture struct {
 	// Received returns the content of all that the receiver has, in any order, with repeats. It is required for a producer, and for a
 	// service that removes duplicates or fences.
 	Received func() ([][]byte, error)
+	// Ordered is set if Received returns the contents in the order of their arrival. Optional.
+	Ordered bool
 	// Lags is set if a successful write only hands the content on, as into a pipe. The suite then waits for Received, also before it
 	// crashes a process. Such a producer can lose messages, and its documentation must say so.
 	Lags bool
@@ -101,6 +103,7 @@ type check struct {
 
 func checks() []check {
 	consumers, services := []component.Kind{component.KindConsumer}, []component.Kind{component.KindService}
+	producers := []component.Kind{component.KindProducer}
 	writers := []component.Kind{component.KindService, component.KindProducer}
 	all := slices.Concat(consumers, writers)
 	return []check{
@@ -121,6 +124,8 @@ func checks() []check {
 		{"shared work", consumers, checkSharedWork},
 		{"removed messages", consumers, checkRemoved},
 		{"metadata", consumers, checkConsumedMetadata},
+		{"group acknowledgement", consumers, checkDeferring},
+		{"group revocation", consumers, checkRevoking},
 
 		{"delivery", writers, checkWriting},
 		{"crash", writers, checkRepeatAfterCrash},
@@ -132,6 +137,9 @@ func checks() []check {
 		{"concurrency", writers, checkConcurrentWrites},
 		{"metadata", writers, checkProducedMetadata},
 		{"purity", services, checkPurity},
+		{"group with bad content", producers, checkGroupRefusals},
+		{"group repeated", producers, checkGroupRepeat},
+		{"group of an old master", producers, checkGroupFencing},
 	}
 }
 

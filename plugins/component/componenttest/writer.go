@@ -74,17 +74,21 @@ func (n *node) callProducer(ctx context.Context, parts []*component.Message) err
 	}
 	given, host := clone(parts), &call{node: n, given: parts}
 	producer, _ := n.instance.(component.Producer)
-	err := producer.Produce(host.in(ctx), given)
+	return host.checkProduced(given, producer.Produce(host.in(ctx), given))
+}
+
+// checkProduced takes the copies that a producer has got, and its result.
+func (c *call) checkProduced(given []*component.Message, err error) error {
 	for _, part := range given {
 		part.Answer = "" // the one field that a producer may set
 	}
-	if !reflect.DeepEqual(given, parts) { //nolint:govet // an error that Produce has set is a change too
+	if !reflect.DeepEqual(given, c.given) { //nolint:govet // an error that Produce has set is a change too
 		return violationError("Produce has changed its parts, which the node may need for another attempt")
 	}
 	if err != nil {
 		return err
 	}
-	return host.checkResponse()
+	return c.checkResponse()
 }
 
 func (n *node) callService(ctx context.Context, parts []*component.Message) ([][]byte, error) {

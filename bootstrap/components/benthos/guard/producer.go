@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -54,6 +56,20 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 		return failed[0]
 	}
 	return p.produceRest(ctx, own, failed)
+}
+
+// Grouping implements ports.GroupProducer.
+func (p *producer) Grouping() ports.Grouping { return ports.GroupingOf(p.Producer) }
+
+// ProduceGroup implements ports.GroupProducer. It leaves a message with a refused part to Produce.
+func (p *producer) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	for i, write := range group.Writes {
+		own, err := message.Own(write.Batch)
+		if err != nil || slices.ContainsFunc(own.View(), func(m *service.Message) bool { return p.refusal(m) != nil }) {
+			return bridge.ForwardGroup(ctx, p.Producer, group, i)
+		}
+	}
+	return bridge.ForwardGroup(ctx, p.Producer, group, len(group.Writes))
 }
 
 func (p *producer) refusal(m *service.Message) error {

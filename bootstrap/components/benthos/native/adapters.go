@@ -138,18 +138,19 @@ type inTurn struct {
 	ports.Producer
 	instance *bridge.Instance
 	path     string
-	// writes says to what the expressions in the options may write.
-	writes message.Writes
 }
 
+// partsInTurn is the most parts of one message in a call.
+const partsInTurn = 256
+
 func newInTurn(instance *bridge.Instance, path string) *inTurn {
-	p := &inTurn{instance.Producer(), instance, path, message.WritesNowhere}
+	instance.Writes = message.WritesNowhere
 	instance.Config.Walk(func(_ string, option component.Option, owner *component.Config) {
 		if option.Type == component.TypeTemplate && strings.Contains(owner.String(option.Name), "${!") {
-			p.writes = message.WritesInside
+			instance.Writes = message.WritesInside
 		}
 	})
-	return p
+	return &inTurn{instance.Producer(), instance, path}
 }
 
 // Produce implements ports.Producer.
@@ -158,12 +159,32 @@ func (p *inTurn) Produce(ctx context.Context, batch ports.Batch) error {
 	if err != nil {
 		return err
 	}
+	var result error
 	return ports.InTurn(own.Parts(), func(i int) error {
-		if err := p.instance.Write(ctx, own.LendRange(i, i+1, p.writes), asItIs); err != nil {
+		if i%partsInTurn == 0 {
+			result = p.instance.Write(ctx, own.LendRange(i, min(i+partsInTurn, own.Parts()), p.instance.Writes), asItIs)
+		}
+		err := result
+		if parts, named := errors.AsType[*component.PartErrors](err); named {
+			err = parts.Failed[i%partsInTurn]
+		}
+		if err != nil {
 			return fmt.Errorf("%s: produce: %w", p.path, err)
 		}
 		return nil
 	})
+}
+
+// Grouping implements ports.GroupProducer.
+func (p *inTurn) Grouping() ports.Grouping { return ports.GroupingOf(p.Producer) }
+
+// ProduceGroup implements ports.GroupProducer. It leaves a large message to Produce.
+func (p *inTurn) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	n := 0
+	for n < len(group.Writes) && group.Writes[n].Batch.Parts() <= partsInTurn {
+		n++
+	}
+	return bridge.ForwardGroup(ctx, p.Producer, group, n)
 }
 
 // newLogHandler writes to the logger of a component of Benthos, which adds the component's place in the adapter file. It has no groups.

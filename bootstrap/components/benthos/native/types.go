@@ -32,7 +32,7 @@ type Type struct {
 	// Direct is set for a consumer or a producer that runs without a stream of Benthos if nothing stands beside it, and it has none of
 	// Fields.
 	Direct bool
-	// InTurn gives a Direct producer one part in each call, so that a large message is never converted as a whole.
+	// InTurn gives a Direct producer a limited number of parts in each call, so that a large message is never converted as a whole.
 	InTurn bool
 	// NodeLog makes the component log directly, and not through the logger of Benthos, which adds its place and suppresses repeats.
 	NodeLog bool

@@ -127,6 +127,7 @@ func (m *artemisManager) waiting(ctx context.Context, queue string) (int64, erro
 type artemisSettings struct {
 	MaxDeliveryAttempts int    `json:"maxDeliveryAttempts"`
 	FullPolicy          string `json:"addressFullMessagePolicy"`
+	PageFullPolicy      string `json:"pageFullMessagePolicy"`
 	AutoCreateQueues    bool   `json:"autoCreateQueues"`
 	AutoCreateAddresses bool   `json:"autoCreateAddresses"`
 	AutoDeleteQueues    bool   `json:"autoDeleteQueues"`
@@ -160,16 +161,18 @@ func (m *artemisManager) check(ctx context.Context, d destination) error {
 	return err
 }
 
-// remembersIDs reports whether the duplicate detection of an address is enabled and survives a restart.
-func (m *artemisManager) remembersIDs(ctx context.Context, settings artemisSettings) (remembers bool, err error) {
-	size := settings.IDCacheSize
-	if size < 0 {
+// rememberedIDs returns how many ids the duplicate detection of an address keeps across a restart.
+func (m *artemisManager) rememberedIDs(ctx context.Context, settings artemisSettings) (size int, err error) {
+	if size = settings.IDCacheSize; size < 0 {
 		if err := m.call(ctx, &size, "getIDCacheSize"); err != nil {
-			return false, err
+			return 0, err
 		}
 	}
-	err = m.call(ctx, &remembers, "isPersistIDCache")
-	return remembers && size > 0, err
+	persists := false
+	if err := m.call(ctx, &persists, "isPersistIDCache"); err != nil || !persists {
+		return 0, err
+	}
+	return size, nil
 }
 
 // evict closes the connections whose container id begins with one of the prefixes, except keep. It returns their number.

@@ -92,9 +92,9 @@ type connection struct {
 	end   context.CancelCauseFunc
 
 	// The consumer sets receiver, and the producer sender and removesDuplicates, before the keeper publishes the connection.
-	receiver          *amqp.Receiver
-	sender            *amqp.Sender
-	removesDuplicates bool
+	receiver *amqp.Receiver
+	sender   *amqp.Sender
+	addressTraits
 
 	// inspected has, as keys, the computed destinations whose settings on Artemis are suitable.
 	inspected sync.Map

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +41,8 @@ type producer struct {
 
 	// keeper is nil unless the producer is open.
 	keeper atomic.Pointer[keeper]
-	// removes is removesDuplicates of the latest connection, and warned is set when the broker's settings have been reported.
-	removes, warned atomic.Bool
+	// removes and groups are the addressTraits of the latest connection. warned is set when the broker's settings have been reported.
+	removes, groups, warned atomic.Bool
 }
 
 func newProducer(options *component.Config, env component.Env) (*producer, error) {
@@ -92,7 +93,7 @@ func (p *producer) connect(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 	if conn.product == artemis {
-		conn.removesDuplicates, err = p.inspectArtemis(ctx, conn.endpoint, p.destination)
+		conn.addressTraits, err = p.inspectArtemis(ctx, conn.endpoint, p.destination)
 		if err == nil && conn.removesDuplicates != p.removeDuplicates && !p.warned.Swap(true) {
 			p.log.Warn("duplicates are marked instead of removed, because the broker has id-cache-size=0 or persist-id-cache=false")
 		}
@@ -105,12 +106,24 @@ func (p *producer) connect(ctx context.Context) (*connection, error) {
 		return nil, fmt.Errorf("send to %s at %s: %w", p.destination, conn.address, err)
 	}
 	p.removes.Store(conn.removesDuplicates)
+	p.groups.Store(conn.takesGroups && conn.sender != nil)
 	return conn, nil
 }
 
+// addressTraits are what a producer can rely on.
+type addressTraits struct {
+	removesDuplicates bool
+	// takesGroups is set if the address remembers the ids of several groups, and never rejects a message because it is full. Later
+	// messages that are already on their way could overtake such a message.
+	takesGroups bool
+}
+
+// groupParts is the number of parts at which a group takes no more messages.
+const groupParts = 1024
+
 // inspectArtemis checks the settings of the broker. If it cannot read them, it assumes the defaults.
-func (p *producer) inspectArtemis(ctx context.Context, at endpoint, to destination) (removesDuplicates bool, err error) {
-	removesDuplicates = p.removeDuplicates
+func (p *producer) inspectArtemis(ctx context.Context, at endpoint, to destination) (found addressTraits, err error) {
+	found.removesDuplicates = p.removeDuplicates
 	err = p.manageArtemis(ctx, at, func(ctx context.Context, m *artemisManager) error {
 		settings, err := m.settings(ctx, to)
 		if err != nil {
@@ -119,16 +132,17 @@ func (p *producer) inspectArtemis(ctx context.Context, at endpoint, to destinati
 		if settings.FullPolicy == "DROP" && p.encoder.durable && to.name != "" {
 			return refusedError{errDrops}
 		}
-		remembers, err := m.remembersIDs(ctx, settings)
-		if err == nil && !remembers {
-			removesDuplicates = false
+		ids, err := m.rememberedIDs(ctx, settings)
+		if err == nil {
+			found.removesDuplicates = found.removesDuplicates && ids > 0
+			found.takesGroups = found.removesDuplicates && ids >= 8*groupParts && cmp.Or(settings.FullPolicy, "PAGE") == "PAGE" && settings.PageFullPolicy == ""
 		}
 		return err
 	})
 	if errors.Is(err, errNoManagement) {
 		err = nil
 	}
-	return removesDuplicates, err
+	return found, err
 }
 
 // attach states the kind of destination. Without it, Artemis creates a missing address as a topic, which discards the messages.
@@ -141,27 +155,62 @@ func (p *producer) attach(ctx context.Context, conn *connection, session *amqp.S
 	return sender, attachError(err)
 }
 
-// Produce sends one part at a time, so that a refused part is not overtaken by later ones.
+// Produce implements component.Producer.
 func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
-	return component.InTurn(parts, func(part *component.Message) error {
-		to, err := p.destinationOf(part)
-		if err != nil {
-			return component.Content(err)
-		}
-		if err := p.produce(ctx, part, to); err != nil {
-			return fmt.Errorf("send to %s: %w", to, err)
-		}
-		return nil
-	})
+	return component.ProduceAlone(ctx, p, parts)
 }
 
-func (p *producer) produce(ctx context.Context, part *component.Message, to destination) error {
-	message, replyTo, err := p.encoder.encode(part, component.HostFrom(ctx).Format())
-	if err != nil {
-		return component.Content(err)
+// Grouping implements component.GroupProducer.
+func (p *producer) Grouping() component.Grouping {
+	if p.groups.Load() {
+		return component.TakesGroups
 	}
+	return component.NoGroups
+}
+
+// ProduceGroup implements component.GroupProducer.
+func (p *producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
+	n := 0
+	for parts := 0; n < len(group) && parts < groupParts; n++ {
+		parts += len(group[n].Parts)
+	}
+	return append(component.InRuns(group[:n], p.prepare, func(run []outgoing) []error {
+		results, unsent := p.send(ctx, run)
+		if unsent != nil {
+			results = append(results, unsent)
+		}
+		for i, err := range results {
+			if err != nil {
+				results[i] = fmt.Errorf("send to %s: %w", run[i].to, err)
+			}
+		}
+		return results
+	}), component.NotAttempted(len(group)-n)...)
+}
+
+// outgoing is a part with its message.
+type outgoing struct {
+	part        *component.Message
+	message     *amqp.Message
+	to, replyTo destination
+}
+
+func (p *producer) prepare(ctx context.Context, part *component.Message) (o outgoing, err error) {
+	o.part = part
+	if o.to, err = p.destinationOf(part); err != nil {
+		return o, err
+	}
+	if o.message, o.replyTo, err = p.encoder.encode(part, component.HostFrom(ctx).Format()); err != nil {
+		return o, fmt.Errorf("send to %s: %w", o.to, err)
+	}
+	return o, nil
+}
+
+// send transfers the first part or, to an address that takes groups, all parts, and then waits for their outcomes. The error is that of
+// the part after those with a result.
+func (p *producer) send(ctx context.Context, run []outgoing) (results []error, err error) {
 	if err := ctx.Err(); err != nil {
-		return err
+		return nil, err
 	}
 	host := component.HostFrom(ctx)
 	ctx, cancel := context.WithTimeoutCause(ctx, p.sendTimeout, fmt.Errorf("%w after %s", context.DeadlineExceeded, p.sendTimeout))
@@ -177,42 +226,57 @@ func (p *producer) produce(ctx context.Context, part *component.Message, to dest
 
 	conn, err := p.keeper.Load().await(stoppable)
 	if err != nil {
-		return notSent(stoppable, err)
+		return nil, notSent(stoppable, err)
 	}
 	if err := host.Leads(); err != nil {
-		return err
-	}
-	conn.addressMessage(message, to, replyTo)
-	if conn.product == rabbitMQ {
-		p.adaptToRabbitMQ(message)
+		return nil, err
 	}
 	sender, turn := conn.sender, p.turn
+	if sender == nil || !conn.takesGroups {
+		run = run[:1]
+	}
 	if sender == nil {
 		// Each part has its own session, because a broker may end the whole session for one wrong address.
 		session, err := conn.begin(stoppable, p.timeout)
 		if err != nil {
-			return notSent(stoppable, err)
+			return nil, notSent(stoppable, err)
 		}
 		defer conn.finish(ctx, session)
-		if sender, err = p.attachForPart(stoppable, conn, session, to); err != nil {
-			return notSent(stoppable, err)
+		if sender, err = p.attachForPart(stoppable, conn, session, run[0].to); err != nil {
+			return nil, notSent(stoppable, err)
 		}
 		turn = make(chan struct{}, 1)
 	}
-	receipt, err := conn.transfer(stoppable, sender, turn, message)
-	if err != nil {
-		return err
+	var receipts []amqp.SendReceipt
+	for _, o := range run {
+		conn.addressMessage(o.message, o.to, o.replyTo)
+		if conn.product == rabbitMQ {
+			p.adaptToRabbitMQ(o.message)
+		}
+		var receipt amqp.SendReceipt
+		if receipt, err = conn.transfer(stoppable, sender, turn, o.message); err != nil {
+			break
+		}
+		receipts = append(receipts, receipt)
 	}
+	for i := range receipts {
+		results = append(results, p.confirm(ctx, stoppable, conn, run[i], &receipts[i]))
+	}
+	return results, err
+}
+
+// confirm waits for the outcome of a part.
+func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o outgoing, receipt *amqp.SendReceipt) (err error) {
 	if conn.removesDuplicates {
-		err = notSent(stoppable, conn.awaitOutcome(stoppable, &receipt))
+		err = notSent(stoppable, conn.awaitOutcome(stoppable, receipt))
 	} else {
-		err = conn.awaitOutcome(ctx, &receipt)
+		err = conn.awaitOutcome(ctx, receipt)
 	}
-	if errors.Is(err, errRejected) && conn.product == rabbitMQ && strings.HasPrefix(*message.Properties.To, "/exchanges/") {
+	if errors.Is(err, errRejected) && conn.product == rabbitMQ && strings.HasPrefix(*o.message.Properties.To, "/exchanges/") {
 		return p.exchangeError(err)
 	}
 	if err == nil {
-		part.Answer = fmt.Sprintf("%s, message id %s", to, message.Properties.MessageID)
+		o.part.Answer = fmt.Sprintf("%s, message id %s", o.to, o.message.Properties.MessageID)
 	}
 	return err
 }

@@ -77,12 +77,12 @@ func (p *producer) inspectForPart(ctx context.Context, conn *connection, to dest
 	if _, done := conn.inspected.Load(to); done || p.encoder.reply {
 		return nil
 	}
-	switch removes, err := p.inspectArtemis(ctx, conn.endpoint, to); {
+	switch found, err := p.inspectArtemis(ctx, conn.endpoint, to); {
 	case errors.Is(err, errDrops):
 		return component.Content(err)
 	case err != nil:
 		return err
-	case conn.removesDuplicates && !removes:
+	case conn.removesDuplicates && !found.removesDuplicates:
 		return component.Content(errors.New("the address has id-cache-size=0; raise it, or set remove-duplicates: false"))
 	}
 	conn.inspected.Store(to, nil)

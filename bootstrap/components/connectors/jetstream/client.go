@@ -34,10 +34,11 @@ func (c *connection) newClient() (*client, error) {
 	if opened.nc, err = nats.Connect(strings.Join(c.config.URLs, ","), options...); err != nil {
 		return nil, err
 	}
+	timeout := jetstream.WithPublishAsyncTimeout(c.config.Timeout)
 	if c.config.Domain != "" {
-		opened.js, err = jetstream.NewWithDomain(opened.nc, c.config.Domain)
+		opened.js, err = jetstream.NewWithDomain(opened.nc, c.config.Domain, timeout)
 	} else {
-		opened.js, err = jetstream.New(opened.nc)
+		opened.js, err = jetstream.New(opened.nc, timeout)
 	}
 	if err != nil {
 		opened.close()

@@ -38,7 +38,7 @@ func conformanceFixture(t *testing.T, options string) componenttest.Fixture {
 	options = fmt.Sprintf("{url: 'nats://%s', user: shop, password: %s, stream: ORDERS, %s}", proxy.Address(), password, options)
 	return componenttest.Fixture{
 		Options: options, Denied: strings.Replace(options, password, wrong, 1), Secrets: []string{password, wrong},
-		Outage: proxy.Outage, Stall: proxy.Stall,
+		Outage: proxy.Outage, Stall: proxy.Stall, Ordered: true,
 		Put: func(content []byte) error {
 			_, err := js.Publish(within(t), "orders.new", content)
 			return err

@@ -39,6 +39,8 @@ func (p *puller) delivery(h *unsettled) *component.Delivery {
 			h.once.Do(func() { err = p.settle(ctx, h, failure) })
 			return err
 		},
+		Defer: func() { p.done.Add(h) },
+		Flush: func(ctx context.Context) error { return p.done.Flush(ctx, p.acknowledge) },
 	}
 }
 
@@ -56,19 +58,32 @@ func (p *puller) messageID(meta *jetstream.MsgMetadata, header string) string {
 	return place + strconv.FormatUint(meta.Sequence.Stream, 10) + "@" + strconv.FormatInt(meta.Timestamp.UnixNano(), 10)
 }
 
-// settle acknowledges a message and waits for the server's confirmation, or requeues the message.
-func (p *puller) settle(ctx context.Context, h *unsettled, failure error) error {
-	p.drop(h)
-	if failure == nil {
-		ctx, cancel := context.WithTimeout(ctx, p.conn.config.Timeout)
-		defer cancel()
-		ctx, done := p.conn.while(ctx)
-		defer done()
-		if err := h.msg.DoubleAck(ctx); err != nil {
-			return p.wrap(fmt.Sprintf("acknowledge message %s", place(h.msg)), orCause(ctx, err))
+// acknowledge waits only for the confirmation of the last message, because the server handles acknowledgements in order.
+func (p *puller) acknowledge(ctx context.Context, messages []*unsettled) (first error) {
+	ctx, cancel := context.WithTimeout(ctx, p.conn.config.Timeout)
+	defer cancel()
+	ctx, done := p.conn.while(ctx)
+	defer done()
+	for i, h := range messages {
+		var err error
+		if p.drop(h); i < len(messages)-1 {
+			err = h.msg.Ack()
+		} else {
+			err = h.msg.DoubleAck(ctx)
 		}
-		return nil
+		if err != nil && first == nil {
+			first = p.wrap(fmt.Sprintf("acknowledge message %s", place(h.msg)), orCause(ctx, err))
+		}
 	}
+	return first
+}
+
+// settle acknowledges or requeues a message.
+func (p *puller) settle(ctx context.Context, h *unsettled, failure error) error {
+	if failure == nil {
+		return p.acknowledge(ctx, []*unsettled{h})
+	}
+	p.drop(h)
 	err := h.msg.NakWithDelay(p.delay(h.msg, failure))
 	if err != nil {
 		return p.wrap(fmt.Sprintf("requeue message %s", place(h.msg)), err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,7 @@ type Producer struct {
 	remembers atomic.Bool
 }
 
-var _ component.Producer = (*Producer)(nil)
+var _ component.GroupProducer = (*Producer)(nil)
 
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
 	config := readProducerConfig(options, env)
@@ -64,39 +65,41 @@ func (p *Producer) Open(ctx context.Context) error {
 // Produce publishes the parts in order, except those that the stream permanently refuses. After any other failure the stream may have some
 // parts; a retry within the duplicate window does not duplicate them.
 func (p *Producer) Produce(ctx context.Context, messages []*component.Message) error {
+	return component.ProduceAlone(ctx, p, messages)
+}
+
+// Grouping implements component.GroupProducer.
+func (*Producer) Grouping() component.Grouping { return component.TakesGroups }
+
+// ProduceGroup implements component.GroupProducer.
+func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.open == nil {
-		return fmt.Errorf("%s: %w", p.config.Connection.Path, errNotOpen)
+		return slices.Repeat([]error{fmt.Errorf("%s: %w", p.config.Connection.Path, errNotOpen)}, len(group))
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.config.Timeout)
-	defer cancel()
-	refused := map[int]error{}
-	for i, part := range messages {
-		err := p.produce(ctx, part, i > 0)
-		if err != nil && (!component.IsContent(err) || len(messages) == 1) {
-			return err
+	return component.InRuns(group, p.prepare, func(run []outgoing) []error {
+		ctx, cancel := context.WithTimeout(ctx, p.config.Timeout)
+		defer cancel()
+		if err := p.open.publish(ctx, run[0].msg, run[0].part, run[0].part.Origin > 0); err != nil {
+			return []error{p.open.wrap("produce", run[0].msg.Subject, err)}
 		}
-		if err != nil {
-			refused[i] = err
-		}
-	}
-	if len(refused) > 0 {
-		return &component.PartErrors{Failed: refused}
-	}
-	return nil
+		return make([]error, 1+p.open.chain(ctx, run[0], run[1:]))
+	})
 }
 
-// produce publishes a part. begun: an earlier part of its message has been published.
-func (p *Producer) produce(ctx context.Context, part *component.Message, begun bool) error {
+// outgoing is a part with its message.
+type outgoing struct {
+	part *component.Message
+	msg  *nats.Msg
+}
+
+func (p *Producer) prepare(ctx context.Context, part *component.Message) (outgoing, error) {
 	msg, err := p.message(part, component.HostFrom(ctx).Format())
 	if err != nil {
-		return p.open.wrap("produce", "", err)
+		return outgoing{}, p.open.wrap("produce", "", err)
 	}
-	if err := p.open.publish(ctx, msg, part, begun); err != nil {
-		return p.open.wrap("produce", msg.Subject, err)
-	}
-	return nil
+	return outgoing{part, msg}, nil
 }
 
 // message is a part as it is published.
@@ -166,6 +169,8 @@ type publisher struct {
 	conn      *connection
 	fence     *fence
 	remembers *atomic.Bool
+	// chained is the length of the longest chain since one has broken.
+	chained atomic.Int64
 
 	mu sync.Mutex
 	// stream is nil until it was found and fits, and works only with the client foundBy; both are guarded by mu.
@@ -336,11 +341,16 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *compon
 	if err != nil {
 		return orCause(ctx, err)
 	}
+	p.confirm(part, msg, ack)
+	return nil
+}
+
+// confirm records the answer of the stream.
+func (p *publisher) confirm(part *component.Message, msg *nats.Msg, ack *jetstream.PubAck) {
 	if part.Answer = fmt.Sprintf("stream %s, sequence %d", ack.Stream, ack.Sequence); ack.Duplicate {
 		part.Answer += ", published before"
 		p.conn.log.Info("message was produced before, the stream has it", "message-id", msg.Header.Get(HeaderMessageID), "subject", msg.Subject)
 	}
-	return nil
 }
 
 // The error codes of a stream that will never accept a message because of its size.

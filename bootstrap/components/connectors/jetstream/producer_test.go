@@ -406,3 +406,25 @@ func TestOpenWithoutAnAnswer(t *testing.T) {
 	p := newProducer(t, &log, "url: ["+strings.Join(urls, ", ")+"]", "stream: DONE", "subject: DONE.x", "connect-timeout: 1h")
 	open(t, p)
 }
+
+// The stream has no room for the large part, but would have for the small ones that are already on their way.
+func TestChainedPartsDoNotOvertake(t *testing.T) {
+	b := newBroker(t)
+	b.client(natsjs.StreamConfig{Name: "DONE", MaxBytes: 8192, Discard: natsjs.DiscardNew})
+	var log logBuffer
+	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "timeout: 1s")
+	open(t, p)
+	var parts service.MessageBatch
+	for _, text := range []string{"1", "2", "3", "4", strings.Repeat("5", 8000), "6", "7"} {
+		parts = append(parts, batch(text, ports.MetaMessageID, "id").View()...)
+	}
+	eventually(t, "the first parts are stored", func() error {
+		if err := p.Produce(within(t), message.NewBatch(parts)); len(b.stored("DONE")) < 4 {
+			return err
+		}
+		return nil
+	})
+	if stored := b.stored("DONE"); len(stored) != 4 || stored[3].Header.Get(natsjs.ExpectedLastMsgIDHeader) == "" {
+		t.Errorf("%d messages are stored, want 4, the last of them from a chain", len(stored))
+	}
+}

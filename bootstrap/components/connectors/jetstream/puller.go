@@ -13,6 +13,8 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // fetchTime bounds one request for messages. Within it the server sends a heartbeat every few seconds.
@@ -47,6 +49,8 @@ type puller struct {
 	gaps gaps
 	// patience is the server's acknowledgement timeout; 0 until it is known.
 	patience atomic.Int64
+	// done are the messages whose acknowledgements wait for the rest of their group.
+	done component.Deferred[*unsettled]
 
 	mu sync.Mutex
 	// unsettled are the fetched messages that are not settled yet; guarded by mu.

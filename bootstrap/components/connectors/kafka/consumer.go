@@ -142,7 +142,8 @@ func (c *consumer) stop(ctx context.Context) {
 }
 
 // next returns a delivery, from each partition in turn. If there is none, soonest is the time until a returned record is due, or 0.
-func (c *consumer) next() (delivery *component.Delivery, soonest time.Duration, err error) {
+// inOrder is that of component.ReadAhead.
+func (c *consumer) next(inOrder bool) (delivery *component.Delivery, soonest time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s, now := c.current, time.Now()
@@ -155,7 +156,7 @@ func (c *consumer) next() (delivery *component.Delivery, soonest time.Duration, 
 	for range s.owned {
 		s.turn = (s.turn + 1) % len(s.owned)
 		p := s.owned[s.turn]
-		if r, again := p.take(now, c.ordered); r != nil {
+		if r, again := p.take(now, c.ordered, inOrder); r != nil {
 			s.adjust(p)
 			return c.deliver(s, p, r, again), 0, nil
 		}
@@ -192,7 +193,20 @@ func (c *consumer) deliver(s *session, p *partition, r *kgo.Record, again bool) 
 		return nil
 	}
 	// On a master the mirror knows the id, and whether a receiver may have the message.
-	return &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again && c.allNodes, Settle: settle}
+	delivery := &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again && c.allNodes, Settle: settle}
+	if c.ordered {
+		delivery.Revoked = func() bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return p.revokes(r)
+		}
+		delivery.Parked = func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			p.blockAt(r)
+		}
+	}
+	return delivery
 }
 
 // Backlog counts offsets as Kafka's lag does. It includes the partitions of other nodes, because the

@@ -56,7 +56,7 @@ var consumerSpec = component.Spec{
 		{Name: "start", Type: component.TypeString, Default: "earliest", Choices: []string{"earliest", "latest"},
 			Doc: "Where a group begins that has no offsets for the topic. A partition that is added later is always read from its beginning."},
 		{Name: "order", Type: component.TypeString, Default: "partition", Choices: []string{"partition", "none"},
-			Doc: "`partition`: a record is delivered when the one before it in its partition is done. `none`: the whole `pool` can work on one partition."},
+			Doc: "`partition`: the records of a partition are processed and produced in their order. `none`: the whole `pool` can work on one partition."},
 		{Name: "if-removed", Type: component.TypeString, Default: "stop", Choices: []string{"stop", "skip"},
 			Doc: "What happens when the broker has removed records that the group has not read. Both log an error with the offsets."},
 		{Name: "retry-delay", Type: component.TypeDuration, Default: "1s", Doc: "The time until a message that was returned to the source is delivered again."},
@@ -78,7 +78,7 @@ var producerSpec = component.Spec{
 			"component and a digest. No other producer may use it."},
 		{Name: "duplicate-window", Type: component.TypeInt, Default: "100000", Min: "1000", Max: "1000000", Doc: "How many of the latest records are recognised if they are repeated."},
 		{Name: "if-hanging", Type: component.TypeString, Default: "stop", Choices: []string{"stop", "repeat"}, Doc: "What happens to a [hanging transaction](#hanging-transactions) whose outcome is unknown."},
-		{Name: "linger", Type: component.TypeDuration, Default: "3ms", Max: "1s", Doc: "How long a transaction waits for the messages of other workers."},
+		{Name: "linger", Type: component.TypeDuration, Default: "3ms", Max: "1s", Doc: "How long a single message waits for those of other workers, to share their transaction."},
 		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "1s", Max: "15m", Doc: "The limit for one produce, and the time after which the broker aborts " +
 			"the transaction of a crashed node."},
 	}),

@@ -37,6 +37,9 @@ type partition struct {
 	returned []returned
 	// unsettled counts the deliveries that the node has.
 	unsettled int
+	// blocker is the first record that was returned or parked, or is being tried again; nil if there is none. An ordered partition
+	// revokes the later ones, and delivers nothing until all its deliveries are settled.
+	blocker *kgo.Record
 
 	// granted is the offset below which records may be delivered, because a commit has claimed them.
 	granted int64
@@ -89,12 +92,16 @@ func (p *partition) passControlRecords() {
 }
 
 // take returns the record to deliver next, or nil. again is set if it may have been delivered before.
-func (p *partition) take(now time.Time, ordered bool) (r *kgo.Record, again bool) {
-	if p.phase != delivering || ordered && p.unsettled > 0 {
+// An ordered partition has several unsettled records only if the node keeps their order.
+func (p *partition) take(now time.Time, ordered, nodeKeepsOrder bool) (r *kgo.Record, again bool) {
+	if p.phase != delivering || ordered && p.unsettled > 0 && (p.blocker != nil || !nodeKeepsOrder) {
 		return nil, false
 	}
-	if i := slices.IndexFunc(p.returned, func(r returned) bool { return !r.due.After(now) }); i >= 0 {
-		r = p.returned[i].record
+	p.blocker = nil
+	if i := slices.IndexFunc(p.returned, func(r returned) bool { return !r.due.After(now) }); i == 0 || i > 0 && !ordered {
+		if r = p.returned[i].record; !p.returned[i].due.IsZero() {
+			p.blocker = r
+		}
 		p.returned = slices.Delete(p.returned, i, i+1)
 		p.unsettled++
 		return r, true
@@ -132,8 +139,19 @@ func (p *partition) acknowledge(r *kgo.Record) {
 
 func (p *partition) giveBack(r *kgo.Record, due time.Time) {
 	p.unsettled--
+	p.blockAt(r)
 	p.returned = append(p.returned, returned{record: r, due: due})
 	slices.SortFunc(p.returned, func(a, b returned) int { return cmp.Compare(a.record.Offset, b.record.Offset) })
+}
+
+func (p *partition) blockAt(r *kgo.Record) {
+	if !p.revokes(r) {
+		p.blocker = r
+	}
+}
+
+func (p *partition) revokes(r *kgo.Record) bool {
+	return p.blocker != nil && p.blocker.Offset < r.Offset
 }
 
 // waiting returns how many offsets were not delivered yet, and the oldest fetched record among them or nil.

@@ -23,7 +23,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// producer writes to a topic. A transactional id allows one transaction at a time, so one goroutine writes the parts of all waiting calls
+// producer writes to a topic. A transactional id allows one transaction at a time, so one goroutine writes the parts of all waiting groups
 // in a common transaction.
 type producer struct {
 	*connection
@@ -41,15 +41,20 @@ type producer struct {
 	throttledUntil atomic.Int64
 	queued         signal
 
-	mu      sync.Mutex // guards running and calls
+	mu      sync.Mutex // guards running and groups
 	running *running
-	calls   []*call
+	groups  []*group
 }
 
-// call is a Produce that waits. Its items belong to the writer until done is closed.
+// group is a ProduceGroup that waits. Its items belong to the writer until done is closed.
+type group struct {
+	calls []call
+	done  chan struct{}
+}
+
+// call is one message of a group.
 type call struct {
 	items []*item
-	done  chan struct{}
 	// owner stands for the cluster of the node, and is empty if that is unknown. byKey is set from component.FormatKeys on.
 	owner string
 	byKey bool
@@ -170,17 +175,34 @@ func (p *producer) Close(ctx context.Context) error {
 
 // Produce implements component.Producer.
 func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
-	if err := ctx.Err(); err != nil {
-		return err
+	return component.ProduceAlone(ctx, p, parts)
+}
+
+// Grouping implements component.GroupProducer.
+func (*producer) Grouping() component.Grouping { return component.TakesGroups }
+
+// ProduceGroup implements component.GroupProducer.
+func (p *producer) ProduceGroup(ctx context.Context, writes []component.Write) []error {
+	g, owner := &group{calls: make([]call, len(writes)), done: make(chan struct{})}, ownerOf(component.HostFrom(ctx))
+	for i, write := range writes {
+		c := &g.calls[i]
+		c.owner, c.byKey = owner, component.HostFrom(write.Context).Format() >= component.FormatKeys //nolint:contextcheck // each message has its own
+		for _, part := range write.Parts {
+			c.items = append(c.items, p.nextItem(c, part))
+		}
 	}
-	host := component.HostFrom(ctx)
-	c := &call{done: make(chan struct{}), owner: ownerOf(host), byKey: host.Format() >= component.FormatKeys}
-	for _, part := range parts {
-		c.items = append(c.items, p.nextItem(c, part))
+	if err := p.await(ctx, g); err != nil {
+		return slices.Repeat([]error{err}, len(writes))
 	}
-	if err := p.await(ctx, c); err != nil {
-		return err
+	results := make([]error, len(writes))
+	for i, write := range writes {
+		results[i] = g.calls[i].result(write.Parts)
 	}
+	return results
+}
+
+// result sets the answers of the parts, and returns their failure.
+func (c *call) result(parts []*component.Message) error {
 	failed := map[int]error{}
 	var common error
 	for i, it := range c.items {
@@ -209,14 +231,17 @@ func (p *producer) nextItem(c *call, part *component.Message) *item {
 	return it
 }
 
-// await queues a call and waits for the writer.
-func (p *producer) await(ctx context.Context, c *call) (err error) {
+// await queues a group and waits for the writer.
+func (p *producer) await(ctx context.Context, g *group) (err error) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	p.mu.Lock()
 	if p.running == nil {
 		p.mu.Unlock()
 		return errNotOpen
 	}
-	p.calls = append(p.calls, c)
+	p.groups = append(p.groups, g)
 	p.mu.Unlock()
 	p.queued.send()
 
@@ -224,7 +249,7 @@ func (p *producer) await(ctx context.Context, c *call) (err error) {
 	defer limit.Stop()
 	for stopping := component.HostFrom(ctx).Stopping().Done(); err == nil; {
 		select {
-		case <-c.done:
+		case <-g.done:
 			return nil
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -238,8 +263,8 @@ func (p *producer) await(ctx context.Context, c *call) (err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i := slices.Index(p.calls, c); i >= 0 {
-		p.calls = slices.Delete(p.calls, i, i+1)
+	if i := slices.Index(p.groups, g); i >= 0 {
+		p.groups = slices.Delete(p.groups, i, i+1)
 	} else {
 		p.gaveUp.Store(true)
 	}
@@ -267,7 +292,9 @@ func (w *writer) run(ctx context.Context) {
 		}
 		select {
 		case <-w.queued:
-			wait.Sleep(ctx, w.linger)
+			if w.onlySingles() {
+				wait.Sleep(ctx, w.linger)
+			}
 			w.serve(ctx)
 		case <-time.After(idle):
 			if err := w.admin.reach(ctx, w.topic); ctx.Err() == nil {
@@ -278,17 +305,27 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
-// serve decides the items of all waiting calls, in their order and in as few transactions as possible.
+// onlySingles reports whether no waiting group has several messages. Such a group has all that were ready, so it does not linger.
+func (w *writer) onlySingles() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !slices.ContainsFunc(w.groups, func(g *group) bool { return len(g.calls) > 1 })
+}
+
+// serve decides the items of all waiting groups, in their order and in as few transactions as possible.
 func (w *writer) serve(ctx context.Context) {
 	w.mu.Lock()
-	calls := w.calls
-	w.calls = nil
+	groups := w.groups
+	w.groups = nil
 	w.mu.Unlock()
 	var items []*item
-	for _, c := range calls {
-		defer close(c.done)
-		items = append(items, undecided(c.items)...)
+	for _, g := range groups {
+		defer close(g.done)
+		for _, c := range g.calls {
+			items = append(items, c.items...)
+		}
 	}
+	items = undecided(items)
 	for len(items) > 0 {
 		n := transactionSize(items)
 		err := w.write(ctx, items[:n])

@@ -19,7 +19,7 @@ const (
 )
 
 func ledgerLimits(window int) ledger.Limits {
-	return ledger.Limits{Window: window, Tail: 1000, Markers: markersPerSnapshot, MarkerKeys: 20_000}
+	return ledger.Limits{Window: window, Tail: 2048, Markers: markersPerSnapshot, MarkerKeys: 20_000}
 }
 
 // stateTopic reads the committed markers of a producer.

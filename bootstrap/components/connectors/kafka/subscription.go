@@ -63,7 +63,7 @@ func (s *subscription) Receive(ctx context.Context) (*component.Delivery, error)
 		var soonest time.Duration
 		for range s.consumers {
 			s.turn = (s.turn + 1) % len(s.consumers)
-			delivery, left, err := s.consumers[s.turn].next()
+			delivery, left, err := s.consumers[s.turn].next(component.ReadAheadFrom(ctx).InOrder)
 			if delivery != nil || err != nil {
 				return delivery, err
 			}

@@ -31,13 +31,13 @@ func conformanceFixture(t *testing.T, s *server, query func(string) string, opti
 	return componenttest.Fixture{
 		Options: fmt.Sprintf("{url: '%s', %s}", address, options), Denied: fmt.Sprintf("{url: '%s', %s}", &denied, options),
 		Secrets: []string{"wrong-password"}, Outage: proxy.Outage, Stall: proxy.Stall,
-		Sample: func(n int) []byte { return []byte(strconv.Itoa(n + 1)) }, Bad: []byte("0"), Atomic: true,
+		Sample: func(n int) []byte { return []byte(strconv.Itoa(n + 1)) }, Bad: []byte("0"), Atomic: true, Ordered: true,
 		Evaluate: func(part *component.Message) map[string][]any {
 			n, _ := strconv.ParseInt(string(part.Content), 10, 64)
 			return map[string][]any{"values": {n}}
 		},
 		Received: func() (contents [][]byte, _ error) {
-			for n := range strings.FieldsSeq(query("select n from conformance")) {
+			for n := range strings.FieldsSeq(query("select n from conformance order by id")) {
 				contents = append(contents, []byte(n))
 			}
 			return contents, nil

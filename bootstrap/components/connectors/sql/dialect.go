@@ -31,6 +31,10 @@ type dialect struct {
 	unlessKnown string
 	// keep stores the result of a statement with its id; forget deletes old ids.
 	keep, forget string
+	// withoutRollback returns a table that cannot roll back, from the databases that a statement may use. It may be empty.
+	withoutRollback string
+	// mayCommit reports whether a statement may end the transaction that it runs in.
+	mayCommit func(statement string) bool
 }
 
 // dialFunc opens a session. writes says that it has to be one that can write, if the URL names several servers.
@@ -49,7 +53,10 @@ const termLock = "hashtext(f.tableoid::text || ' ' || f.adapter || ' ' || f.numb
 const termLockClass = "1970500724"
 
 var postgres = dialect{
-	dialer:      postgresDialer,
+	dialer: postgresDialer,
+	mayCommit: func(statement string) bool {
+		return commits.MatchString(postgresTexts.ReplaceAllString(statement, " "))
+	},
 	placeholder: func(i int) string { return "$" + strconv.Itoa(i) },
 	placeholders: func(statement string) (most int) {
 		for _, match := range numbered.FindAllStringSubmatch(postgresTexts.ReplaceAllString(statement, " "), -1) {
@@ -82,6 +89,7 @@ var postgres = dialect{
 
 var mysqlDialect = dialect{
 	dialer:       mysqlDialer,
+	mayCommit:    func(statement string) bool { return !changesRows.MatchString(maskMySQL(statement)) },
 	placeholder:  func(int) string { return "?" },
 	placeholders: func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
 	idle:         silence / 2,
@@ -100,6 +108,9 @@ var mysqlDialect = dialect{
 	unlessKnown: " on duplicate key update id = id",
 	keep:        "update understudy_done set result = ? where id = ?",
 	forget:      "delete from understudy_done where at < current_timestamp - interval ? second limit " + strconv.Itoa(forgetAtOnce),
+	withoutRollback: "select table_name from information_schema.tables join information_schema.engines using (engine) where transactions = 'NO' " +
+		"and table_schema not in ('mysql', 'information_schema') " +
+		"and (table_schema = database() or instr(cast(lower(replace(?, '`', '')) as binary), cast(lower(concat(table_schema, '.')) as binary)) > 0) limit 1",
 }
 
 // list returns n placeholders with a separator between them.
@@ -112,7 +123,9 @@ func (d *dialect) list(n int, separator string) string {
 }
 
 var (
-	numbered = regexp.MustCompile(`\$(\d+)`)
+	commits     = regexp.MustCompile(`(?i)(^|;)\s*(commit|end|rollback|abort)\b`)
+	changesRows = regexp.MustCompile(`(?i)^\s*(insert|replace|update|delete|with)\b`)
+	numbered    = regexp.MustCompile(`\$(\d+)`)
 	// postgresTexts matches what is in quotes or in a comment.
 	postgresTexts = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"|--[^\n]*|(?s:/\*.*?\*/)`)
 )

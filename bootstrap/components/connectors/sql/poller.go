@@ -19,6 +19,7 @@ type poller struct {
 	*connection
 	config *ConsumerConfig
 	namer  namer
+	done   component.Deferred[*row]
 
 	// Only the receiving goroutine uses these. next are rows that were read and not yet delivered. all is set if the last poll read all
 	// remaining rows, and wasAll if any poll has. want is how many rows the next poll reads.
@@ -116,7 +117,7 @@ func (p *poller) poll(ctx context.Context) error {
 			}
 		}
 	}
-	if p.want = min(2*p.want, p.config.prefetch); size >= maxReadAhead {
+	if p.want = min(2*p.want, max(p.config.prefetch, component.ReadAheadFrom(ctx).Messages)); size >= maxReadAhead {
 		p.want = len(p.next)
 	}
 	return err
@@ -194,13 +195,33 @@ func (p *poller) name(ctx context.Context, r *row) (naming, error) {
 	return named, err
 }
 
-// settle marks a row that is done. A row that has failed, or cannot be marked, is taken again after a pause.
 func (p *poller) settle(ctx context.Context, r *row, failure error) error {
-	var unmarked error
 	if failure == nil {
-		if err := p.use(ctx, func(l *link) error { return p.mark(ctx, l, r) }); err != nil {
-			unmarked = fmt.Errorf("%s: mark the row with %s %.100q: %w", p.config.Path, p.config.key, r.key, err)
-		}
+		return p.acknowledge(ctx, []*row{r})
+	}
+	return p.release(r, failure, nil)
+}
+
+// acknowledge marks rows in one transaction. If one of them may have made that fail, it marks each half separately.
+func (p *poller) acknowledge(ctx context.Context, rows []*row) (first error) {
+	connected := false
+	err := p.use(ctx, func(l *link) error {
+		connected = true
+		return l.transact(ctx, txRepeatable, func() error { return p.mark(ctx, l, rows) })
+	})
+	if half := len(rows) / 2; err != nil && half > 0 && connected && !errors.Is(err, context.DeadlineExceeded) {
+		return cmp.Or(p.acknowledge(ctx, rows[:half]), p.acknowledge(ctx, rows[half:]))
+	}
+	for _, r := range rows {
+		first = cmp.Or(first, p.release(r, nil, err))
+	}
+	return first
+}
+
+// release ends the delivery of a row. A row that has failed, or cannot be marked, is taken again after a pause.
+func (p *poller) release(r *row, failure, unmarked error) error {
+	if unmarked != nil {
+		unmarked = fmt.Errorf("%s: mark the row with %s %.100q: %w", p.config.Path, p.config.key, r.key, unmarked)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -223,48 +244,65 @@ func (p *poller) settle(ctx context.Context, r *row, failure error) error {
 	return unmarked
 }
 
-// mark marks or deletes a row, unless another row has taken its place.
-func (p *poller) mark(ctx context.Context, l *link, r *row) error {
+// matches counts the rows with one key, and those of them that are pending because they match where. changed counts those that differ
+// from the delivered row.
+type matches struct{ rows, pending struct{ all, changed int } }
+
+// reread compares rows with the table.
+func (p *poller) reread(ctx context.Context, l *link, rows []*row, byKey string) ([]matches, error) {
+	c, found, keys := p.config, make([]matches, len(rows)), make([][]any, len(rows))
+	for i, r := range rows {
+		keys[i] = []any{r.parameter}
+	}
+	query := fmt.Sprintf("select *, case when %s then 1 else 0 end from %s where %s%s", c.where, c.table, byKey, p.dialect.forUpdate)
+	_, err := l.runAll(ctx, query, keys, func(i int, columns []column, cells [][]byte) error {
+		if cells == nil {
+			return nil
+		}
+		m, last, changed := &found[i], len(cells)-1, 0
+		if fields, err := readObject(columns[:last], cells, style{}); !p.namer.byKey &&
+			(err != nil || !rows[i].identity.within(identityOf(fields, columns, c.compare))) {
+			changed = 1
+		}
+		m.rows.all, m.rows.changed = m.rows.all+1, m.rows.changed+changed
+		if string(cells[last]) == "1" {
+			m.pending.all, m.pending.changed = m.pending.all+1, m.pending.changed+changed
+		}
+		return nil
+	})
+	return found, err
+}
+
+// mark marks or deletes rows, unless another row has taken the place of one.
+func (p *poller) mark(ctx context.Context, l *link, rows []*row) error {
 	c := p.config
 	byKey := c.key + " = " + p.dialect.placeholder(1)
-	return l.transact(ctx, txRepeatable, func() error {
-		// rows counts the rows with this key, and pending those of them that match where. Both count those that differ from r, too.
-		var rows, pending struct{ all, changed int }
-		query := fmt.Sprintf("select *, case when %s then 1 else 0 end from %s where %s%s", c.where, c.table, byKey, p.dialect.forUpdate)
-		_, err := l.run(ctx, query, [][]any{{r.parameter}}, func(_ int, columns []column, cells [][]byte) error {
-			if cells == nil {
-				return nil
-			}
-			last, changed := len(cells)-1, 0
-			if fields, err := readObject(columns[:last], cells, style{}); !p.namer.byKey &&
-				(err != nil || !r.identity.within(identityOf(fields, columns, c.compare))) {
-				changed = 1
-			}
-			rows.all, rows.changed = rows.all+1, rows.changed+changed
-			if string(cells[last]) == "1" {
-				pending.all, pending.changed = pending.all+1, pending.changed+changed
-			}
-			return nil
-		})
-		switch {
-		case err != nil:
-			return err
-		case pending.all > 1:
-			return fmt.Errorf("%d rows have this key: want a column that is unique as key", pending.all)
-		case pending.changed > 0:
-			return errChanged
-		case rows.all == 0, pending.all == 0 && c.remove && rows.changed > 0:
-			return nil
-		case rows.all > 1:
-			byKey += " and (" + c.where + ")"
-		}
-		text := fmt.Sprintf("update %s set %s where %s", c.table, c.mark, byKey)
-		if c.remove {
-			text = fmt.Sprintf("delete from %s where %s", c.table, byKey)
-		}
-		_, err = l.exec(ctx, text, r.parameter)
+	found, err := p.reread(ctx, l, rows, byKey)
+	if err != nil {
 		return err
-	})
+	}
+	var unique, reused [][]any
+	for i, m := range found {
+		switch {
+		case m.pending.all > 1:
+			return fmt.Errorf("%d rows have this key: want a column that is unique as key", m.pending.all)
+		case m.pending.changed > 0:
+			return errChanged
+		case m.rows.all == 0, m.pending.all == 0 && c.remove && m.rows.changed > 0:
+		case m.rows.all > 1:
+			reused = append(reused, []any{rows[i].parameter})
+		default:
+			unique = append(unique, []any{rows[i].parameter})
+		}
+	}
+	text := fmt.Sprintf("update %s set %s where %s", c.table, c.mark, byKey)
+	if c.remove {
+		text = fmt.Sprintf("delete from %s where %s", c.table, byKey)
+	}
+	if _, err = l.runAll(internal(ctx), text, unique, nil); err == nil {
+		_, err = l.runAll(internal(ctx), text+" and ("+c.where+")", reused, nil)
+	}
+	return err
 }
 
 // problem returns why the consumer does not work, or not for every row; nil if it does.

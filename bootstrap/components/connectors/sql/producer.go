@@ -4,23 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Producer writes each message in one transaction. It is safe for concurrent use.
+// Producer writes the messages of a group in one transaction. It is safe for concurrent use.
 type Producer struct {
 	config ProducerConfig
 
 	mu   sync.RWMutex // locked for reading by each produce
-	open *writer      // guarded by mu; nil when not open
+	open *groupWriter // guarded by mu; nil when not open
 }
 
 var (
-	_ component.Producer  = (*Producer)(nil)
-	_ component.Connector = (*Producer)(nil)
+	_ component.GroupProducer = (*Producer)(nil)
+	_ component.Connector     = (*Producer)(nil)
 )
 
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
@@ -45,30 +46,46 @@ func (p *Producer) Open(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("%s: open: %w", p.config.Path, err), connected.close())
 		}
 	}
-	p.open = w
+	p.open = newGroupWriter(w)
 	return nil
 }
 
 // Produce returns when the message is committed, with what each of its parts writes.
 func (p *Producer) Produce(ctx context.Context, messages []*component.Message) error {
+	return component.ProduceAlone(ctx, p, messages)
+}
+
+// Grouping implements component.GroupProducer.
+func (*Producer) Grouping() component.Grouping { return component.TakesGroups }
+
+// ProduceGroup implements component.GroupProducer.
+func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.open == nil {
-		return fmt.Errorf("%s: produce: %w", p.config.Path, errNotOpen)
+		return slices.Repeat([]error{fmt.Errorf("%s: produce: %w", p.config.Path, errNotOpen)}, len(group))
 	}
-	parts, term, err := p.parts(messages)
-	if err == nil {
-		err = p.open.write(ctx, parts, term)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: produce: %w", p.config.Path, classified(err))
-	}
-	for i, m := range messages {
-		if m.Answer = "committed"; parts[i].known {
-			m.Answer = "committed before"
+	members, valid := make([]member, len(group)), make([]*member, 0, len(group))
+	for i, write := range group {
+		m := &members[i]
+		if m.parts, m.term, m.result = p.parts(write.Parts); m.result == nil {
+			m.result, valid = component.ErrNotAttempted, append(valid, m)
 		}
 	}
-	return nil
+	p.open.writeGroup(ctx, valid)
+	results := make([]error, len(group))
+	for i, m := range members {
+		if m.result != nil {
+			results[i] = fmt.Errorf("%s: produce: %w", p.config.Path, classified(m.result))
+			continue
+		}
+		for j, written := range group[i].Parts {
+			if written.Answer = "committed"; m.parts[j].known {
+				written.Answer = "committed before"
+			}
+		}
+	}
+	return results
 }
 
 // metaKey is the metadata by which expressions find the name of a part, another one for each part of each message.

@@ -94,7 +94,7 @@ func (s *Service) run(ctx context.Context, messages []*component.Message, parts 
 			p.key = w.partKey("", s.config.Step, strconv.Itoa(messages[i].Index), messages[i].ID) // no id of a producer begins like this
 		}
 	}
-	return w.write(ctx, parts, messages[0].Term.String())
+	return w.write(ctx, parts, messages[0].Term.String(), false)
 }
 
 func (s *Service) writing() *writer {

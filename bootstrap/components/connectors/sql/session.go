@@ -72,6 +72,9 @@ func isKind(err error, kind errorKind) bool {
 // isRefusal reports whether the server has reported an error that will occur again.
 func isRefusal(err error) bool { return isKind(err, kindOther) || isKind(err, kindContent) }
 
+// isConflict reports whether the server has rolled a transaction back because of another one, as in a deadlock.
+func isConflict(err error) bool { return sqlState(err) == "40001" || sqlState(err) == "40P01" }
+
 // sqlState returns the SQLSTATE of an error, or "" if it is not from the server.
 func sqlState(err error) string {
 	if reported, is := errors.AsType[*serverError](err); is {

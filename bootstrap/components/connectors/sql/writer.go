@@ -85,8 +85,8 @@ func (w *writer) end() {
 }
 
 // write repeats the transaction until it is committed, or the timeout has passed. A repeat does no harm: understudy_done has the parts that
-// were written.
-func (w *writer) write(ctx context.Context, parts []*part, term string) error {
+// were written. shared says that they belong to several messages, which are not repeated together after a conflict.
+func (w *writer) write(ctx context.Context, parts []*part, term string, shared bool) error {
 	patience, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	pauses := backoff.NewExponentialBackOff()
@@ -99,7 +99,7 @@ func (w *writer) write(ctx context.Context, parts []*part, term string) error {
 		if isKind(err, kindOther) {
 			w.done.checkAgain() // a restore or a failover may have removed the tables
 		}
-		if err == nil || errors.Is(err, component.ErrFenced) || failsAgain(err) || isRefusal(err) {
+		if err == nil || errors.Is(err, component.ErrFenced) || failsAgain(err) || isRefusal(err) || shared && isConflict(err) {
 			return err
 		}
 		select {

@@ -52,6 +52,7 @@ var producerSpec = component.Spec{
 		{Name: "directory", Type: component.TypeString, Required: true, Example: "out", Doc: "The folder."},
 	}, files.ProducerOptions(true), []component.Option{
 		{Name: "separator", Type: component.TypeString, Default: "\n", Doc: "What follows each message with `if-exists: append`."},
+		{Name: "track-offsets", Type: component.TypeBool, Default: "false", Doc: "With `if-exists: append`: [record offsets](#appending), so that a takeover repeats nothing. `true` at compatibility level 0.4."},
 		{Name: "permissions", Type: component.TypePermissions, Doc: "The mode of files, such as `\"0640\"`; by default as the umask allows."},
 		{Name: "folder-permissions", Type: component.TypePermissions, Doc: "The mode of subfolders; by default as the umask allows."},
 		{Name: "journal", Type: component.TypeString, Doc: "A file that gets one JSON line for each file really written: `time_unix_nano`, `message_id`, `file`, `term`. " +
@@ -142,6 +143,9 @@ type ProducerConfig struct {
 	Sync bool
 	// Separator is written after each message that is appended.
 	Separator string
+	// NameTemplate and TrackOffsets are the options name and track-offsets.
+	NameTemplate string
+	TrackOffsets bool
 	// Permissions and FolderPermissions are the modes of new files and folders; 0 leaves them to the umask.
 	Permissions, FolderPermissions fs.FileMode
 }
@@ -153,7 +157,7 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 		Permissions: options.Permissions("permissions"), FolderPermissions: options.Permissions("folder-permissions"),
 		Directory: readDirectory(options, env.Dir, "directory", options.String("directory")),
 		Sync:      options.Bool("fsync"),
-		Separator: options.String("separator"),
+		Separator: options.String("separator"), NameTemplate: options.String("name"), TrackOffsets: options.Bool("track-offsets"),
 	}
 	if journal := options.String("journal"); journal != "" {
 		config.Journal = readDirectory(options, env.Dir, "journal", journal)

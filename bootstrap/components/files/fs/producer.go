@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -26,14 +27,13 @@ type Producer struct {
 	open    bool     // guarded by mu
 	journal *journal // guarded by mu; nil if there is none
 
-	// appending lets one message after the other be appended, so that what failed half way can be taken back.
+	// appending is held from the check of the fence until a new file is durable.
 	appending sync.Mutex
-	// whole is the file that was appended to last, and ends with a whole message; guarded by appending.
-	whole string
+	appender  *appending.Appender
 }
 
 var (
-	_ component.Producer         = (*Producer)(nil)
+	_ component.GroupProducer    = (*Producer)(nil)
 	_ component.ConnectionTester = (*Producer)(nil)
 )
 
@@ -46,6 +46,10 @@ func NewProducer(config ProducerConfig) *Producer {
 	config.Append, config.Written = p.appendTo, p.note
 	p.shared = files.NewProducer(p.storage.at(), config.ProducerConfig)
 	p.config.Logger = config.Logger.With("component", config.Path)
+	p.appender = appending.New(appending.Config{
+		Template: filepath.Join(config.Directory, config.NameTemplate), Separator: config.Separator,
+		Track: config.TrackOffsets, Separate: true, Sync: config.Sync, Logger: p.config.Logger,
+	})
 	return p
 }
 
@@ -67,17 +71,28 @@ func (p *Producer) Open(ctx context.Context) error {
 		p.journal = journal
 	}
 	p.open = true
-	p.appending.Lock()
-	defer p.appending.Unlock()
-	p.whole = "" // another master may have died since
+	p.appender.Reset()
 	return wrap(p.config.Path, p.shared.Open(ctx))
 }
 
 // Produce implements component.Producer.
 func (p *Producer) Produce(ctx context.Context, parts []*component.Message) error {
+	return component.ProduceAlone(ctx, p, parts)
+}
+
+// Grouping implements component.GroupProducer.
+func (p *Producer) Grouping() component.Grouping {
+	if p.config.IfExists == files.ExistsAppend {
+		return p.appender.Grouping()
+	}
+	return p.shared.Grouping()
+}
+
+// ProduceGroup implements component.GroupProducer.
+func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.shared.Produce(ctx, parts)
+	return p.shared.ProduceGroup(ctx, group)
 }
 
 // note writes a file's line to the journal. An error does not fail the message, because the file has already been written.

@@ -1,6 +1,8 @@
 package fs
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -28,9 +31,10 @@ type storage struct {
 }
 
 var (
-	_ files.Storage = (*storage)(nil)
-	_ files.Syncer  = (*storage)(nil)
-	_ files.Copier  = (*storage)(nil)
+	_ files.Storage    = (*storage)(nil)
+	_ files.Syncer     = (*storage)(nil)
+	_ files.Copier     = (*storage)(nil)
+	_ files.BulkWriter = (*storage)(nil)
 )
 
 // timeStep is more than a tick of the clock that kernels use for files.
@@ -101,15 +105,58 @@ func (s *storage) Write(_ context.Context, name string, content io.Reader, size 
 			return err
 		}
 	}
-	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, s.creationMode())
+	file, err := s.create(name, content, size)
 	if err != nil {
 		return err
+	}
+	return s.finish(file)
+}
+
+// syncers is how many files are synced at once. The file system commits its journal and flushes the disk once for all that wait.
+const syncers = 16
+
+// WriteAll implements files.BulkWriter.
+func (s *storage) WriteAll(ctx context.Context, names []string, contents [][]byte) error {
+	written, failures := make(chan *os.File, len(names)), make([]error, min(syncers, len(names)))
+	var err error
+	for i := 0; i < len(names) && err == nil; i++ {
+		var file *os.File
+		if file, err = s.create(names[i], bytes.NewReader(contents[i]), int64(len(contents[i]))); err == nil {
+			written <- file
+			err = ctx.Err()
+		}
+	}
+	close(written)
+	var syncing sync.WaitGroup
+	for i := range failures {
+		syncing.Go(func() {
+			for file := range written {
+				failures[i] = cmp.Or(failures[i], s.finish(file))
+			}
+		})
+	}
+	syncing.Wait()
+	return cmp.Or(err, cmp.Or(failures...))
+}
+
+// create returns a new file with its content, for finish.
+func (s *storage) create(name string, content io.Reader, size int64) (*os.File, error) {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, s.creationMode())
+	if err != nil {
+		return nil, err
 	}
 	err = copyAll(file, content, size)
 	if err == nil && s.permissions != 0 {
 		err = file.Chmod(s.permissions) // whatever the umask is
 	}
-	if err == nil && s.sync {
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+func (s *storage) finish(file *os.File) (err error) {
+	if s.sync {
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())

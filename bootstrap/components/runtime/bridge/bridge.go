@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -21,6 +22,8 @@ type Instance struct {
 	Unnamed bool
 	// Key is the steptree.Identity.Key of a nested step, and "" for a step of the workflow itself.
 	Key string
+	// Writes says to what the expressions in the options of a producer may write.
+	Writes message.Writes
 
 	env         component.Env
 	expressions []evaluator
@@ -38,6 +41,9 @@ func Build(definition component.Definition, config *component.Config, env compon
 		in.templates = compileTemplates(config)
 	}
 	in.expressions = compile(config, in.templates == nil)
+	if in.Writes = message.WritesNowhere; in.evaluates() {
+		in.Writes = message.WritesInside
+	}
 	built, err := definition.BuildParsed(config, env)
 	if err != nil {
 		return nil, err

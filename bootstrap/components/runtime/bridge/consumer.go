@@ -44,10 +44,13 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	case from == nil:
 		return nil, c.misuse("returned neither a delivery nor an error")
 	}
-	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
-	delivery.Redelivered = from.Redelivered
+	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from)}
+	delivery.Redelivered, delivery.Revoked, delivery.Parked = from.Redelivered, from.Revoked, from.Parked
 	if len(from.Parts) > 0 && from.Parts[0] != nil {
 		delivery.Trace = from.Parts[0].Trace
+	}
+	if flush := from.Flush; flush != nil {
+		delivery.Flush = func(ctx context.Context) error { return c.failure(flush(ctx)) }
 	}
 	if reserved, is := from.Reservation.(*budget.Reservation); is {
 		delivery.Memory = reserved
@@ -124,8 +127,13 @@ func (c *consumer) replier(
 	}
 }
 
-func (c *consumer) settler(settle func(context.Context, error) error) func(context.Context, error) error {
+func (c *consumer) settler(from *component.Delivery) func(context.Context, error) error {
+	settle, record, defers := from.Settle, from.Defer, from.Defer != nil && from.Flush != nil
 	return func(ctx context.Context, failure error) error {
+		if failure == nil && defers && ports.CallOf(ctx).Deferring {
+			record()
+			return nil
+		}
 		if settle == nil {
 			return nil
 		}

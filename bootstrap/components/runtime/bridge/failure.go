@@ -48,7 +48,7 @@ func (p port) produceFailure(err error, parts int) error {
 
 // settlement adds component.ErrHandover to the reason for returning a message that has not failed.
 func settlement(failure error) error {
-	for _, reason := range []error{component.ErrNotLeading, component.ErrFenced, ports.ErrNotLeading, ports.ErrStopping} {
+	for _, reason := range []error{component.ErrNotLeading, component.ErrFenced, ports.ErrNotLeading, ports.ErrStopping, ports.ErrRevoked} {
 		if errors.Is(failure, reason) {
 			return handoverError{failure}
 		}

@@ -77,6 +77,11 @@ func (h *host) Stopping() context.Context { return ports.CallOf(h.ctx).Stopping 
 
 func (h *host) Draining() bool { return ports.CallOf(h.ctx).Draining }
 
+func (h *host) ReadAhead() component.ReadAhead {
+	call := ports.CallOf(h.ctx)
+	return component.ReadAhead{Messages: call.Ahead, InOrder: call.InOrder}
+}
+
 func (h *host) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
 	if h.messages == nil {
 		return h.memory.Reserve(ctx, bytes)

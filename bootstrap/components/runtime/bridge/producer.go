@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"errors"
 	"reflect"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -15,22 +16,81 @@ type producer struct{ port }
 
 // Produce implements ports.Producer.
 func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
-	// Copies, because an expression may write to what it reads, and encoding the content changes a message.
-	writes := message.WritesNowhere
-	if p.in.evaluates() {
-		writes = message.WritesInside
-	}
-	messages, err := message.Lend(batch, writes)
+	messages, err := p.lend(batch)
 	if err != nil {
-		return p.failure(err)
+		return err
 	}
 	return p.in.Write(ctx, messages, nil)
 }
 
+// lend returns copies, because an expression may write to what it reads, and encoding the content changes a message.
+func (p *producer) lend(batch ports.Batch) (service.MessageBatch, error) {
+	messages, err := message.Lend(batch, p.in.Writes)
+	return messages, p.failure(err)
+}
+
+// Grouping implements ports.GroupProducer.
+func (p *producer) Grouping() ports.Grouping { return component.GroupingOf(p.in.Component) }
+
+// ProduceGroup implements ports.GroupProducer. The group ends before a message that cannot be converted, for which Produce has the error.
+func (p *producer) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	results, writes := component.NotAttempted(len(group.Writes)), make([]component.Write, 0, len(group.Writes))
+	lent := make([]service.MessageBatch, 0, len(group.Writes))
+	for _, from := range group.Writes {
+		messages, err := p.lend(from.Batch)
+		if err != nil {
+			break
+		}
+		write, err := p.in.convert(from.Context, messages, nil) //nolint:contextcheck // each message has its own
+		if err != nil {
+			break
+		}
+		writes, lent = append(writes, write), append(lent, messages)
+	}
+	receiver, can := p.in.Component.(component.GroupProducer)
+	if !can || len(writes) == 0 {
+		return results
+	}
+	outcomes := receiver.ProduceGroup(p.in.newHost(ctx, lent[0]).attach(ctx), writes)
+	for i, write := range writes {
+		if len(outcomes) != len(writes) {
+			results[i] = p.misuse("returned %d results for %d messages", len(outcomes), len(writes))
+		} else if !errors.Is(outcomes[i], component.ErrNotAttempted) {
+			results[i] = p.conclude(lent[i], write, outcomes[i])
+		}
+	}
+	return results
+}
+
+// ForwardGroup is ProduceGroup for a wrapper of a producer. It passes on the first n messages, and does not attempt the others.
+func ForwardGroup(ctx context.Context, to ports.Producer, group ports.Group, n int) []error {
+	results := component.NotAttempted(len(group.Writes))
+	if inner, can := to.(ports.GroupProducer); can && n > 0 {
+		group.Writes = group.Writes[:n]
+		copy(results, inner.ProduceGroup(ctx, group))
+	}
+	return results
+}
+
 // Write calls a producer with messages that are the caller's own. adjust, if not nil, may change each part first.
-func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, adjust func(*component.Message)) (err error) {
+func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, adjust func(*component.Message)) error {
+	write, err := in.convert(ctx, messages, adjust)
+	if err != nil {
+		return err
+	}
+	receiver, _ := in.Component.(component.Producer)                                        // Build has checked the kind
+	return port{in}.conclude(messages, write, receiver.Produce(write.Context, write.Parts)) //nolint:contextcheck // it is derived from ctx
+}
+
+// conclude records the receiver's answers, and converts the result.
+func (p port) conclude(messages service.MessageBatch, write component.Write, err error) error {
+	p.in.reportAnswers(write.Context, messages, write.Parts)
+	return p.produceFailure(err, len(write.Parts))
+}
+
+// convert returns the parts of one message as a producer gets them.
+func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, adjust func(*component.Message)) (none component.Write, err error) {
 	p, parts := port{in}, make([]*component.Message, len(messages))
-	receiver, _ := in.Component.(component.Producer) // Build has checked the kind
 	var metadata map[string]any
 	for i, m := range messages {
 		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
@@ -44,11 +104,11 @@ func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, ad
 		part.Trace = traceOf(ctx, m)
 		part.Index, part.Total = message.PlaceOf(messages, i)
 		if part.Term, err = component.ParseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
-			return p.failure(err)
+			return none, p.failure(err)
 		}
 		if p.in.traits.Streams && message.IsByReference(m) { // package guard keeps such a part from other producers
 			if part.Stream, err = p.in.findStream(part.ID); err != nil {
-				return p.failure(err)
+				return none, p.failure(err)
 			}
 		}
 		if adjust != nil {
@@ -60,9 +120,7 @@ func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, ad
 		ctx = component.WithGathering(ctx, workflow)
 	}
 	p.in.evaluate(messages, parts)
-	err = receiver.Produce(in.newHost(ctx, messages).attach(ctx), parts)
-	in.reportAnswers(ctx, messages, parts)
-	return p.produceFailure(err, len(parts))
+	return component.Write{Context: in.newHost(ctx, messages).attach(ctx), Parts: parts}, nil
 }
 
 // Streams reports whether the producer accepts a component.Stream.

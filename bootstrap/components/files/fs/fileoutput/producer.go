@@ -3,7 +3,6 @@
 package fileoutput
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,13 +15,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
-	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Definition returns the producer. It declares no capability: a repeated write appends the line again.
+// Definition returns the producer. It declares no capability: the next master may not see the same file.
 func Definition() component.Definition {
 	return component.DefineProducer(component.Spec{
 		Name: "file", Summary: "Appends each part to a file, or replaces the file with it.", RendersTemplates: true,
@@ -36,26 +35,32 @@ func Definition() component.Definition {
 				Name: "codec", Type: component.TypeString, Default: "lines",
 				Doc: "`lines` ends each part with a line break, and `delim:x` with x. `append` adds nothing. `all-bytes` replaces the file.",
 			},
+			{
+				Name: "track_offsets", Type: component.TypeBool, Default: "false",
+				Doc: "Record offsets in a hidden file, so that a takeover repeats nothing. `true` at compatibility level 0.4.",
+			},
 		},
 	}, newProducer)
 }
 
 // file is what the producer needs of an os.File.
 type file interface {
-	io.WriteCloser
-	durable.Appended
+	appending.File
+	io.Closer
 	SetWriteDeadline(at time.Time) error
 }
 
 // producer writes each part into a file. Of several files one is open at a time.
 type producer struct {
 	path *confine.Path
+	// fixed is the file if path has no expressions.
+	fixed string
 	// dir is where a relative path begins.
 	dir string
-	// whole: each part is a file of its own; else it is written to the end, followed by separator if it does not end with it.
-	whole     bool
-	separator []byte
-	openFile  func(name string, flags int) (file, error)
+	// whole: each part is a file of its own; else it is appended.
+	whole    bool
+	appender *appending.Appender
+	openFile func(name string, flags int) (file, error)
 
 	mu sync.Mutex
 	// open is the file at name; nil if there is none. which distinguishes it from other files. All are guarded by mu.
@@ -64,8 +69,6 @@ type producer struct {
 	which fs.FileInfo
 	// looked is when movedLocked last looked; guarded by mu.
 	looked time.Time
-	// line is reused for a short part with its separator; guarded by mu.
-	line [4096]byte
 }
 
 // lookPause is how long a file counts as where it was. To look costs as much as to write a line.
@@ -76,71 +79,89 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 		path: confine.NewPath(config.String("path"), config.Bool(confine.TrustOption().Name)), dir: env.Dir,
 		openFile: func(name string, flags int) (file, error) { return os.OpenFile(name, flags, 0o666) },
 	}
+	if path := config.String("path"); !strings.Contains(path, "${") {
+		p.fixed = p.at(path)
+	}
 	codec := config.String("codec")
 	separator, custom := strings.CutPrefix(codec, "delim:")
 	switch {
-	case codec == "all-bytes":
-		p.whole = true
-	case codec == "append":
+	case codec == "all-bytes", codec == "append":
+		p.whole, separator = codec == "all-bytes", ""
 	case codec == "lines":
-		p.separator = []byte("\n")
+		separator = "\n"
 	case custom && separator != "":
-		p.separator = []byte(separator)
 	default:
 		return nil, fmt.Errorf("codec was not recognised: %q; want all-bytes, append, lines or delim: with a separator behind it", codec)
 	}
+	// Inside an output of Benthos the producer is no step, and processors may have made several parts with one key.
+	track := config.Bool("track_offsets") && !p.whole && env.Step != "" && !env.AllNodes
+	p.appender = appending.New(appending.Config{
+		Template: p.at(config.String("path")), Separator: separator, Terminator: true, Track: track, Separate: track, Logger: env.Logger,
+	})
 	return p, nil
 }
 
 // Open opens no file: each part names its own.
-func (*producer) Open(context.Context) error { return nil }
+func (p *producer) Open(context.Context) error {
+	p.appender.Reset()
+	return nil
+}
 
 // Produce returns when the files have all parts. It does not sync them.
 func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
-	return component.InTurn(parts, func(part *component.Message) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		name, err := p.path.Render(func(template string) (string, error) {
-			return component.Render(ctx, template, []*component.Message{part})
-		})
-		if err != nil {
-			return component.Content(err)
-		}
-		return p.write(ctx, filepath.Clean(name), part.Content)
+	return component.ProduceAlone(ctx, p, parts)
+}
+
+// Grouping implements component.GroupProducer.
+func (p *producer) Grouping() component.Grouping { return p.appender.Grouping() }
+
+// ProduceGroup implements component.GroupProducer.
+func (p *producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
+	return component.InRuns(group, p.place, func(run []appending.Part) []error {
+		n, err := p.write(ctx, run)
+		return slices.Repeat([]error{err}, n)
 	})
 }
 
-// write writes content with its separator, in one go.
-func (p *producer) write(ctx context.Context, name string, content []byte) error {
+func (p *producer) place(ctx context.Context, part *component.Message) (appending.Part, error) {
+	if p.fixed != "" {
+		return appending.NewPart(ctx, part, p.fixed), nil
+	}
+	name, err := p.path.Render(func(template string) (string, error) {
+		return component.Render(ctx, template, []*component.Message{part})
+	})
+	return appending.NewPart(ctx, part, p.at(name)), err
+}
+
+// write writes the first n parts, which go to one file.
+func (p *producer) write(ctx context.Context, parts []appending.Part) (n int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.separator) > 0 && !bytes.HasSuffix(content, p.separator) {
-		if len(content) < len(p.line) {
-			content = append(append(p.line[:0], content...), p.separator...)
-		} else {
-			content = slices.Concat(content, p.separator)
-		}
+	if err := ctx.Err(); err != nil {
+		return 1, err
 	}
-	writer, err := p.fileLocked(name)
+	writer, err := p.fileLocked(parts[0].File)
 	if !p.path.Static() && oserr.BadFileName(err) {
-		return component.Content(err) // the message names a file that cannot exist
+		return 1, component.Content(err) // the message names a file that cannot exist
 	}
 	if err != nil {
-		return err
+		return 1, err
 	}
-	if !p.which.Mode().IsRegular() {
+	if n = 1; p.which.Mode().IsRegular() {
+		for !p.whole && n < len(parts) && parts[n].File == parts[0].File {
+			n++
+		}
+		_, err = p.appender.Append(ctx, writer, parts[:n])
+	} else {
+		p.appender.Bypass()
 		// A named pipe without a reader blocks when it is full.
 		defer context.AfterFunc(ctx, func() { _ = writer.SetWriteDeadline(time.Now()) })()
-	}
-	written, err := writer.Write(content)
-	if err != nil && p.which.Mode().IsRegular() {
-		err = errors.Join(err, durable.TakeBack(writer, int64(written)))
+		_, err = writer.Write(p.appender.Encode(nil, parts[0]))
 	}
 	if err != nil || p.whole {
 		err = errors.Join(err, p.closeLocked())
 	}
-	return err
+	return n, err
 }
 
 // fileLocked returns the file that stands at name now.
@@ -151,14 +172,14 @@ func (p *producer) fileLocked(name string) (file, error) {
 		}
 	}
 	if p.open == nil {
-		if err := os.MkdirAll(filepath.Dir(p.at(name)), 0o777); err != nil {
+		if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 			return nil, err
 		}
 		flags := os.O_CREATE | os.O_RDWR | os.O_APPEND
 		if p.whole {
 			flags = os.O_CREATE | os.O_RDWR | os.O_TRUNC
 		}
-		opened, err := p.openFile(p.at(name), flags)
+		opened, err := p.openFile(name, flags)
 		if err != nil {
 			return nil, err
 		}
@@ -173,9 +194,9 @@ func (p *producer) fileLocked(name string) (file, error) {
 
 func (p *producer) at(name string) string {
 	if filepath.IsAbs(name) {
-		return name
+		return filepath.Clean(name)
 	}
-	return filepath.Join(p.dir, name)
+	return filepath.Join(p.dir, filepath.Clean(name))
 }
 
 // movedLocked reports whether another file stands in the place of the open one, or none.
@@ -185,7 +206,7 @@ func (p *producer) movedLocked() bool {
 		return false
 	}
 	p.looked = now
-	there, err := os.Stat(p.at(p.name))
+	there, err := os.Stat(p.name)
 	return err != nil || !os.SameFile(p.which, there)
 }
 
