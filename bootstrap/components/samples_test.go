@@ -34,6 +34,8 @@ var servicesWithoutSample = map[string]string{
 	"crash":       "it ends the process",
 	"pgp_decrypt": "it needs keys; package pgp tests it",
 	"pgp_encrypt": "it needs keys; package pgp tests it",
+	"pgp_sign":    "it needs keys; package pgp tests it",
+	"pgp_verify":  "it needs keys; package pgp tests it",
 	"produce":     "it writes to a receiver; its own tests cover it",
 	"sql":         "it needs a database server; package database tests it",
 }

@@ -114,7 +114,7 @@ func (d *decrypter) signerOf(message *openpgp.MessageDetails) (string, error) {
 	for _, signature := range message.SignatureCandidates {
 		switch key := signature.SignedByEntity; {
 		case !slices.Contains(d.senders.keys, key):
-			failure = fmt.Errorf("it is signed with the key %016X, which is not in verify-key-file", signature.IssuerKeyId)
+			failure = fmt.Errorf("it is signed with the key %016X, which is not in %s", signature.IssuerKeyId, d.senders.option)
 		case signature.CorrespondingSig != nil && signature.CorrespondingSig.CreationTime.After(d.config.Now()):
 			failure = fmt.Errorf("its signature is dated %s, in the future: check the sender's clock and this node's, or retry after that time",
 				signature.CorrespondingSig.CreationTime.UTC().Format(time.RFC3339))

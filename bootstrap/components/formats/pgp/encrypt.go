@@ -37,8 +37,12 @@ func newEncrypter(options *component.Config, env component.Env) (*encrypter, err
 	if options.Has("key-passphrase") && !options.Has("sign-key-file") {
 		options.Errorf("key-passphrase", "has no effect without sign-key-file")
 	}
+	config := readConfig(options)
+	if options.Bool("compress") {
+		config.DefaultCompressionAlgo = packet.CompressionZIP
+	}
 	return &encrypter{
-		service: service{config: readConfig(options)}, armor: options.Bool("armor"), logger: env.Logger.With("component", env.Path),
+		service: service{config: config}, armor: options.Bool("armor"), logger: env.Logger.With("component", env.Path),
 		recipients: readKeys(options, "key-file", false), signers: readKeys(options, "sign-key-file", true),
 	}, nil
 }

@@ -1,4 +1,4 @@
-// Package pgp has the services pgp_encrypt and pgp_decrypt.
+// Package pgp has the services that encrypt, decrypt, sign and verify with OpenPGP.
 package pgp
 
 import (
@@ -32,6 +32,7 @@ func Components() []component.Definition {
 			Options: append([]component.Option{
 				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "partner.asc", Doc: "The public keys of the recipients. Each of them can decrypt the message."},
 				{Name: "armor", Type: component.TypeBool, Default: "false", Doc: "Write text (`-----BEGIN PGP MESSAGE-----`) instead of binary data."},
+				{Name: "compress", Type: component.TypeBool, Default: "false", Doc: "Compress the content with ZIP first, if the keys of all recipients allow it."},
 				{Name: "sign-key-file", Type: component.TypeFile, Doc: "Your private key, with which the message is signed."},
 			}, common...),
 		}, newEncrypter),
@@ -43,10 +44,26 @@ func Components() []component.Definition {
 				{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "The largest content after decryption and decompression."},
 			}, common...),
 		}, newDecrypter),
+		component.DefineService(component.Spec{
+			Name: "pgp_sign", Summary: "Signs the content with OpenPGP, without encrypting it.", Capabilities: component.Capabilities{Pure: true},
+			Options: append([]component.Option{
+				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "private.asc", Doc: "Your private key."},
+				{
+					Name: "form", Type: component.TypeString, Choices: []string{"cleartext", "detached", "detached-binary"}, Default: "cleartext",
+					Doc: "`cleartext` wraps the text in its signature. The others replace the content by the signature.",
+				},
+			}, common...),
+		}, newSigner),
+		component.DefineService(component.Spec{
+			Name: "pgp_verify", Summary: "Verifies and removes a cleartext signature of OpenPGP.", Capabilities: component.Capabilities{Pure: true},
+			Options: []component.Option{
+				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "partner.asc", Doc: "The public keys of the senders."}, common[1],
+			},
+		}, newVerifier),
 	}
 }
 
-// service is what both services have in common.
+// service is what all services have in common.
 type service struct {
 	config *packet.Config
 	// mu is locked while keys are used, because the library caches its checks in them.
@@ -80,7 +97,10 @@ type keyFile struct {
 }
 
 func readKeys(options *component.Config, option string, private bool) *keyFile {
-	f := &keyFile{option: option, path: options.Path(option), private: private, passphrase: options.String("key-passphrase")}
+	f := &keyFile{option: option, path: options.Path(option), private: private}
+	if private {
+		f.passphrase = options.String("key-passphrase")
+	}
 	if f.path == "" && options.Has(option) { // an empty variable must not turn a signature off
 		options.Errorf(option, "is empty; want the name of a file")
 	} else if err := f.read(); err != nil {

@@ -78,7 +78,7 @@ func (g gnupg) newKey(name, parameters string) {
 	g.write(name+".key", g.run(nil, "--export-secret-keys "+name))
 }
 
-const encrypt, decrypt = 0, 1
+const encrypt, decrypt, sign, verify = 0, 1, 2, 3
 
 func (g gnupg) build(which int, options string, logger *slog.Logger) (component.Component, error) {
 	node, err := component.ParseYAML("{" + strings.ReplaceAll(options, ".key,", ".key, key-passphrase: "+passphrase+",") + "}")
@@ -225,5 +225,44 @@ func TestConformance(t *testing.T) {
 	} {
 		fixture.Dir, fixture.Result = g.dir, func(content []byte) [][]byte { return [][]byte{plain(content)} }
 		componenttest.Run(t, Components()[which], func(*testing.T) componenttest.Fixture { return fixture })
+	}
+}
+
+func TestSignaturesWithoutEncryption(t *testing.T) {
+	g, order := newGnuPG(t), []byte("pay 100\n- fee\n\n")
+	g.newKey("shop", curve)
+	g.newKey("other", curve)
+	g.write("order", order)
+	for _, form := range []string{"cleartext", "detached", "detached-binary"} {
+		signed, err := g.process(sign, "key-file: shop.key, form: "+form, order)
+		if err != nil {
+			t.Fatal(form, err)
+		}
+		if form != "cleartext" {
+			g.run(signed.Content, "--verify - "+filepath.Join(g.dir, "order"))
+		} else if got := g.run(signed.Content, "--decrypt"); !bytes.Equal(got, order) {
+			t.Errorf("GnuPG reads %q", got)
+		}
+	}
+	signed := g.run(order, "--local-user shop --clearsign")
+	if got, err := g.process(verify, "key-file: shop.pub", signed); err != nil || !bytes.Equal(got.Content, order) || got.Meta(metaSigner) == "" {
+		t.Errorf("got %q, %v", got.Content, err)
+	}
+	for name, content := range map[string][]byte{
+		"unsigned": order, "changed": bytes.Replace(signed, []byte("pay 100"), []byte("pay 900"), 1), "another key": g.run(order, "--local-user other --clearsign"),
+		"text before": slices.Concat(order, signed), "two messages": slices.Concat(signed, signed),
+	} {
+		if got, err := g.process(verify, "key-file: shop.pub", content); err == nil || !bytes.Equal(got.Content, content) {
+			t.Errorf("%s: got %q, %v", name, got.Content, err)
+		}
+	}
+}
+
+func TestCompression(t *testing.T) {
+	g, orders := newGnuPG(t), bytes.Repeat([]byte("pay 100\n"), 1000)
+	g.newKey("bank", curve)
+	sent, err := g.process(encrypt, "key-file: bank.pub, compress: true", orders)
+	if err != nil || len(sent.Content) > len(orders)/10 || !bytes.Equal(g.run(sent.Content, "--decrypt"), orders) {
+		t.Errorf("%d bytes, %v", len(sent.Content), err)
 	}
 }
