@@ -44,6 +44,7 @@ func TestArtemis(t *testing.T) {
 			"JMS core": func(t *testing.T, b broker) { testJMS(t, b, "core") }, "JMS Qpid": func(t *testing.T, b broker) { testJMS(t, b, "qpid") },
 			"TLS":       func(t *testing.T, b broker) { testTLS(t, b, secure, certificates) },
 			"equal ids": testEqualIDs, "no ids": testNoIDs, "eviction": testEviction, "dead letters": testDeadLetters, "subscription": testSubscription,
+			"owners":      testSubscriptionOwners,
 			"undecodable": testUndecodable, "refusals": testRefusals, "connection test": testConnectionTest, "full": testFull, "blocked": testBlocked,
 			"large": testLarge, "all nodes": testAllNodes, "restrictions": testRestrictions, "lost requester": testLostRequester, "deleted queue": testDeletedQueue,
 			"computed queue": testComputedQueue,
@@ -238,6 +239,18 @@ func testSubscription(t *testing.T, b broker) {
 	_ = conn.receiver.Close(within(t))
 	<-conn.alive.Done()
 	expect(t, c, "one", "two", "three")
+}
+
+func testSubscriptionOwners(t *testing.T, b broker) {
+	topic := unique("events")
+	const options = "topic: %s, subscription: %[1]s-work, subscription-owner: '%s'"
+	for _, owner := range []string{"billing", "shipping", ""} {
+		must(t, b.consumer(t, options, topic, owner).Close(within(t)))
+	}
+	must(t, produce(t, b.producer(t, "topic: %s", topic), keyed("1", "one"), keyed("2", "two")))
+	for _, owner := range []string{"billing", "shipping", "upgraded"} { // the last continues the subscription without an owner
+		expect(t, b.consumer(t, options, topic, owner), "one", "two")
+	}
 }
 
 func testUndecodable(t *testing.T, b broker) {

@@ -18,6 +18,7 @@ import (
 type consumer struct {
 	config
 	subscription, clientID, selector, idFrom string
+	owner                                    string
 	prefetch                                 uint32
 	backlogInterval                          time.Duration
 	allNodes                                 bool
@@ -30,7 +31,7 @@ func newConsumer(options *component.Config, env component.Env) (*consumer, error
 	c := &consumer{
 		config: readConfig(options, env), subscription: options.String("subscription"), selector: strings.TrimSpace(options.String("selector")),
 		idFrom: options.String("message-id"), prefetch: uint32(options.Int("prefetch")), backlogInterval: options.Duration("backlog-interval"),
-		allNodes: env.AllNodes,
+		allNodes: env.AllNodes, owner: options.String("subscription-owner"),
 	}
 	c.clientID = cmp.Or(options.String("client-id"), "understudy-"+c.subscription)
 	switch topic := c.destination.kind == kindTopic; {
@@ -41,9 +42,9 @@ func newConsumer(options *component.Config, env component.Env) (*consumer, error
 	case topic && c.allNodes:
 		options.Errorf("topic", "a workflow on all nodes needs a queue; on Artemis, name the queue of the subscription as queue: %q",
 			c.destination.name+"::"+c.subscription)
-	case !topic && (c.subscription != "" || options.Has("client-id")):
+	case !topic && (c.subscription+c.owner != "" || options.Has("client-id")):
 		options.Errorf("queue", "subscription and client-id apply only to a topic")
-	case strings.Contains(c.subscription, "|"):
+	case strings.Contains(c.subscription+c.owner, "|"):
 		options.Errorf("subscription", "must not contain |, because Artemis ignores the rest of the name")
 	}
 	return c, nil
@@ -129,6 +130,10 @@ func (r *reader) connect(ctx context.Context) (*connection, error) {
 	if conn.product == artemis {
 		err = r.prepareArtemis(ctx, conn.endpoint, containerID)
 	}
+	if err == nil && conn.product == artemis && r.owner != "" && !r.owned.Load() {
+		r.log.Warn("the subscription does not have its owner's name, so any other consumer with this name takes a share of its messages; "+
+			"to change that, grant the permission manage, and delete the subscription while it is empty", "subscription", r.subscription)
+	}
 	if conn.product == rabbitMQ && r.destination.kind == kindQueue {
 		err = r.refuseStream(ctx, conn.endpoint)
 	}
@@ -140,6 +145,30 @@ func (r *reader) connect(ctx context.Context) (*connection, error) {
 		return nil, fmt.Errorf("consume from %s at %s: %w", r.destination, conn.address, err)
 	}
 	return conn, nil
+}
+
+// chooseSubscription adds the owner to the name, unless that would abandon an existing subscription with its messages.
+func (r *reader) chooseSubscription(ctx context.Context, m *artemisManager) error {
+	if r.owner == "" {
+		return nil
+	}
+	_, err := m.queue(ctx, artemisSubscription(r.subscription+"@"+r.owner))
+	if errors.Is(err, errNotFound) {
+		if _, err = m.queue(ctx, artemisSubscription(r.subscription)); !errors.Is(err, errNotFound) {
+			return err
+		}
+	} else if err != nil {
+		return err
+	}
+	r.owned.Store(true)
+	return nil
+}
+
+func (r *reader) subscriptionName() string {
+	if r.owned.Load() {
+		return r.subscription + "@" + r.owner
+	}
+	return r.subscription
 }
 
 // prepareArtemis closes the connections of earlier masters, and earlier ones of this consumer, so that their messages are redelivered
@@ -157,7 +186,10 @@ func (r *reader) prepareArtemis(ctx context.Context, at endpoint, containerID st
 			}
 		}
 		if !checked {
-			if err := m.checkSubscription(ctx, r.subscription, r.destination.name, r.selector); err != nil {
+			if err := r.chooseSubscription(ctx, m); err != nil {
+				return err
+			}
+			if err := m.checkSubscription(ctx, r.subscriptionName(), r.destination.name, r.selector); err != nil {
 				return err
 			}
 			checked = true
@@ -189,7 +221,7 @@ func (r *reader) attach(ctx context.Context, conn *connection) (err error) {
 		options.Filters = []amqp.LinkFilter{amqp.NewSelectorFilter(r.selector)}
 	}
 	if r.subscription != "" {
-		options.Name, options.SourceDurability, options.SourceExpiryPolicy = r.subscription, amqp.DurabilityUnsettledState, amqp.ExpiryPolicyNever
+		options.Name, options.SourceDurability, options.SourceExpiryPolicy = r.subscriptionName(), amqp.DurabilityUnsettledState, amqp.ExpiryPolicyNever
 		if conn.product == artemis {
 			options.SourceCapabilities = append(options.SourceCapabilities, "shared", "global")
 		}

@@ -17,6 +17,8 @@ import (
 // reader is a consumer from Open to Close.
 type reader struct {
 	*consumer
+	// owned means that the name of the subscription includes its owner.
+	owned  atomic.Bool
 	keeper *keeper
 	ids    *identities
 	// prefix begins the container ids of the reader's connections. connections counts the attempts, and belongs to connect.
@@ -207,7 +209,7 @@ func (r *reader) pollBacklog(ctx context.Context) error {
 	}()
 	queue := r.destination.name
 	if r.subscription != "" {
-		queue = artemisSubscription(r.subscription)
+		queue = artemisSubscription(r.subscriptionName())
 	}
 	bounded, done := conn.bound(ctx, r.timeout)
 	m, err := conn.manager(bounded)
