@@ -85,6 +85,10 @@ func (a *alignment) check(done, next int, services []Service) error {
 			}
 			continue
 		}
+		if k := slices.Max(append(a.to[:done:done], unmatched)); i == done && k != unmatched && a.changedType(k) {
+			return fmt.Errorf("the workflow no longer has the service %s (%s), and %s (now %s) may include it, so the message could skip it",
+				was.ID, was.Type, services[k].ID, services[k].Type)
+		}
 		for k, is := range services {
 			alike := is.Type == was.Type || isMapping(is.Type) && isMapping(was.Type)
 			repeated := i < done && k == next || k >= next && alike && (i < done || i == done && is.Affects)
@@ -96,6 +100,11 @@ func (a *alignment) check(done, next int, services []Service) error {
 		}
 	}
 	return nil
+}
+
+// changedType reports whether a current service has replaced one of another type under the same id.
+func (a *alignment) changedType(k int) bool {
+	return a.from[k] != unmatched && a.old.Stations[a.from[k]].Type != a.now.Stations[k].Type
 }
 
 func isMapping(typ string) bool { return typ == "mapping" || typ == "mutation" || typ == "bloblang" }

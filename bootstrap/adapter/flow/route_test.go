@@ -39,6 +39,7 @@ func TestLocate(t *testing.T) {
 		"one removed, another added":     {before: "map:a | sql:a", after: "| sql:a log"},
 		"passed one rewritten":           {before: "map:x100 | log", after: "script:x100 log"},
 		"own step removed":               {before: "map:a | http:a sql:a", after: "map:a | sql:a"},
+		"merged into a passed one":       {before: "a=map:a b=map:b | c=sql:a", after: "a=try:abc"},
 		"renamed":                        {before: "a=map:a | b=sql:a", after: "c=map:a | d=sql:a"},
 		"old ids kept":                   {before: "map:a | sql:a", after: "new=map:new service-1=map:b | service-2=sql:b"},
 		"added before a write":           {before: "map:a | sql:a", after: "map:a map:new | sql:a"},
