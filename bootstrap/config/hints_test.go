@@ -95,6 +95,19 @@ func TestFirstAdapterOfAList(t *testing.T) {
 	}
 }
 
+// If this fails after a change of the example, update the checksum in isSample.
+func TestListedAdapterReplacesTheSample(t *testing.T) {
+	sample, err := os.ReadFile(filepath.Join("..", "example", "adapter.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	on := props("adapterConfigUrl.0=config/adapter.xml")
+	on["config/adapter.yaml"], on["config/adapter.xml"] = string(sample), "<adapter/>"
+	if c, _ := mustLoad(t, on.write(t), config.Options{}); filepath.Ext(c.AdapterFile) != ".xml" {
+		t.Errorf("%s runs", c.AdapterFile)
+	}
+}
+
 // TestWritableConfiguration: it chooses which programs run.
 func TestWritableConfiguration(t *testing.T) {
 	if runtime.GOOS == "windows" {

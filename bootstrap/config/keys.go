@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -124,13 +125,26 @@ func (l *loader) firstAdapter() {
 	standard := property.Find(adapterKey).Default
 	usual, _ := find(standard, l.search)
 	file, err := fileName(first.value)
-	if path, _ := find(file, l.search); usual != "" && (err != nil || path == "" || strings.EqualFold(filepath.Ext(path), ".xml")) {
+	if path, _ := find(file, l.search); usual != "" && (err != nil || path == "" || strings.EqualFold(filepath.Ext(path), ".xml") && !isSample(usual)) {
 		l.warnAt(first.from, firstAdapterKey, "%s is not read, and %s runs; to run that file instead, name it in adapterConfigUrl", property.Quote(first.value), l.show(usual))
 		return
 	}
 	l.warnAt(first.from, firstAdapterKey, "read as %s, because nothing else names an adapter", adapterKey)
 	first.spelled = firstAdapterKey
 	l.config.settings[adapterKey] = first
+}
+
+// isSample reports whether an adapter file has the settings of the delivered example, at any compatibility level.
+func isSample(path string) bool {
+	const checksum = 0xea6f41d8
+	text, _ := readText(path) // a file that cannot be read is not the sample
+	var settings []byte
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "compatibility:") {
+			settings = append(settings, line...)
+		}
+	}
+	return crc32.ChecksumIEEE(settings) == checksum
 }
 
 // warnAlias reports an alias, but only at its first occurrence.
