@@ -10,13 +10,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 )
 
 // newImportCommand converts an adapter file of Interlok. It needs no node, and connects to nothing.
-func newImportCommand() *cobra.Command {
+func newImportCommand(defines []config.Define) *cobra.Command {
 	var properties string
-	var options interlok.Options
+	options := interlok.Options{System: map[string]string{}}
+	for _, d := range defines {
+		options.System[d.Key] = d.Value
+	}
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "convert Interlok's adapter.xml to an adapter.yaml",
 		Long: "Prints the adapter.yaml for an adapter.xml, to be saved in the same folder. A report on standard error lists each workflow as\n" +

@@ -2,6 +2,9 @@ package components_test
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -96,8 +99,20 @@ func TestTranslatedServices(t *testing.T) {
 	}
 	limited := tag("while", tag("condition payload", tag("operator not-equals", tag("value", "AAA"))), tag("then", list("service", a)),
 		tag("max-loops", "3"), tag("on-max-loops max-loops-throw-exception"))
+	unsplit := func(services string) string {
+		return tag("advanced-message-splitter-service", tag("splitter no-op-splitter"), list("service", services))
+	}
+	long := strings.Repeat("a, \"b\" \\n ü 5% { c }).d\n", 20)
 	made := factory(t, components.Options{Logger: new(logBuffer).logger()})
 	for name, c := range map[string]struct{ services, input, want string }{
+		"continue-on-fail outside a list": {tag("if-then-otherwise", tag("condition case-default"), tag("then", tag("service always-fail-service", lenient))), "", "failure: always"},
+		"enabled outside a list":          {tag("if-then-otherwise", tag("condition case-default"), tag("then", tag("service always-fail-service", tag("enabled", "false")))), "", "failure: always"},
+		"jump out of a list":              {tag("service-list", tag("services", byValue)) + a + b, "", "gap: outer list"},
+		"piece of no-op-splitter":         {unsplit(a+add("k", "1")) + template("%message{%payload}%message{k}"), "x", "xA1"},
+		"stop in no-op-splitter":          {unsplit(tag("stop-processing-service")) + a, "x", ""},
+		"two queries for a key": {strings.Replace(query("/o/a")+query("/o/b"), "</xpath-metadata-service>"+template("%message{v}")+"<xpath-metadata-service>", "", 1),
+			"<o><a>1</a><b>2</b></o>", "1"},
+		"folded text":              {template(long + "%message{%payload}"), "x", long + "x"},
 		"paths before a failure":   {tag("json-path-service", lenient, field("a"), field("b")) + template("%message{a}"), `{"a":1}`, "1"},
 		"matches before a failure": {tag("regexp-metadata-service", lenient, match("a"), match("b")) + template("%message{a}"), "a=1", "1"},
 		"arithmetic on no node":    {query("/l/@n * /l/@each"), `<l n="2"/>`, "failure: empty"},
@@ -175,5 +190,61 @@ func TestTranslatedServices(t *testing.T) {
 				t.Errorf("got %q, want %q from\n%s", got, c.want, text)
 			}
 		})
+	}
+}
+
+func TestTranslatedRequests(t *testing.T) {
+	received := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/token" {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprintf(w, `{"access_token": "%s-%s"}`, r.FormValue("grant_type"), r.FormValue("username"))
+			return
+		}
+		body, _ := io.ReadAll(r.Body)
+		received <- string(body)
+		switch string(body) {
+		case "204":
+			w.WriteHeader(http.StatusNoContent)
+		case "400":
+			w.WriteHeader(http.StatusBadRequest)
+		default:
+			fmt.Fprint(w, r.Header.Get("Authorization"))
+		}
+	}))
+	defer server.Close()
+	url := tag("url", server.URL)
+	token := tag("get-oauth-token", tag("access-token-builder salesforce-access-token", tag("token-url", server.URL+"/token"),
+		tag("username", "shop"), tag("password", "p"), tag("consumer-key", "k"), tag("consumer-secret", "s")))
+	made := factory(t, components.Options{Logger: new(logBuffer).logger()})
+	for name, c := range map[string]struct{ services, input, want string }{
+		"Apache without a body":     {tag("apache-http-request-service", url), "204", "204 sent; 204"},
+		"Apache with HEAD":          {tag("apache-http-request-service", url, tag("method", "HEAD")), "x", " sent; x"},
+		"Apache with an empty body": {tag("apache-http-request-service", url), "200", "200 sent; "},
+		"Java without a body":       {tag("http-request-service", url), "204", "204 sent; "},
+		"OkHttp as a producer":      {tag("standalone-producer", tag("producer okhttp-http-producer", url)), "200", "200 sent; "},
+		"token": {token + tag("http-request-service", url, tag("authenticator http-metadata-authorization-header", tag("metadata-key", "Authorization"))),
+			"x", "x sent; Bearer password-shop"},
+		"pieces after a failure": {tag("pooled-split-join-service", tag("splitter json-array-splitter"), tag("service http-request-service", url),
+			tag("aggregator null-message-aggregator")), "[400,200]", "400 sent; 200 sent; failed"},
+	} {
+		text, gaps := translatedServices(t, c.services)
+		if gaps != "" {
+			t.Fatal(name, gaps)
+		}
+		out, err := processor(t, made, text).Process(t.Context(), batch(c.input))
+		must(t, err)
+		got := ""
+		for len(received) > 0 {
+			got += <-received + " sent; "
+		}
+		parts, _ := message.From(out[0])
+		content, _ := parts[0].AsBytes()
+		if out[0].Err() != nil {
+			content = []byte("failed")
+		}
+		if got += string(content); got != c.want {
+			t.Errorf("%s: got %q, want %q (%v)", name, got, c.want, out[0].Err())
+		}
 	}
 }

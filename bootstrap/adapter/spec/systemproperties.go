@@ -1,7 +1,10 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 )
@@ -22,12 +25,32 @@ var (
 // SystemProperties are the properties of a node.
 type SystemProperties map[string]string
 
-// Lookup returns what -Dname or sysprop.name has set.
+// Lookup returns what -Dname or sysprop.name has set, or else the value that Java gives the property.
 func (p SystemProperties) Lookup(name string) (value string, found bool) {
 	if value, found = p[name]; !found {
 		value, found = p["sysprop."+name]
 	}
-	return value, found
+	if !found {
+		value = javaDefault(name)
+	}
+	return value, found || value != ""
+}
+
+// javaDefault returns "" for a property that is unknown, or that the system does not provide.
+func javaDefault(name string) (value string) {
+	switch name {
+	case "user.dir":
+		value, _ = os.Getwd()
+	case "user.home":
+		value, _ = os.UserHomeDir()
+	case "user.name":
+		value = cmp.Or(os.Getenv("USER"), os.Getenv("USERNAME"))
+	case "java.io.tmpdir":
+		value = os.TempDir()
+	case "file.separator":
+		value = "/"
+	}
+	return filepath.ToSlash(value)
 }
 
 // Source returns the SystemFile with the properties that an adapter file refers to.

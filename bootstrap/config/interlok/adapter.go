@@ -34,7 +34,7 @@ func newAdapter(root *element, p *preprocessor) *adapter {
 		root: root, files: p.files, parts: map[*element]bool{}, channelIDs: ids{}, workflowIDs: ids{},
 		common: scope{
 			sharedConnections: map[string]*element{}, sharedServices: map[string]*element{},
-			variables: p.variables, configDir: p.dir, properties: p.options.Properties, claimed: map[string]*element{},
+			variables: p.variables, configDir: p.dir, system: p.system, imported: !p.options.forNode, claimed: map[string]*element{},
 		},
 	}
 }
@@ -43,6 +43,7 @@ func (a *adapter) translate() *Result {
 	e := a.root
 	e.required("unique-id")
 	a.id = ids{}.unique(e, "adapter")
+	a.common.adapterID = a.id
 	// Events are discarded unless the event handler has a producer, and the digester only serves JMX.
 	e.ignore("start-up-event-imp", "heartbeat-event-imp", "heartbeat-event-interval", "message-error-digester", "comments")
 	inactive(e.child("log-handler"), "null-log-handler")
@@ -59,6 +60,7 @@ func (a *adapter) translate() *Result {
 	for _, c := range list.all("lifecycle-strategy") {
 		a.channels = append(a.channels, a.channel(c))
 	}
+	a.common.system.report(e)
 	return a.result()
 }
 

@@ -58,9 +58,9 @@ func connectorCases() []componentCase {
 		{"S3 host", "", upload("<service-endpoint>store:9000</service-endpoint><signing-region>s</signing-region>"), []string{"url: https://store:9000 region: s"}},
 		{"S3 without a signing region", "", upload("<service-endpoint>store</service-endpoint>"), []string{"url: https://s3.r.amazonaws.com", "only together"}},
 		{"constant parameter", "", query(parameter("string", "constant", "%message{k}")), []string{`"%message{k}"`, "key-order: statement", "json_rows_to_xml"}},
-		{"integer parameter", "", query(parameter("integer", "metadata", "k")), []string{"if value != null { value" + wholeNumber}},
+		{"integer parameter", "", query(parameter("integer", "metadata", "k")), []string{"if value != null { value" + strings.TrimSuffix(wholeNumber, "int64()")}},
 		{"id as a parameter", "", query(parameter("string", "id", "") + `<result-set-translator class="jdbc-first-row-metadata-translator"/>`), []string{"message_id"}},
-		{"files of a splitter", "", folderConsumer + splitter + named + "</service-collection>", []string{"if-exists: fail-if-other", "meta producedname"}},
+		{"files of a splitter", "", folderConsumer + splitter + named + "</service-collection>", []string{"if-exists: fail-if-other", "not meta producedname"}},
 		{"error as a header", "", folderConsumer + request, []string{"not ^error$", "after a redirect"}},
 		{"our error as a header", "", folderConsumer + `<message-error-handler class="standard-processing-exception-handler">
 			<processing-exception-service class="standalone-producer">` + request + "</processing-exception-service></message-error-handler>", []string{"^error$"}},

@@ -23,7 +23,8 @@ type consumer struct {
 func consumerTable() map[string]func(s *scope, e, connection *element) consumer {
 	return map[string]func(*scope, *element, *element) consumer{
 		"fs-consumer": fsConsumer, "large-fs-consumer": fsConsumer, "traversing-fs-consumer": fsConsumer, keepingConsumer: fsConsumer,
-		"ftp-consumer": sftpConsumer, "relaxed-ftp-consumer": sftpConsumer,
+		"ftp-consumer": ftpConsumer, "relaxed-ftp-consumer": ftpConsumer,
+		"nats-standard-consumer": natsConsumer, "rabbitmq-basic-consumer": rabbitConsumer,
 		jettyConsumer:  httpConsumer,
 		"jms-consumer": jmsConsumer, "jms-queue-consumer": jmsConsumer, "jms-topic-consumer": jmsConsumer,
 		"standard-apache-kafka-consumer": kafkaConsumer,
@@ -102,6 +103,13 @@ func renameMetadata(prefix string, lines ...string) []step {
 	return []step{mapping(append(lines, "meta = @.filter(m -> !m.key.has_prefix("+quote(prefix)+"))")...)}
 }
 
+// onlyLocation returns the step for a consumer that discards all headers, and stores its source under a key.
+func onlyLocation(key, source string) []step {
+	return mappingOf("let source = "+source,
+		`meta = @.filter(m -> m.key == "message-id" || @"error-step" != null && ["error", "error-step"].contains(m.key))`,
+		"meta "+key+" = $source", consumeLocation("$source"))
+}
+
 func pollingTrigger(s *scope, e, connection *element) consumer {
 	s.release(connection)
 	e.ignore("destination", "max-messages-per-poll") // the destination only names a thread, and a poll has one message
@@ -125,7 +133,8 @@ func pollingTrigger(s *scope, e, connection *element) consumer {
 		in.config = fields("generate", fields("interval", when.interval, "mapping", content))
 		e.differs("the interval counts from the start of a message, not from its end, and a few ticks that had to wait follow at once")
 	} else {
-		in.config = fields("cron", fields("schedule", when.cron))
+		zone := s.system.namedZone(e)
+		in.config = fields("cron", fields("schedule", when.cron).setIf(zone != "", "timezone", zone))
 		in.original = renameMetadata("cron_", content)
 		in.content = append(in.original[:1:1], in.content...)
 	}

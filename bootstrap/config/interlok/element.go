@@ -19,6 +19,9 @@ type element struct {
 	parent         *element
 	file           string
 	line           int
+	// comments are the XML comments before the element and at its end. described means that the adapter file has a place for them.
+	comments  []string
+	described bool
 	// includedAt is the xi:include that this element replaces, or nil.
 	includedAt *element
 
@@ -191,9 +194,8 @@ func (e *element) duration(name string, fallback time.Duration) time.Duration {
 		"NANOSECONDS": time.Nanosecond, "MICROSECONDS": time.Microsecond, "MILLISECONDS": time.Millisecond,
 		"SECONDS": time.Second, "MINUTES": time.Minute, "HOURS": time.Hour, "DAYS": 24 * time.Hour,
 	}
-	unit, known := units[c.text("unit", "MILLISECONDS")]
-	c.required("interval")
-	n := time.Duration(c.integer("interval", 0))
+	unit, known := units[c.text("unit", "SECONDS")]
+	n := time.Duration(c.integer("interval", 10))
 	if !known || n < 0 {
 		c.gap("%d %s is not a valid interval", int64(n), c.text("unit", ""))
 		return fallback
@@ -220,6 +222,18 @@ func (e *element) pairs(name string) []pair {
 	var found []pair
 	for _, c := range e.child(name).each("key-value-pair") {
 		found = append(found, pair{key: c.required("key").ownText(), value: c.ref("value", ""), at: c})
+	}
+	return found
+}
+
+// distinctPairs is pairs for an option that is a set, in which the first entry for a key counts.
+func (e *element) distinctPairs(name string) (found []pair) {
+	for _, p := range e.pairs(name) {
+		if slices.ContainsFunc(found, func(first pair) bool { return first.key == p.key }) {
+			p.at.differs("as in Interlok, only the first value for the key %s counts", p.key)
+		} else {
+			found = append(found, p)
+		}
 	}
 	return found
 }

@@ -49,8 +49,9 @@ func handlerTable() map[string]func(e *element) *object {
 func errorHandling(s *scope, settings *object, in consumer) any {
 	e := s.handler
 	if s.workflow.kind() == transactedWorkflow {
-		if strict := s.workflow.boolean("strict", true); e == nil {
-			s.workflow.differs("a message that fails is delivered again without a limit, and never reaches the broker's dead letter queue")
+		if strict := s.workflow.boolean("strict", true); strict && e == nil {
+			s.workflow.differs("a message that fails is delivered again without a limit, regardless of wait-period-after-rollback, " +
+				"and never reaches the broker's dead letter queue")
 			return "source"
 		} else if strict {
 			s.workflow.gap("a message cannot both go to an error handler and be rolled back; set strict to false, or remove the handler")
@@ -61,6 +62,10 @@ func errorHandling(s *scope, settings *object, in consumer) any {
 		return "store"
 	}
 	settings.set("retry", retry(e))
+	checkEngineKeys(s, e)
+	if s.workflow.kind() == "large-message-workflow" && s.flow.services > 1 {
+		s.workflow.differs("the error handler gets the original message; Interlok passes it as the services have left it")
+	}
 	chain := []*element{e.child("processing-exception-service")}
 	for _, outer := range s.outerHandlers {
 		if outer.ignore("comments"); outer.kind() != "standard-processing-exception-handler" {

@@ -108,6 +108,9 @@ func resolveKey(s *scope, at *element, key string) string {
 	case "adpparentguid", "adpnextmlemarkersequence":
 		at.gap("the metadata %s, which Interlok sets itself, is not supported", key)
 	}
+	if t := s.flow.token; t != nil && t.key == key {
+		at.gap("a token is supported only as the whole header Authorization of a request")
+	}
 	refuseEngineKey(at, key)
 	return withDeferred(s, at, key, metadataValue(key)+".not_null()")
 }
@@ -167,9 +170,41 @@ func setMetadata(at *element, key, code string) string {
 	return "meta " + quote(key) + " = " + code
 }
 
-// refuseEngineKey reports a key whose value the engine replaces before it calls the producer.
+// engineKeys are the metadata whose values the engine replaces before it calls the producer or an error handler.
+var engineKeys = []string{"message-id", "term", "possible-duplicate"}
+
+// checkEngineKeys reports where a component that sends or handles a message would read one of engineKeys.
+func checkEngineKeys(s *scope, component *element) {
+	component.walk(func(e *element) {
+		if strings.HasSuffix(e.name, "metadata-key") || e.name == "code-key" || e.parent.kind() == "metadata-destination" {
+			refuseEngineKey(e, e.value)
+		}
+		for _, key := range engineKeys {
+			selects := e.kind() == "no-op-metadata-filter" || e.kind() == "regex-metadata-filter" && !e.has("include-pattern") ||
+				e == component && strings.HasPrefix(e.kind(), "jms-")
+			if e.name == "include-pattern" {
+				selects, _ = regexp.MatchString(e.value, key) // the filter reports an invalid pattern
+			}
+			if selects && strings.Contains(e.value, key) {
+				refuseEngineKey(e, key)
+			} else if selects && takesAnyKey(s) {
+				e.differs("a field or parameter named term, message-id or possible-duplicate is not passed on; store such names with a prefix")
+			}
+		}
+	})
+}
+
+// takesAnyKey reports whether the sender of a message chooses keys of its metadata.
+func takesAnyKey(s *scope) (found bool) {
+	s.walk(func(e *element) {
+		found = found || e.kind() == "json-to-metadata" && !e.has("metadata-prefix") ||
+			e.kind() == "jetty-http-parameters-as-metadata" && !e.has("parameter-prefix")
+	})
+	return found
+}
+
 func refuseEngineKey(at *element, key string) {
-	if key == "message-id" || key == "term" || key == "possible-duplicate" {
+	if slices.Contains(engineKeys, key) {
 		at.gap("Understudy sets the metadata %s itself; use another key", key)
 	}
 }

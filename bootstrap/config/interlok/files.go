@@ -72,6 +72,9 @@ func otherSuffix(e *element, fallback string, config *object) {
 func filePattern(consumer, filter *element) string {
 	const commons = "org.apache.commons.io.filefilter."
 	class, text := strings.TrimSpace(consumer.text("file-filter-imp", commons+"RegexFileFilter")), filter.ownText()
+	if isOldGlob(consumer, filter) {
+		class = "org.apache.oro.io.GlobFilenameFilter"
+	}
 	if text == "" && class == commons+"RegexFileFilter" {
 		return ""
 	}
@@ -103,6 +106,29 @@ func filePattern(consumer, filter *element) string {
 	return ""
 }
 
+// repeatedLetter matches a star that is unlikely in a regular expression for file names.
+var repeatedLetter = regexp.MustCompile(`[\w-]\*`)
+
+// isOldGlob reports whether the filter of an FTP consumer relies on the default of versions up to 3.8. The file does not name its version.
+func isOldGlob(consumer, filter *element) bool {
+	const ambiguous = "without <file-filter-imp>, Interlok reads %s as a glob up to version 3.8, and later as a regular expression; "
+	text := filter.ownText()
+	if !strings.HasSuffix(consumer.kind(), "ftp-consumer") || !consumer.has("destination") || consumer.has("file-filter-imp") ||
+		!plainGlob.MatchString(text) || !strings.ContainsAny(text, "*?") {
+		return false
+	}
+	_, err := javaRegexp(text)
+	switch {
+	case err != nil:
+		filter.differs(ambiguous+"it is a glob here", text)
+	case repeatedLetter.MatchString(text):
+		filter.gap(ambiguous+"set org.apache.oro.io.GlobFilenameFilter or org.apache.commons.io.filefilter.RegexFileFilter", text)
+	default:
+		filter.differs(ambiguous+"it is a regular expression here", text)
+	}
+	return err != nil
+}
+
 // plainGlob matches a pattern in which our filters see only the wildcards * and ?.
 var plainGlob = regexp.MustCompile(`^[\w*?-][\w*?.-]*$`)
 
@@ -129,6 +155,9 @@ func fsProducer(s *scope, e, connection *element, final bool) producer {
 		case "fail":
 			temporary.differs("files are staged in the target folder, and an existing file is not overwritten")
 		}
+	}
+	if e.kind() == "large-fs-producer" && exists != "replace" {
+		e.differs("an existing file is not overwritten; Interlok overwrites it with a file-backed message, whatever the fs-worker is")
 	}
 	if s.mentions("fsProduceDir") {
 		e.gap("the metadata fsProduceDir is not set here")
@@ -189,7 +218,7 @@ func nameFiles(s *scope, e *element, p *producer, below, exists string, final bo
 		exists = "fail-if-other"
 	}
 	s.namedByID = s.namedByID || unique && isService
-	if !final {
+	if !final && (!s.imported || s.mayRead("producedname")) {
 		p.before, name, constant = []step{mapping("meta producedname = " + name)}, "@producedname", ""
 	}
 	switch {
@@ -269,7 +298,11 @@ func formatName(s *scope, e *element, format string) string {
 	text(len(format))
 	name := strings.Join(pieces, " + ")
 	if dated {
-		return "now().(t -> " + strings.ReplaceAll(name, `") + t.ts_strftime("`, "") + ")"
+		now := "now()"
+		if zone := s.system.namedZone(e); zone != "" {
+			now += ".ts_tz(" + quote(zone) + ")"
+		}
+		return now + ".(t -> " + strings.ReplaceAll(name, `") + t.ts_strftime("`, "") + ")"
 	}
 	if name == "" {
 		e.gap("the format is empty")

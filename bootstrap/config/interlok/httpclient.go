@@ -9,10 +9,16 @@ import (
 // requestTimeout is used where Interlok would wait for ever.
 const requestTimeout = 5 * time.Minute
 
+const okHTTP = "okhttp-http-producer"
+
 func httpProducer(s *scope, e, connection *element, final bool) producer {
 	s.release(connection)
-	e.ignore("response-header-handler", "ignore-reply-metadata") // a producer discards the response
+	e.ignore("ignore-reply-metadata")
 	config := producerRequest(s, e)
+	if e.kind() == okHTTP && !final {
+		return producer{before: call(s, e, config)}
+	}
+	e.ignore("response-header-handler") // the other producers discard the response
 	return producer{kind: "http", config: config.setIf(!final, "split_response", false)}
 }
 
@@ -43,6 +49,9 @@ func producerRequest(s *scope, e *element) *object {
 		config.remove("body_verbs")
 	}
 	anyStatus, follows := e.boolean("ignore-server-response-code", false), e.boolean("allow-redirect", true)
+	if e.kind() == okHTTP && !anyStatus {
+		e.differs("a status other than 2xx fails the message; Interlok ignores it, as ignore-server-response-code does here")
+	}
 	return config.setIf(anyStatus, "any_status", true).setIf(!follows, "follow_redirects", false).
 		setIf(!follows && !anyStatus, "drop_on", []any{300, 301, 302, 303, 304, 305, 307, 308}) // a service would take these for answers
 }
@@ -61,8 +70,12 @@ func requestMethod(e *element) string {
 // request returns the options that producers and services have in common. As in Interlok, values in the URL are not escaped.
 func request(s *scope, e *element, url, verb, contentType string) *object {
 	config, headers, withBody := fields("url", url, "verb", verb), fields(), []string{"POST", "PUT", "PATCH"}
+	if e.kind() == okHTTP {
+		withBody = append(withBody, "DELETE", "OPTIONS")
+	}
 	config.setIf(!slices.Contains(withBody, verb), "body_verbs", withBody).set("headers", headers)
 	addHeaders(s, e.child("request-header-provider"), headers, config, "metadata")
+	checkEngineKeys(s, e.child("request-header-provider"))
 	configured := slices.ContainsFunc(headers.keys, func(name string) bool { return strings.EqualFold(name, "Content-Type") })
 	if contentType != "" {
 		setHeader(headers, "Content-Type", contentType)
@@ -70,7 +83,7 @@ func request(s *scope, e *element, url, verb, contentType string) *object {
 		!configured && config.get("metadata") == nil {
 		headers.set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	switch login := e.child("authenticator"); login.kind() {
+	switch login := s.flow.token.apply(e, config); login.kind() {
 	case "", "http-no-authentication":
 	case "http-configured-username-password", "http-dynamic-authorization-header":
 		user := login.ref("username", "")
@@ -132,13 +145,17 @@ func requestor(s *scope, e *element) []step {
 
 // call returns the steps that replace the content by the response to a request.
 func call(s *scope, e *element, config *object) []step {
-	config.set("split_response", false)
+	apache := strings.HasPrefix(e.kind(), "apache-")
+	config.set("split_response", false).setIf(apache, "keep_content", true)
 	handler := e.child("response-header-handler")
 	switch strings.TrimPrefix(strings.Replace(handler.kind(), "okhttp-", "http-", 1), "apache-") {
 	case "", "http-discard-response-headers":
 	case "http-response-headers-as-metadata":
 		prefix := handler.text("metadata-prefix", "")
 		names := spellings(s, prefix)
+		if apache {
+			handler.differs("the values of a repeated header are joined by tabs; Interlok keeps the last")
+		}
 		config.set("response_headers", fields("enabled", true, "prefix", prefix, "separator", handler.text("metadata-separator", "\t")).setIf(len(names) > 0, "spellings", names))
 	default:
 		handler.unsupported("this handler is not supported")

@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"cmp"
+	"net"
 	"net/textproto"
 	"regexp"
 	"slices"
@@ -10,12 +11,15 @@ import (
 	"time"
 )
 
-const jettyConsumer = "jetty-message-consumer"
+const (
+	jettyConsumer = "jetty-message-consumer"
+	anyHost       = "0.0.0.0"
+)
 
 func httpConsumer(s *scope, e, connection *element) consumer {
 	path, methods := consumeSource(e, "path", "methods")
 	e.ignore("additional-debug", "warn-after", "send-processing-interval", "check-charset")
-	config := fields("address", "0.0.0.0:"+serverPort(s, e, connection), "path", servletPath(s, path))
+	config := fields("address", serverAddress(s, e, connection), "path", servletPath(s, path))
 	verbs := strings.Fields("GET HEAD POST PUT PATCH DELETE TRACE")
 	if text := strings.TrimSpace(methods.ownText()); text != "" {
 		verbs = strings.Fields(strings.ToUpper(strings.ReplaceAll(text, ",", " ")))
@@ -45,19 +49,26 @@ func httpConsumer(s *scope, e, connection *element) consumer {
 	)...)}}
 }
 
-func serverPort(s *scope, consumer, e *element) string {
+func serverAddress(s *scope, consumer, e *element) string {
 	switch e.kind() {
 	case "":
 		consumer.gap("this component needs a jetty-http-connection or a jetty-embedded-connection")
 	case "jetty-embedded-connection":
 		e.ignore("max-startup-wait")
-		port := strings.TrimSpace(s.properties["webServerPort"])
-		if s.properties["webServerConfigUrl"] != "" && port == "" {
+		port, file := strings.TrimSpace(s.system.values["webServerPort"]), s.system.values["webServerConfigUrl"]
+		if file != "" && port == "" {
 			e.gap("Jetty's configuration file is not read; set webServerPort in bootstrap.properties if that file has no TLS and no login")
-		} else if s.properties["webServerConfigUrl"] != "" {
+		} else if file != "" {
 			e.differs("Jetty's configuration file is not read, so the server has no TLS and no login")
 		}
-		return cmp.Or(port, "8080")
+		host := anyHost
+		if port == "" || file != "" { // only Jetty's XML, built in or not, reads its properties
+			host = cmp.Or(strings.Trim(s.system.apply("jetty.http.host"), "[]"), host)
+		}
+		if port == "" {
+			port = cmp.Or(s.system.apply("jetty.http.port"), "8080")
+		}
+		return net.JoinHostPort(host, port)
 	case "jetty-http-connection":
 		tuning := []string{
 			"AcceptQueueSize", "AcceptorPriorityDelta", "IdleTimeout", "ReuseAaddress", "ReuseAddress", "SoLingerTime", "OutputBufferSize",
@@ -70,11 +81,11 @@ func serverPort(s *scope, consumer, e *element) string {
 				p.at.gap("Jetty's setting %s is not supported", p.key)
 			}
 		}
-		return strings.TrimSpace(e.ref("port", "8080"))
+		return anyHost + ":" + strings.TrimSpace(e.ref("port", "8080"))
 	default:
 		e.unsupported("this connection is not supported")
 	}
-	return "8080"
+	return anyHost + ":8080"
 }
 
 var (
@@ -180,6 +191,7 @@ func responseProducer(s *scope, e, connection *element, _ bool) producer {
 
 func reply(s *scope, e *element, status, contentType string) *object {
 	s.replies = true
+	checkEngineKeys(s, e)
 	config, headers := fields("status", status), fields("Content-Type", contentType)
 	if number, err := strconv.Atoi(status); err == nil {
 		config.set("status", number)
@@ -270,7 +282,7 @@ func addHeaders(s *scope, e *element, headers, config *object, option string) {
 	switch strings.NewReplacer("-request-", "-", "-response-", "-").Replace(kind) {
 	case "", "no-headers":
 	case "configured-headers":
-		for _, p := range e.pairs("headers") {
+		for _, p := range e.distinctPairs("headers") {
 			headers.set(p.key, literal(p.value))
 		}
 	case "metadata-headers":

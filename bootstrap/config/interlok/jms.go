@@ -29,6 +29,8 @@ func jmsConnection(s *scope, component, e *element) broker {
 		address = s.resolve(vendor.required("broker-url").ownRef())
 	case "standard-jndi-implementation":
 		address, b.artemis = jndiAddress(s, vendor)
+	case "rabbitmq-basic-jms-implementation", "rabbitmq-advanced-jms-implementation":
+		vendor.unsupported("RabbitMQ's JMS client exchanges serialized Java objects, which are not supported; supported: rabbitmq-connection")
 	default:
 		vendor.unsupported("this JMS provider is not supported; supported: ActiveMQ Classic and Artemis")
 	}

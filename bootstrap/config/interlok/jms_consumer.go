@@ -32,8 +32,9 @@ func subscribe(s *scope, e *element, b broker, d jmsDestination, subscription st
 	case d.sort == "queue":
 		b.config.set("queue", d.name)
 	case subscription == "":
-		b.config.set("topic", d.name).set("subscription", s.workflowID)
-		e.differs("the subscription is durable, so the broker keeps messages while the workflow is stopped")
+		b.config.set("topic", d.name).set("subscription", s.workflowID).set("subscription-owner", strings.ReplaceAll(s.adapterID, "|", "-"))
+		e.differs("the subscription is durable, so the broker keeps messages while the workflow is stopped; it is named after the workflow, " +
+			"the channel and, on Artemis, the adapter, so another subscriber needs other ids")
 	case b.artemis:
 		escaped := strings.NewReplacer(`\`, `\\`, ".", `\.`)
 		b.config.set("queue", d.name+"::"+escaped.Replace(b.clientID)+"."+escaped.Replace(subscription))

@@ -31,7 +31,7 @@ func jmsProducer(s *scope, e, connection *element, _ bool) producer {
 	d.refuseOthers(t.at)
 	config.setIf(fromJMS(s) || s.mentions("JMSXGroupID"), "group-id", interpolate(metadataOr("JMSXGroupID", "")))
 	config.setIf(movesHeaders(translator), "subject", interpolate(metadataOr("JMSType", "")))
-	return producer{kind: "amqp", config: config, before: jmsProperties(s, translator), private: true}
+	return producer{kind: "amqp", config: config, before: jmsProperties(s, e, translator), private: true}
 }
 
 func fromJMS(s *scope) bool { return strings.HasPrefix(s.consumer.kind(), "jms-") }
@@ -76,7 +76,7 @@ func jmsDelivery(s *scope, e *element, d jmsDestination, config *object) {
 
 // jmsProperties returns the step that leaves the metadata which become properties. Among them is the message's id, which the next Interlok
 // adopts. A message keeps the id that it arrived with, but each of its pieces has its own.
-func jmsProperties(s *scope, translator *element) []step {
+func jmsProperties(s *scope, e, translator *element) []step {
 	id, filter := uniqueID, translator.child("metadata-filter")
 	if fromJMS(s) && s.flow.splits == 0 {
 		id = "@messageuniqueid | " + id
@@ -87,7 +87,11 @@ func jmsProperties(s *scope, translator *element) []step {
 		lines = append(lines, `let headers = metadata().filter(m -> ["JMSPriority", "JMSType"].contains(m.key))`)
 		selected += ".assign($headers)"
 	}
-	properties := mapping(append(lines, "meta = "+selected, "meta messageuniqueid = $id")...)
+	lines = append(lines, "meta = "+selected, "meta messageuniqueid = $id")
+	if e.kind() == "jms-async-producer" {
+		lines = append(lines, "meta interlokMessageId = $id")
+	}
+	properties := mapping(lines...)
 	properties.id = "jms-properties"
 	return []step{properties}
 }

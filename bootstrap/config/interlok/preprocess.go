@@ -1,7 +1,6 @@
 package interlok
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -20,8 +19,10 @@ const (
 	// maxSize bounds adapter.xml together with its includes and the values of its variables.
 	maxSize = 16 << 20
 
-	variablesKey = "variable-substitution."
-	usualFile    = "variables.properties"
+	variablesKey   = "variable-substitution."
+	environmentKey = "environment-variables."
+	systemKey      = "system-properties."
+	usualFile      = "variables.properties"
 )
 
 var errTooLarge = fmt.Errorf("the configuration has more than %d MiB", maxSize>>20)
@@ -29,16 +30,24 @@ var errTooLarge = fmt.Errorf("the configuration has more than %d MiB", maxSize>>
 // preprocessor does what Interlok's pre-processors do: it resolves includes and variables.
 type preprocessor struct {
 	// dir is the folder of adapter.xml.
-	dir     string
-	options Options
-	// These are the pre-processors that are enabled.
-	includes, environment, system bool
+	dir      string
+	options  Options
+	system   system
+	includes bool
+	// passes are the pre-processors that replace variables, in their order.
+	passes []pass
 	// strict makes an undefined variable a gap.
-	strict  bool
-	pattern *regexp.Regexp
+	strict bool
+	// pattern matches a variable of the files, and environment one of the environment if that pre-processor is enabled.
+	pattern, environment *regexp.Regexp
 	// files are the files of variables, as the adapter file names them.
-	files     []string
-	variables spec.Variables
+	files []string
+	// skipped are those that do not exist.
+	skipped []string
+	// variables have the values that a reference in the adapter file gets, and trimmed those that Interlok uses.
+	variables, trimmed spec.Variables
+	// texts has the contents of the files of variables.
+	texts string
 	// size is the number of bytes so far.
 	size int
 	// sum covers the XML files so far.
@@ -47,18 +56,23 @@ type preprocessor struct {
 
 func newPreprocessor(file string, options Options) (*preprocessor, error) {
 	p := &preprocessor{dir: filepath.Dir(file), options: options, variables: spec.Variables{}}
-	properties := options.Properties
-	p.pattern = regexp.MustCompile(regexp.QuoteMeta(cmp.Or(properties[variablesKey+"varprefix"], "${")) + `([^{}\s]+?)` +
-		regexp.QuoteMeta(cmp.Or(properties[variablesKey+"varpostfix"], "}")))
+	p.system = system{values: spec.SystemProperties{}, applied: map[string]bool{}}
+	maps.Copy(p.system.values, options.Properties)
+	maps.Copy(p.system.values, options.System)
+	p.pattern = p.syntax(variablesKey)
 	files, err := p.enable()
 	if len(options.Variables) > 0 {
-		files = options.Variables
+		files, p.passes = options.Variables, append([]pass{p.filePass()}, p.passes...)
 	}
 	for _, name := range files {
-		err = errors.Join(err, p.addVariables(name))
+		if failure := p.addVariables(name); errors.Is(failure, os.ErrNotExist) && len(options.Variables) == 0 {
+			p.skipped, p.strict = append(p.skipped, name), true // it may be the file that defines a variable
+		} else {
+			err = errors.Join(err, failure)
+		}
 	}
 	if err == nil {
-		err = p.variables.Expand()
+		err = p.expand()
 	}
 	return p, err
 }
@@ -67,7 +81,7 @@ func newPreprocessor(file string, options Options) (*preprocessor, error) {
 func (p *preprocessor) enable() (files []string, err error) {
 	properties := p.options.Properties
 	if properties == nil {
-		p.includes, p.environment = true, true
+		p.includes, p.passes, p.environment = true, []pass{p.filePass()}, p.pattern
 		if usual := filepath.Join(p.dir, usualFile); exists(usual) {
 			files = append(files, usual)
 		}
@@ -78,13 +92,15 @@ func (p *preprocessor) enable() (files []string, err error) {
 		case "xinclude":
 			p.includes = true
 		case "environmentVariables":
-			p.environment = true
+			p.environment = p.syntax(environmentKey)
+			p.passes = append(p.passes, pass{p.environment, p.fromEnvironment})
 		case "systemProperties":
-			p.system = true
+			p.passes = append(p.passes, p.systemPasses(p.syntax(systemKey))...)
 		case "variableSubstitution":
+			p.passes = append(p.passes, p.filePass())
 			p.strict = strings.HasPrefix(strings.ToUpper(properties[variablesKey+"impl"]), "STRICT")
 			for _, key := range slices.Sorted(maps.Keys(properties)) {
-				if strings.HasPrefix(key, variablesKey+"properties.url") {
+				if strings.HasPrefix(strings.ToLower(key), variablesKey+"properties.url") {
 					files = append(files, strings.TrimSpace(properties[key]))
 				}
 			}
@@ -135,6 +151,7 @@ func (p *preprocessor) addVariables(url string) error {
 	text, err := p.read(os.Open(path))
 	if err == nil {
 		err = p.variables.Add(text)
+		p.texts += string(text)
 	}
 	if err != nil {
 		return fmt.Errorf("variables: %s: %w", url, err)
@@ -178,6 +195,9 @@ func (p *preprocessor) document(file string) (*element, error) {
 	if p.process(root, 0); p.size > maxSize {
 		return nil, fmt.Errorf("%s: %w", file, errTooLarge)
 	}
+	for _, name := range p.skipped {
+		root.differs("as in Interlok, the file of variables %s is skipped, because it does not exist", name)
+	}
 	return root, nil
 }
 
@@ -200,7 +220,13 @@ func (p *preprocessor) process(e *element, depth int) {
 			continue
 		}
 		included.parent, included.includedAt, e.children[i] = e, child, included
+		included.comments = append(child.comments, included.comments...)
 		p.process(included, depth+1)
+	}
+	if p.options.forNode { // a release is sent to other nodes, and its credentials are hidden only in settings
+		e.comments = nil
+	} else if e.name == "comments" {
+		e.comments = append(e.comments, e.content)
 	}
 	e.content, e.value = p.substitute(e, e.content)
 }
@@ -233,77 +259,4 @@ func (p *preprocessor) include(e *element, depth int) (*element, error) {
 		return nil, fmt.Errorf("%s cannot be included: %w", href, err)
 	}
 	return p.parse(filepath.Join(p.dir, name), text)
-}
-
-var (
-	fileName        = regexp.MustCompile(`^[\w.-]+$`)
-	environmentName = regexp.MustCompile(`^[\w.]+$`)
-	// interpreted matches what the translation must see in the value of a variable.
-	interpreted = regexp.MustCompile(`[%$]\w*\{|\$[A-Z_]+\$|&(?:amp|lt|gt|quot|apos);`)
-	markup      = regexp.MustCompile(`</[\w-]+>|<[\w-]+[^<>]*/>`)
-	entities    = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">", "&quot;", `"`, "&apos;", "'")
-)
-
-// substitute returns a text with references, and with the values of the variables. One without a value is a reference in both.
-func (p *preprocessor) substitute(e *element, text string) (content, value string) {
-	content = p.pattern.ReplaceAllStringFunc(text, func(found string) string {
-		name := p.pattern.FindStringSubmatch(found)[1]
-		defined, inFile := p.variables[name]
-		if p.size += len(defined); !inFile || p.size > maxSize {
-			return p.outside(e, name, found)
-		}
-		if markup.MatchString(defined) || strings.Contains(defined, marker) {
-			e.gap("the variable %s contains XML elements or a NUL; write its value into the adapter file", name)
-			return ""
-		}
-		if fileName.MatchString(name) && !interpreted.MatchString(defined) {
-			return reference(name)
-		}
-		// Interlok replaces variables before it parses the XML.
-		return p.pattern.ReplaceAllStringFunc(entities.Replace(defined), func(found string) string {
-			return p.outside(e, p.pattern.FindStringSubmatch(found)[1], found)
-		})
-	})
-	return content, rewrite(content, unchanged, func(name string) string {
-		if defined, found := p.variables[name]; found {
-			return defined
-		}
-		if defined, found := os.LookupEnv(name); found {
-			return defined
-		}
-		return reference(name)
-	})
-}
-
-// outside returns the text for a variable that no file defines.
-func (p *preprocessor) outside(e *element, name, written string) string {
-	if p.system {
-		if value, found := spec.SystemProperties(p.options.Properties).Lookup(name); found {
-			return p.systemProperty(name, strings.ReplaceAll(value, marker, ""))
-		}
-		if name == "user.dir" {
-			return "."
-		}
-	}
-	if p.environment && environmentName.MatchString(name) {
-		return reference(name)
-	}
-	if p.strict {
-		e.gap("the variable %s is not defined", name)
-	} else {
-		e.differs("%s stays as text; if it is a variable, define it and check the property preProcessors", written)
-	}
-	return written
-}
-
-// systemProperty returns a reference to a property if the node can resolve one, and otherwise the value.
-func (p *preprocessor) systemProperty(name, value string) string {
-	if !p.options.forNode || value == "" || !fileName.MatchString(name) || interpreted.MatchString(value) {
-		return value
-	}
-	if !slices.Contains(p.files, spec.SystemFile) {
-		p.files = append(p.files, spec.SystemFile)
-	}
-	p.variables[spec.SystemPrefix+name] = value
-	return reference(spec.SystemPrefix + name)
 }

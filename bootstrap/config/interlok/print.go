@@ -28,7 +28,7 @@ func (a *adapter) print(r *Result, level compatibility.Level) ([]byte, map[int]i
 			}
 			workflows = append(workflows, printed)
 		}
-		switch o := fields("id", c.id, "workflows", workflows).at(c.at); {
+		switch o := fields("id", c.id, "workflows", workflows).at(c.at).describe(c.at); {
 		case len(workflows) == 0:
 		case c.starts:
 			channels = append(channels, o)
@@ -36,8 +36,11 @@ func (a *adapter) print(r *Result, level compatibility.Level) ([]byte, map[int]i
 			stopped = append(stopped, o)
 		}
 	}
-	tree := node(fields("adapter", top.set("channels", listOrOpen(channels))).at(a.root))
+	tree := node(fields("adapter", top.set("channels", listOrOpen(channels)).describe(a.root)).at(a.root))
 	tree.HeadComment = fmt.Sprintf("Translated from %q by bootstrap import. Keep this file in the same folder.", filepath.Base(a.root.file))
+	if a.common.imported {
+		fold(tree, "", 0)
+	}
 	repeats{first: map[string]*yaml.Node{}, anchors: ids{}}.share(tree)
 	text, err := encode(tree)
 	if err != nil {
@@ -50,7 +53,9 @@ func (a *adapter) print(r *Result, level compatibility.Level) ([]byte, map[int]i
 	lines := map[int]int{}
 	mapLines(tree, parsed.Content[0], 1, lines)
 	if len(stopped) > 0 {
-		more, err := render(fields("channels", stopped))
+		disabled := node(fields("channels", stopped))
+		fold(disabled, "", 0)
+		more, err := encode(disabled)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -78,14 +83,16 @@ func (w *workflow) printed() (*object, error) {
 	var notes []string
 	for _, f := range w.findings {
 		if !f.Gap {
-			notes = append(notes, "Difference: "+f.Component+": "+strings.Join(strings.Fields(f.Text), " "))
+			notes = append(notes, wrapWords("Difference: "+f.Component+": "+f.Text))
 		}
 	}
 	if !hasGap(w.findings) {
 		w.settings.comment = strings.Join(compact(notes), "\n")
-		return w.settings, nil
+		return w.settings.describe(w.at), nil
 	}
-	draft, err := render(w.settings)
+	tree := node(w.settings.describe(w.at))
+	fold(tree, "", len("        # "))
+	draft, err := encode(tree)
 	o := fields("id", w.id, gapKey, gapTexts(w.findings)).at(w.at)
 	o.comment = "INCOMPLETE: the parts that are listed below are missing from this draft.\n" + commentSafe.Replace(strings.TrimSpace(string(draft)))
 	return o, err

@@ -19,8 +19,9 @@ type producer struct {
 func producerTable() map[string]func(s *scope, e, connection *element, final bool) producer {
 	return map[string]func(*scope, *element, *element, bool) producer{
 		"fs-producer": fsProducer, "large-fs-producer": fsProducer,
-		"ftp-producer": sftpProducer, "relaxed-ftp-producer": sftpProducer,
-		"standard-http-producer": httpProducer, "apache-http-producer": httpProducer, "okhttp-http-producer": httpProducer,
+		"ftp-producer": ftpProducer, "relaxed-ftp-producer": ftpProducer,
+		"nats-standard-producer": natsProducer, "rabbitmq-message-producer": rabbitProducer,
+		"standard-http-producer": httpProducer, "apache-http-producer": httpProducer, okHTTP: httpProducer,
 		"jetty-standard-response-producer": responseProducer,
 		"jms-producer":                     jmsProducer, "jms-queue-producer": jmsProducer, "jms-topic-producer": jmsProducer,
 		"jms-async-producer":             jmsProducer,
@@ -39,8 +40,9 @@ func transportServices() map[string]service {
 		"standalone-producer": func(s *scope, e *element) []step {
 			return withID(e, produceSteps(s, e.child("producer"), e.child("connection")))
 		},
-		"standalone-requestor": requestor,
-		"http-request-service": requestService, "apache-http-request-service": requestService,
+		"rabbitmq-publish-to-default-exchange": rabbitService,
+		"standalone-requestor":                 requestor,
+		"http-request-service":                 requestService, "apache-http-request-service": requestService,
 		"jetty-response-service": responseService,
 		"jetty-commit-response":  commitResponse,
 		"amazon-s3-service":      s3Service, "aws2-amazon-s3-service": s3Service,
@@ -62,6 +64,7 @@ func translateProducer(s *scope, e, connection *element, final bool) producer {
 		return producer{}
 	}
 	messageFactory(e)
+	checkEngineKeys(s, e)
 	return translate(s, e, connection, final)
 }
 
@@ -74,7 +77,7 @@ func (p producer) steps(s *scope) []step {
 	call := step{kind: p.kind, config: p.config}
 	switch p.kind {
 	case "":
-		return nil
+		return p.before
 	case "reply":
 		return needingID(append(p.before, call))
 	case "http": // as a service it replaces the content
@@ -179,10 +182,14 @@ func (t target) constant(s *scope) string {
 
 // metadataOr returns Bloblang for the value of a key, or the fallback if that is missing or empty.
 func metadataOr(key, fallback string) string {
-	if fallback == "" {
-		return "meta(" + quote(key) + `).or("")`
+	value := "meta(" + quote(key) + ")"
+	if strings.HasPrefix(key, "$$") {
+		value = metadataValue(key)
 	}
-	return "meta(" + quote(key) + ").not_empty().catch(" + quote(fallback) + ")"
+	if fallback == "" {
+		return value + `.or("")`
+	}
+	return value + ".not_empty().catch(" + quote(fallback) + ")"
 }
 
 // template returns a field with one interpolation, or the plain text if the expression is only its literal.

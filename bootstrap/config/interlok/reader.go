@@ -24,6 +24,7 @@ func parseXML(file string, text []byte) (*element, error) {
 	decoder.CharsetReader = textfile.XMLCharset
 	document := &element{}
 	current, texts := document, [][]byte{nil}
+	var comments []string
 	for {
 		line, _ := decoder.InputPos()
 		token, err := decoder.Token()
@@ -42,14 +43,18 @@ func parseXML(file string, text []byte) (*element, error) {
 				return nil, fmt.Errorf("%s:%d: elements are nested more than %d deep", file, line, maxDepth)
 			}
 			e := newElement(t, file, line)
+			e.comments, comments = comments, nil
 			e.parent, current.children = current, append(current.children, e)
 			current, texts = e, append(texts, nil)
 		case xml.EndElement:
 			current.content = string(texts[len(texts)-1])
 			current.value = current.content
+			current.comments, comments = append(current.comments, comments...), nil
 			current, texts = current.parent, texts[:len(texts)-1]
 		case xml.CharData:
 			texts[len(texts)-1] = append(texts[len(texts)-1], t...)
+		case xml.Comment:
+			comments = append(comments, string(t))
 		case xml.Directive:
 			if len(strings.Fields(string(t))) > 2 {
 				return nil, fmt.Errorf("%s:%d: a DOCTYPE with entities or an external DTD is not supported; use variables or xi:include", file, line)
@@ -59,7 +64,9 @@ func parseXML(file string, text []byte) (*element, error) {
 	if len(document.children) != 1 {
 		return nil, fmt.Errorf("%s:1: invalid XML: the file has %d root elements instead of one", file, len(document.children))
 	}
-	return document.children[0], nil
+	root := document.children[0]
+	root.comments = append(root.comments, comments...)
+	return root, nil
 }
 
 const (

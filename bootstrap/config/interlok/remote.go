@@ -5,38 +5,66 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"time"
 )
 
-// sftpServer returns the options for the server and the folder that an endpoint names.
-func sftpServer(s *scope, component, e, at *element, endpoint, below string) *object {
-	if !needs(e, component, "standard-sftp-connection") {
-		return fields()
+// fileServer returns the connector for a connection, and its options for the server and the folder that an endpoint names.
+func fileServer(s *scope, component, e, at *element, endpoint, below string) (connector string, config *object) {
+	scheme := map[string]string{"standard-sftp-connection": "sftp", "ftp-connection": "ftp", "ftp-ssl-connection": "ftps"}[e.kind()]
+	if scheme == "" {
+		needs(e, component, "standard-sftp-connection, ftp-connection or ftp-ssl-connection")
+		return "sftp", fields()
+	}
+	connector, port, login := "ftp", "21", ftpLogin
+	if scheme == "sftp" {
+		connector, port, login = "sftp", "22", sftpLogin
 	}
 	e.ignore("additional-debug", "cache-connection", "max-client-cache-size", "cache-expiration")
 	e.only("windows-work-around", "false")
-	if configuration := e.child("configuration"); configuration != nil {
-		if inactive(configuration, "sftp-inline-config"); len(configuration.pairs("config")) > 0 {
-			configuration.gap("settings of SSH are not supported")
-		}
-	}
 	address, err := url.Parse(printable(s.resolve(endpoint)))
 	if err == nil && address.Scheme == "" && !strings.Contains(address.Path, "/") { // only a host
-		address = &url.URL{Scheme: "sftp", Host: address.Path}
+		address = &url.URL{Scheme: scheme, Host: address.Path}
 	}
-	if err != nil || address.Scheme != "sftp" {
-		at.gap("the endpoint is not a URL such as sftp://host/folder")
-		return fields()
+	if err != nil || address.Scheme != scheme {
+		at.gap("the endpoint is not a URL such as %s://host/folder", scheme)
+		return connector, fields()
 	}
 	if _, found := address.User.Password(); found {
-		at.gap("a password in the endpoint is not supported; move it to the authentication of the connection")
+		at.gap("a password in the endpoint is not supported; move it to the default-password of the connection")
 	}
 	directory := cmp.Or(address.Path+below, "/")
 	if e.boolean("force-relative-path", false) {
 		directory = "." + directory
 	}
-	user, port := cmp.Or(address.User.Username(), e.ref("default-user-name", "")), cmp.Or(address.Port(), e.text("default-control-port", "22"))
-	e.ignore("default-user-name", "default-control-port")
-	config := fields("url", "sftp://"+strings.TrimSuffix(address.Host, ":"+port)+":"+port, "user", user, "directory", path.Clean(directory))
+	if scheme == "ftps" && !e.boolean("implicit-ssl", false) {
+		scheme = "ftp"
+	}
+	user, port := cmp.Or(address.User.Username(), e.ref("default-user-name", "")), cmp.Or(address.Port(), e.text("default-control-port", port))
+	config = fields("url", scheme+"://"+strings.TrimSuffix(address.Host, ":"+port)+":"+port, "user", user, "directory", path.Clean(directory))
+	return connector, login(s, e, config)
+}
+
+func ftpLogin(_ *scope, e *element, config *object) *object {
+	e.only("transfer-type", "BINARY")
+	e.only("ftp-data-mode", "PASSIVE")
+	e.ignore("server-timezone")    // the consumer assumes none
+	e.child("additional-settings") // any setting in it stays unread
+	config.set("password", secret(e.required("default-password")))
+	if e.kind() == "ftp-connection" {
+		config.set("tls", false)
+	} else {
+		e.differs("the server's certificate is verified by the system's authorities; for a self-signed one, import the file and set fingerprint")
+	}
+	timeout := time.Duration(e.integer("socket-timeout", 60_000)) * time.Millisecond
+	return config.set("timeout", cmp.Or(timeout, requestTimeout))
+}
+
+func sftpLogin(s *scope, e *element, config *object) *object {
+	if configuration := e.child("configuration"); configuration != nil {
+		if inactive(configuration, "sftp-inline-config"); len(configuration.pairs("config")) > 0 {
+			configuration.gap("settings of SSH are not supported")
+		}
+	}
 	if !e.has("known-hosts-file") {
 		e.gap("the server's host key is always checked; add <known-hosts-file>")
 	}
@@ -61,10 +89,10 @@ func subfolder(e *element, option string) string {
 	return "/" + strings.TrimPrefix(e.text(option, "/work"), "/")
 }
 
-func sftpConsumer(s *scope, e, connection *element) consumer {
+func ftpConsumer(s *scope, e, connection *element) consumer {
 	endpoint, filter := consumeSource(e, "ftp-endpoint", "filter-expression")
-	config := sftpServer(s, e, connection, endpoint, strings.TrimSpace(endpoint.ownRef()), subfolder(e, "work-directory"))
-	selectFiles(e, filter, config)
+	connector, config := fileServer(s, e, connection, endpoint, strings.TrimSpace(endpoint.ownRef()), subfolder(e, "work-directory"))
+	selectFiles(e, filter, config.setIf(connector == "ftp", "server-time", "unknown"))
 	if e.kind() == "ftp-consumer" {
 		otherSuffix(e, "_wip", config)
 	} else {
@@ -72,16 +100,17 @@ func sftpConsumer(s *scope, e, connection *element) consumer {
 		config.set("rename", false)
 	}
 	if e.has("proc-directory") {
-		archive := sftpServer(s, e, connection, endpoint, strings.TrimSpace(endpoint.ownRef()), subfolder(e, "proc-directory"))
+		_, archive := fileServer(s, e, connection, endpoint, strings.TrimSpace(endpoint.ownRef()), subfolder(e, "proc-directory"))
 		config.set("archive", archive.get("directory")).set("archive-folders", "none")
 	}
-	return consumer{config: fields("sftp", config), metadata: renameMetadata("fs_",
+	return consumer{config: fields(connector, config), metadata: renameMetadata("fs_",
 		"meta originalname = @fs_name", "meta fsFileSize = @fs_size.string()", "meta fsConsumeDir = @fs_dir", consumeLocation("@fs_dir"))}
 }
 
-func sftpProducer(s *scope, e, connection *element, final bool) producer {
+func ftpProducer(s *scope, e, connection *element, final bool) producer {
 	t := produceTarget(e, "ftp-endpoint")
-	p := producer{kind: "sftp", config: sftpServer(s, e, connection, t.at, t.constant(s), subfolder(e, "dest-directory"))}
+	var p producer
+	p.kind, p.config = fileServer(s, e, connection, t.at, t.constant(s), subfolder(e, "dest-directory"))
 	exists := "replace"
 	if e.kind() == "ftp-producer" {
 		e.ignore("build-directory")

@@ -1,6 +1,7 @@
 package interlok
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,8 +19,10 @@ type scope struct {
 	variables map[string]string
 	// configDir is the folder of adapter.xml.
 	configDir string
-	// properties are those of bootstrap.properties.
-	properties map[string]string
+	system    system
+	adapterID string
+	// imported means that the result is for people to edit; see arrange.
+	imported bool
 	// claimed has the element that uses each resource which two workflows cannot share; see claim.
 	claimed map[string]*element
 
@@ -91,6 +94,15 @@ func (s *scope) mentions(word string) (found bool) {
 	s.walk(func(e *element) { found = found || strings.Contains(e.value, word) })
 	return found
 }
+
+// mayRead reports whether a component names a metadata key, or selects keys without naming them.
+func (s *scope) mayRead(key string) bool {
+	found := s.mentions(key) || s.mentions("$$")
+	s.walk(func(e *element) { found = found || readsAllKeys.MatchString(e.kind()) })
+	return found
+}
+
+var readsAllKeys = regexp.MustCompile(`metadata-filter$|^jms-.*producer$|scripting-service$|^metadata-to-json|^xml-transform-string-parameter$`)
 
 // lookup returns the shared component that e names, or nil after a gap.
 func (s *scope) lookup(e *element, shared map[string]*element) *element {

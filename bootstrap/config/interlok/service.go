@@ -29,6 +29,8 @@ type flowState struct {
 	// locations has, for each step of the workflow, the name under which Interlok reports a failure in it.
 	locations []pair
 	inHandler bool
+	// token is the OAuth token that the latest service has asked for, or nil.
+	token *token
 	// lenient is set within a service that has continue-on-fail.
 	lenient bool
 	// outerCatch is a service whose continue-on-fail is applied by the list around it.
@@ -40,7 +42,7 @@ func serviceTable() map[string]service {
 	table := transportServices()
 	for _, group := range []map[string]service{
 		controlServices(), splitServices(), metadataServices(), valueServices(), payloadServices(), xmlServices(), jsonServices(),
-		scriptServices(), diagnosticServices(), databaseServices(), cacheServices(), conversionServices(),
+		scriptServices(), diagnosticServices(), databaseServices(), cacheServices(), conversionServices(), pgpServices(), tokenServices(),
 	} {
 		maps.Copy(table, group)
 	}
@@ -68,7 +70,7 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 	if e.kind() != "shared-service" {
 		e.ignore("lookup-name")
 	}
-	if !e.boolean("enabled", true) {
+	if !itemOption(e, "enabled", true) {
 		e.closed = true
 		return nil
 	}
@@ -76,17 +78,20 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 		e.unsupported("the workflow has more than %d services, once its branches are written out", maxServices)
 		return nil
 	}
-	catches := s.flow.outerCatch != e
+	catches, continues := s.flow.outerCatch != e, itemOption(e, "continue-on-fail", false)
 	isList, depth := e.has("services"), s.flow.depth
 	if !isList {
 		s.flow.depth++
 	}
 	lenient := s.flow.lenient
-	s.flow.lenient = lenient || e.boolean("continue-on-fail", false)
+	s.flow.lenient = lenient || continues
 	steps := withMessageID(translate())
 	s.flow.depth, s.flow.lenient = depth, lenient
-	if e.boolean("continue-on-fail", false) && catches {
+	if continues && catches {
 		steps = ignoringFailure(steps)
+	}
+	if s.imported && len(steps) > 0 {
+		steps = arrange(s, e, steps)
 	}
 	if !isList {
 		nameSteps(e.id(), steps)
@@ -119,6 +124,16 @@ func nameSteps(id string, steps []step) {
 			one.name = fmt.Sprintf("%s-%d", id, i+1)
 		}
 	}
+}
+
+// itemOption reads a switch that the list around a service applies. Elsewhere it has no effect.
+func itemOption(e *element, name string, fallback bool) bool {
+	value := e.boolean(name, fallback)
+	if isItem := e.parent.name == "services" && e.parent.parent.name != "shared-components"; !isItem && value != fallback {
+		e.differs("as in Interlok, %s has no effect, because this service is not an item of a list", name)
+		return fallback
+	}
+	return value
 }
 
 // mappingOf is mapping as a list, which is empty without lines.

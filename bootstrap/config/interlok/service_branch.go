@@ -61,6 +61,43 @@ func namesService(e *element, id string) bool {
 		strings.HasSuffix(e.kind(), "scripting-service") || slices.ContainsFunc(e.children, func(c *element) bool { return namesService(c, id) }))
 }
 
+// refuseJumpOut reports a branching service that runs last within an item of a list, and names one of these ids. Interlok's list would jump there.
+func refuseJumpOut(s *scope, item *element, ids []string) {
+	seen := map[*element]bool{nil: true}
+	for last := lastServices(s, item); len(last) > 0; last = last[1:] {
+		e := last[0]
+		if seen[e] {
+			continue
+		}
+		seen[e], last = true, append(last, lastServices(s, e)...)
+		if routerTable()[e.kind()] == nil || !mayJump(s, e) {
+			continue
+		}
+		for _, id := range ids {
+			if namesService(e, id) && (!strings.HasSuffix(e.kind(), "scripting-service") || strings.Contains(scriptText(s, e), id)) {
+				e.gap("a jump to the service %q of an outer list is not supported; move this service into that list", id)
+			}
+		}
+	}
+}
+
+// lastServices returns the services directly within e after which e can end without resetting the choice of the next service.
+func lastServices(s *scope, e *element) (last []*element) {
+	switch e.kind() {
+	case "service-list":
+		items := slices.DeleteFunc(e.child("services").all(), func(item *element) bool { return !item.boolean("enabled", true) })
+		return items[max(len(items)-1, 0):]
+	case "shared-service":
+		return []*element{s.lookup(e, s.sharedServices)}
+	}
+	for _, body := range e.children {
+		if body.name == "then" || body.name == "otherwise" || body.name == "case" {
+			last = append(last, body.child("service"))
+		}
+	}
+	return last
+}
+
 // routeWithin translates a branching service together with the services that it leads to. Without destinations its choice has no effect.
 func routeWithin(s *scope, e *element, to *destinations) []step {
 	e.ignore("unique-id", "comments")

@@ -44,6 +44,9 @@ func serviceList(s *scope, e *element) []step {
 func listFrom(s *scope, items []*element, jumps bool) (steps []step) {
 	for i, item := range items {
 		rest := items[i+1:]
+		if jumps && len(rest) > 1 {
+			refuseJumpOut(s, item, idsOf(rest[1:]))
+		}
 		if !jumps || len(rest) == 0 || !mayJump(s, item) {
 			steps = append(steps, services(s, item)...)
 			continue

@@ -131,10 +131,11 @@ func statementParameters(s *scope, e *element) (values []string) {
 		conversion, found := choose(parameter, "parameter", map[string]string{
 			"jdbc-statement-parameter": "", "jdbc-string-statement-parameter": "", "jdbc-integer-statement-parameter": wholeNumber,
 			"jdbc-long-statement-parameter": wholeNumber, "jdbc-short-statement-parameter": wholeNumber, "jdbc-double-statement-parameter": ".number()",
-			timestamp: `.ts_format_pattern("yyyy-MM-dd HH:mm:ss.SSS")`, // like the drivers, it sends the local time
+			timestamp: "",
 		})
 		if parameter.kind() == timestamp {
-			conversion = readDateFormat(parameter, nil, parameter.required("date-format").ownText()).parse + conversion
+			conversion = readDateFormat(s, parameter, nil, parameter.required("date-format").ownText()).parse +
+				readDateFormat(s, parameter, nil, "yyyy-MM-dd HH:mm:ss.SSS").format // like the drivers, it sends the local time
 		}
 		parameter.ignore("name", "parameter-logger")
 		parameter.only("query-class", "java.lang.String")

@@ -45,7 +45,7 @@ func throwException(_ *scope, e *element) []step {
 	reason, found := choose(generator, "exception generator", map[string]func() string{
 		"configured-exception": func() string { return quote(generator.ref("message", "")) },
 		"exception-from-metadata": func() string {
-			value := metadataValue(generator.text("exception-message-metadata-key", "exceptionMessage"))
+			value := metadataValue(generator.text("exception-message-metadata-key", ""))
 			return "if " + value + `.or("").trim() != "" { ` + value + " } else { " + quote(generator.ref("default-exception-message", "")) + " }"
 		},
 	})

@@ -199,6 +199,8 @@ func jsonToCSV(s *scope, e *element) []step {
 	switch e.text("json-style", "") {
 	case "", "JSON_ARRAY":
 		rows = arrayItems(inUTF8(s, "content()"))
+	case "JSON_OBJECT":
+		e.differs("each object is one row; with this style, Interlok's json-to-csv writes a row for each key, and its fixed form merges an array into one row")
 	case "JSON_LINES":
 		rows = contentText(s) + `.split("\n").filter(line -> line.trim() != "")`
 	}

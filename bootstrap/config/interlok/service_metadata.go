@@ -177,9 +177,9 @@ func addFormattedMetadata(s *scope, e *element) []step {
 	return mappingOf(append(lines, setMetadata(e, e.required("metadata-key").ownText(), concatenate(all)))...)
 }
 
-func addTimestamp(_ *scope, e *element) []step {
+func addTimestamp(s *scope, e *element) []step {
 	key, format := e.text("metadata-key", "timestamp"), e.child("date-format-builder")
-	value := generatedTime(e.child("timestamp-generator")) + readDateFormat(e, format, e.text("date-format", defaultDatePattern)).format
+	value := generatedTime(e.child("timestamp-generator")) + readDateFormat(s, e, format, e.text("date-format", defaultDatePattern)).format
 	if !e.boolean("always-replace", false) {
 		value = metadataValue(key) + ".or(" + value + ")"
 	}

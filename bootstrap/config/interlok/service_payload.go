@@ -50,7 +50,7 @@ func payloadServices() map[string]service {
 func payloadFromTemplate(s *scope, e *element) []step {
 	e.ignore("quiet")
 	text := concatenate(fragments(s, e, e.ref("template", ""), e.boolean("multi-line-expression", e.kind() == "payload-from-template")))
-	tokens := e.pairs("metadata-tokens")
+	tokens := e.distinctPairs("metadata-tokens")
 	if quotes := e.boolean("escape-backslash", e.boolean("quote-replacement", true)); !quotes && len(tokens) > 0 {
 		e.gap("tokens are supported only with quote-replacement, because a value from the message must not refer to groups")
 	}

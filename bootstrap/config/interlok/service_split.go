@@ -24,11 +24,13 @@ func splitServices() map[string]service {
 // splitConfig returns the options of a subflow over the pieces of e's splitter, and whether its services can stop a piece.
 func splitConfig(s *scope, e *element, body func() []step) (config *object, stops bool) {
 	e.only("send-events", "false")
-	if e.has("poolsize") && e.integer("poolsize", 1) > 1 || e.has("max-threads") && e.integer("max-threads", 1) > 1 {
+	pooled := e.has("aggregator") || e.kind() == "pooling-message-splitter-service"
+	if e.integer("poolsize", e.integer("max-threads", 10)) > 1 && pooled {
 		e.differs("the pieces are processed one after another, in order")
 	}
 	e.ignore("warm-start", "wait-while-busy")
 	split, prepare := splitter(s, e.required("splitter"), "content()")
+	warnOfSharedPiece(e)
 	before := s.flow.stops
 	s.flow.splits++
 	steps := append(mappingOf(prepare...), body()...)
@@ -37,11 +39,29 @@ func splitConfig(s *scope, e *element, body func() []step) (config *object, stop
 	if e.boolean("ignore-split-message-failures", false) {
 		steps = ignoringFailure(steps)
 	}
-	return fields("split_mapping", "root = "+split, "number_key", "currentSplitCount", "count_key", "splitCount", "processors", steps), stops
+	return fields("split_mapping", "root = "+split, "number_key", "currentSplitCount", "count_key", "splitCount").
+		setIf(pooled, "finish_pieces", true).set("processors", steps), stops
+}
+
+// warnOfSharedPiece reports the inputs for which Interlok's splitter returns the message itself instead of a copy.
+func warnOfSharedPiece(e *element) {
+	inputs := map[string]string{"json-array-splitter": "a JSON object", "split-by-metadata": "a message without the list"}
+	if e.has("aggregator") {
+		inputs["no-op-splitter"] = "every message"
+	}
+	if input := inputs[e.child("splitter").kind()]; input != "" && e.has("service") {
+		e.differs("%s is copied into one piece; in Interlok the services of that piece change the message itself", input)
+	}
 }
 
 func splitService(s *scope, e *element, body func() []step) []step {
-	config, _ := splitConfig(s, e, body)
+	config, stops := splitConfig(s, e, body)
+	if e.has("service") && e.child("splitter").kind() == "no-op-splitter" { // its piece is the message itself
+		if stops {
+			s.flow.stops++
+		}
+		config.set("join_mapping", "let piece = @subflow_results.index(0) | {}\nmeta = $piece.metadata | {}\nroot = $piece.content | deleted()")
+	}
 	return []step{{kind: "subflow", config: config}}
 }
 
@@ -54,6 +74,9 @@ func splitJoin(s *scope, e *element) []step {
 	}
 	if handler := e.child("service-error-handler"); handler != nil && handler.kind() != "default-service-exception-handler" {
 		handler.unsupported("only default-service-exception-handler is supported")
+	}
+	if s.flow.lenient {
+		e.differs("if a piece fails, the message continues as it was before the split; Interlok joins the pieces first")
 	}
 	if e.has("timeout") {
 		e.ignore("timeout")

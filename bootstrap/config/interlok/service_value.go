@@ -1,6 +1,7 @@
 package interlok
 
 import (
+	"cmp"
 	"regexp"
 	"regexp/syntax"
 	"strconv"
@@ -27,9 +28,9 @@ func valueServices() map[string]service {
 		}),
 		"map-metadata-service":     mapValue,
 		"metadata-hashing-service": changeValues(func(_ *scope, e *element) string { return digest(e, "SHA1") }),
-		"reformat-date-service": changeValues(func(_ *scope, e *element) string {
-			return readDateFormat(e, e.child("source-format-builder"), e.text("source-date-format", defaultDatePattern)).parse +
-				readDateFormat(e, e.child("destination-format-builder"), e.text("destination-date-format", defaultDatePattern)).format
+		"reformat-date-service": changeValues(func(s *scope, e *element) string {
+			return readDateFormat(s, e, e.child("source-format-builder"), e.text("source-date-format", defaultDatePattern)).parse +
+				readDateFormat(s, e, e.child("destination-format-builder"), e.text("destination-date-format", defaultDatePattern)).format
 		}),
 	}
 }
@@ -40,6 +41,9 @@ func changeValues(change func(*scope, *element) string) service {
 		source, methods := e.text("metadata-key-regexp", ""), change(s, e)
 		if strings.TrimSpace(source) == "" {
 			return nil
+		}
+		if s.charsetVaries && (strings.Contains(e.kind(), "code") || e.kind() == "metadata-hashing-service") {
+			e.differs("the bytes of a value are UTF-8; Interlok uses the charset that the message declares")
 		}
 		pattern := regexpAt(e, source, matchKey)
 		for key := range s.flow.deferred {
@@ -124,11 +128,11 @@ const defaultDatePattern = "yyyy-MM-dd'T'HH:mm:ssZ"
 type dateFormat struct{ parse, format string }
 
 // readDateFormat translates the date-format-builder e, which may be absent, of the service owner.
-func readDateFormat(owner, e *element, fallback string) dateFormat {
+func readDateFormat(s *scope, owner, e *element, fallback string) dateFormat {
 	if class := e.kind(); e != nil && class != e.name && class != "date-format-builder" {
 		e.unsupported("this date format is not supported")
 	}
-	source, zone, language := e.text("format", fallback), strings.TrimSpace(e.text("timezone", "")), e.text("language-tag", "")
+	source, zone, language := e.text("format", fallback), cmp.Or(strings.TrimSpace(e.text("timezone", "")), s.system.zone()), e.text("language-tag", "")
 	switch source {
 	case "SECONDS_SINCE_EPOCH":
 		return dateFormat{".number().floor()", ".ts_unix_milli().(ms -> ms / 1000).round().string()"}

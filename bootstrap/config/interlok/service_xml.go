@@ -24,7 +24,7 @@ type prefixes map[string]string
 // xpathNamespaces reads the options with which a component parses XML.
 func xpathNamespaces(e *element) prefixes {
 	names := prefixes{"": ""} // a name without a prefix is in no namespace
-	for _, p := range e.pairs("namespace-context") {
+	for _, p := range e.distinctPairs("namespace-context") {
 		names[p.key] = p.at.text("value", "")
 	}
 	parser := e.child("xml-document-factory-config")
@@ -77,6 +77,7 @@ func (p prefixes) withoutNaN(e *element) string {
 func xpathToMetadata(_ *scope, e *element) []step {
 	names := xpathNamespaces(e)
 	lines := []string{"let namespaces = " + names.literal()}
+	stored := map[string]bool{}
 	for _, query := range e.each("xpath-query") {
 		many, found := choose(query, "XPath query", map[string]bool{"configured-xpath-query": false, "multi-item-configured-xpath-query": true})
 		if !found {
@@ -97,7 +98,12 @@ func xpathToMetadata(_ *scope, e *element) []step {
 			query.differs("the XML keeps the layout that it has in the document")
 			value = "content().xpath_xml(" + names.path(source) + ", $namespaces).index(0).or(\"\")" + required
 		}
-		lines = append(lines, setMetadata(query, query.required("metadata-key").ownText(), value))
+		if key := query.required("metadata-key").ownText(); stored[key] {
+			query.differs("as in Interlok, only the first value for the key %s counts", key)
+			lines = append(lines, "let required = "+value)
+		} else {
+			lines, stored[key] = append(lines, setMetadata(query, key, value)), true
+		}
 	}
 	return mappingOf(lines...)
 }

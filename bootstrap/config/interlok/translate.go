@@ -22,6 +22,8 @@ type Options struct {
 	// Properties are those of bootstrap.properties. If nil, includes are resolved, variables.properties beside the adapter file is read,
 	// and other variables are left to the environment.
 	Properties map[string]string
+	// System are further system properties, from -D.
+	System map[string]string
 	// Variables are files of variables that replace those of the properties.
 	Variables []string
 	// Level is the compatibility level of the result; by default the newest.

@@ -20,13 +20,32 @@ type workflow struct {
 func workflowTable() map[string]func(e *element, settings *object) {
 	standard := func(*element, *object) {}
 	pooling := func(e *element, settings *object) {
-		e.ignore("min-idle", "max-idle", "init-wait-time", "thread-keep-alive", "shutdown-wait-time", "thread-priority", "additional-debug")
-		settings.set("pool", e.integer("pool-size", 10))
+		e.ignore("min-idle", "max-idle", "init-wait-time", "thread-keep-alive", "shutdown-wait-time", "thread-priority", "additional-debug",
+			"add-current-thread-name")
+		settings.set("pool", poolSize(e))
 	}
 	return map[string]func(*element, *object){
 		"standard-workflow": standard, "large-message-workflow": standard, "pooling-workflow": pooling, "thread-context-workflow": pooling,
 		transactedWorkflow: func(e *element, _ *object) { e.ignore("wait-period-after-rollback") },
 	}
+}
+
+// poolSize returns how many messages a workflow with a pool processes at a time.
+func poolSize(e *element) int {
+	size, serves := e.integer("pool-size", 10), e.child("consumer").kind() == jettyConsumer
+	if e.kind() == "thread-context-workflow" {
+		if !serves { // it runs in the threads of its consumer, and only Jetty has several
+			return 1
+		}
+		return size
+	}
+	if size > 1 && strings.HasSuffix(e.child("producer").kind(), "-http-producer") {
+		e.differs("the producer sends up to %d requests at a time; Interlok sends one", size)
+	}
+	if serves && !e.has("jetty-pooling-workflow-interceptor") {
+		e.differs("the sender waits for the result; without jetty-pooling-workflow-interceptor, Interlok answers 200 at once")
+	}
+	return size
 }
 
 const transactedWorkflow = "jms-transacted-workflow"
@@ -63,16 +82,18 @@ func translateWorkflow(s *scope, e *element, id, channelID string) *workflow {
 	if steps = append(in.content, steps...); in.waits && !s.replies {
 		w.settings.set("acknowledge", "late")
 	}
+	endToken(s)
 	onError := errorHandling(s, w.settings, in)
-	w.settings.set("consumer", in.config.at(s.consumer))
+	endToken(s)
+	w.settings.set("consumer", in.config.at(s.consumer).describe(s.consumer))
 	w.settings.setIf(len(steps) > 0, "services", topLevel(e, steps))
-	w.settings.set("producer", out.at(e.child("producer"))).set("on-error", onError)
+	w.settings.set("producer", out.at(e.child("producer")).describe(e.child("producer"))).set("on-error", onError)
 	return w
 }
 
 // readsMetadata reports whether a producer may need Interlok's metadata. Without that, a workflow that only moves files has no service.
 func readsMetadata(producer *object) bool {
-	if !slices.Contains([]string{"fs", "sftp", "drop"}, producer.keys[0]) {
+	if !slices.Contains([]string{"fs", "sftp", "ftp", "drop"}, producer.keys[0]) {
 		return true
 	}
 	text, _ := render(producer) // an error recurs when the whole file is printed
@@ -92,7 +113,7 @@ func topLevel(parent *element, steps []step) []*object {
 	var services []*object
 	for _, st := range steps {
 		o := fields().at(elements[st.id])
-		if st.id != "" {
+		if o.comment = st.comment; st.id != "" {
 			id := st.id
 			if numbered.MatchString(id) { // the form of the default ids
 				id += "."
@@ -100,7 +121,7 @@ func topLevel(parent *element, steps []step) []*object {
 			o.set("id", taken.add(id))
 		}
 		if st.name != st.id {
-			o.comment = nameComment(st.name)
+			o.comment = joinLines(st.comment, nameComment(st.name))
 		}
 		services = append(services, o.set(st.kind, st.config))
 	}

@@ -84,7 +84,8 @@ type step struct {
 	// id is the unique-id in Interlok. It becomes the id of a workflow's service.
 	id string
 	// name is what profiles call the step, if that is not its id; see nameSteps.
-	name string
+	name    string
+	comment string
 	// kind is the component, such as "mapping", and config its settings.
 	kind   string
 	config any
@@ -132,7 +133,7 @@ func node(value any) *yaml.Node {
 		return v
 	case step:
 		o := fields(v.kind, v.config)
-		o.comment = nameComment(cmp.Or(v.name, v.id))
+		o.comment = joinLines(v.comment, nameComment(cmp.Or(v.name, v.id)))
 		return node(o)
 	case []step:
 		return sequence(v)

@@ -3,6 +3,7 @@
 package subflow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type subflow struct {
 	// split and join may be nil.
 	split, join         *bloblang.Executor
 	numberKey, countKey string
+	finishPieces        bool
 	processors          []*service.OwnedProcessor
 }
 
@@ -38,6 +40,7 @@ func Definition() component.Definition {
 				Doc: "A mapping that returns a list with the content of each piece. Without it, the only piece is a copy of the message.",
 			},
 			{Name: "number_key", Type: component.TypeString, Doc: "The metadata for the number of a piece, from 1."},
+			{Name: "finish_pieces", Type: component.TypeBool, Default: "false", Doc: "After a piece has failed, run the remaining pieces before the original fails."},
 			{Name: "count_key", Type: component.TypeString, Doc: "The metadata of the original for the number of pieces."},
 			{
 				Name: "join_mapping", Type: component.TypeString,
@@ -48,7 +51,7 @@ func Definition() component.Definition {
 }
 
 func newSubflow(parsed *service.ParsedConfig, processors []*service.OwnedProcessor) (native.Each, error) {
-	s, errs := &subflow{processors: processors}, make([]error, 4)
+	s, errs := &subflow{processors: processors}, make([]error, 5)
 	if parsed.Contains("split_mapping") {
 		s.split, errs[0] = parsed.FieldBloblang("split_mapping")
 	}
@@ -61,16 +64,20 @@ func newSubflow(parsed *service.ParsedConfig, processors []*service.OwnedProcess
 	if parsed.Contains("count_key") {
 		s.countKey, errs[3] = parsed.FieldString("count_key")
 	}
+	if parsed.Contains("finish_pieces") {
+		s.finishPieces, errs[4] = parsed.FieldBool("finish_pieces")
+	}
 	return s.process, errors.Join(errs...)
 }
 
-// process is a native.Each. The first piece that fails ends the subflow, and fails the original.
+// process is a native.Each. The original fails with the error of the first piece that fails.
 func (s *subflow) process(ctx context.Context, original *service.Message) (service.MessageBatch, error) {
 	contents, err := s.contents(original)
 	if err != nil {
 		return nil, &component.ContentError{Err: fmt.Errorf("split_mapping: %w", err)}
 	}
 	results := []any{}
+	var failure error
 	for i, content := range contents {
 		piece, within := original.Copy(), ctx
 		piece.SetError(nil)
@@ -82,12 +89,16 @@ func (s *subflow) process(ctx context.Context, original *service.Message) (servi
 			piece.MetaSetMut(s.numberKey, strconv.Itoa(i+1))
 		}
 		made, err := s.run(within, piece)
-		if err == nil && s.join != nil {
+		if err == nil && failure == nil && s.join != nil {
 			results, err = appendResults(ctx, results, made)
 		}
-		if err != nil {
+		if err != nil && (!s.finishPieces || ctx.Err() != nil) {
 			return nil, err
 		}
+		failure = cmp.Or(failure, err)
+	}
+	if failure != nil {
+		return nil, failure
 	}
 	result := original.Copy()
 	if s.join != nil {

@@ -1,5 +1,6 @@
 # Translated from "fs-fs.xml" by bootstrap import. Keep this file in the same folder.
 adapter:
+  # Moves each file to another folder, and names it after its message.
   id: FS-FS-Adapter
   compatibility: "0.4"
   channels:

@@ -25,6 +25,8 @@ type config struct {
 	separator  string
 	// wholeAnswer: a multipart answer stays one part.
 	wholeAnswer bool
+	// keepContent: an answer that cannot have a body leaves the content as it is.
+	keepContent bool
 	// extract selects the headers of an answer that become metadata.
 	extract  httpmeta.Filter
 	security security

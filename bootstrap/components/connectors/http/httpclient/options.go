@@ -115,6 +115,7 @@ func ServiceDefinition() component.Definition {
 		Name: "http", Summary: "Sends each part as an HTTP request, and replaces its content with the response.", RendersTemplates: true,
 		Options: optionsWith(http.MethodPost, flagOption("parallel", "Send the parts of a message concurrently."),
 			component.Option{Name: "split_response", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart response a part of the message."},
+			flagOption("keep_content", "Keep the content if the response cannot have a body: for HEAD, and for the statuses 204, 205 and 304."),
 			toggledOption("response_headers", "Make every header of the response metadata, as text.",
 				textOption("prefix", "A prefix for the names."),
 				component.Option{Name: "spellings", Type: component.TypeStrings, Doc: "Names of headers to use in place of the canonical ones."},

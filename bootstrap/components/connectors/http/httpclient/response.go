@@ -26,6 +26,8 @@ const maxUnused = 64 << 10
 
 // answer is what a receiver has answered.
 type answer struct {
+	// bodyless means that the method or the status allows no body.
+	bodyless bool
 	// address is where the request was sent, before any redirect.
 	address *url.URL
 	status  int
@@ -44,6 +46,8 @@ type readCloser struct {
 // read decodes the body of a response, and closes it unless it becomes the stream. The answer is never nil.
 func (c *Client) read(ctx context.Context, response *http.Response) (*answer, error) {
 	got := &answer{status: response.StatusCode, header: response.Header}
+	got.bodyless = response.Request.Method == http.MethodHead ||
+		got.status == http.StatusNoContent || got.status == http.StatusResetContent || got.status == http.StatusNotModified
 	used := c.wantsBody && c.isSuccess(got.status)
 	limit := min(MaxAnswer, budget.CurrentLimits().Size)
 	if used && c.streams {
@@ -158,7 +162,12 @@ func hide(text, secret string) string {
 // each part.
 func (c *Client) messages(sent []*component.Message, got *answer) ([]*component.Message, error) {
 	parts := []httpbody.Part{{Content: got.body}}
-	if len(got.body) > 0 && !c.wholeAnswer {
+	if got.bodyless && c.keepContent {
+		parts = nil
+		for _, m := range sent {
+			parts = append(parts, httpbody.Part{Content: m.Content})
+		}
+	} else if len(got.body) > 0 && !c.wholeAnswer {
 		var err error
 		if parts, err = httpbody.Split(got.body, got.header.Get("Content-Type")); err != nil {
 			return nil, fmt.Errorf("the answer cannot be read: %w", err)

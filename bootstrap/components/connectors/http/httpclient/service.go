@@ -27,6 +27,7 @@ func newService(options *component.Config, env component.Env) (*Service, error) 
 	err := s.init(options, env)
 	s.config.wantsBody, s.config.redirectIsAnswer = true, !s.config.followRedirects
 	s.config.wholeAnswer = !options.Bool("split_response")
+	s.config.keepContent = options.Bool("keep_content")
 	if headers := options.Object("response_headers"); headers.Bool("enabled") {
 		s.config.allHeaders = new(httpmeta.NewNames(headers.String("prefix"), headers.Strings("spellings")))
 		s.config.separator = headers.String("separator")

@@ -1,0 +1,163 @@
+package interlok
+
+import (
+	"cmp"
+	"html"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+var (
+	fileName        = regexp.MustCompile(`^[\w.-]+$`)
+	environmentName = regexp.MustCompile(`^[\w.]+$`)
+	entity          = regexp.MustCompile(`&(?:amp|lt|gt|quot|apos|#\d+|#x[[:xdigit:]]+);`)
+	// interpreted matches what the translation must see in the value of a variable.
+	interpreted = regexp.MustCompile(`[%$]\w*\{|\$[A-Z_]+\$|` + entity.String())
+	markup      = regexp.MustCompile(`</[\w-]+>|<[\w-]+[^<>]*/>|<!\[CDATA\[`)
+	encoded     = regexp.MustCompile(`^\{password\}|\{password\}[A-Z_]+:`)
+	nonASCII    = regexp.MustCompile(`[^[:ascii:]]+`)
+)
+
+// pass replaces the variables of one source. Its lookup returns a text with references.
+type pass struct {
+	syntax *regexp.Regexp
+	lookup func(at *element, name string) (text string, found bool)
+}
+
+func (a pass) replace(at *element, text string) string {
+	return a.syntax.ReplaceAllStringFunc(text, func(written string) string {
+		if value, found := a.lookup(at, a.syntax.FindStringSubmatch(written)[1]); found {
+			return value
+		}
+		return written
+	})
+}
+
+// syntax returns the pattern of a variable for the pre-processor whose properties have this prefix.
+func (p *preprocessor) syntax(prefix string) *regexp.Regexp {
+	return regexp.MustCompile(regexp.QuoteMeta(cmp.Or(p.options.Properties[prefix+"varprefix"], "${")) + `([^{}\s\x00]+?)` +
+		regexp.QuoteMeta(cmp.Or(p.options.Properties[prefix+"varpostfix"], "}")))
+}
+
+func (p *preprocessor) filePass() pass { return pass{p.pattern, p.fromFile} }
+
+// relativeURLs makes a file URL that begins with the working directory a relative one, which is valid on every node.
+var relativeURLs = pass{
+	regexp.MustCompile(`file:(?://localhost)?/*\$\{(user\.dir)\}`), func(*element, string) (string, bool) { return "file:///.", true },
+}
+
+func (p *preprocessor) systemPasses(syntax *regexp.Regexp) []pass {
+	if p.system.values["user.dir"]+p.system.values["sysprop.user.dir"] != "" {
+		return []pass{{syntax, p.fromSystem}}
+	}
+	return []pass{relativeURLs, {syntax, p.fromSystem}}
+}
+
+// expand resolves the variables of the files within each other.
+func (p *preprocessor) expand() error {
+	usual := pass{p.pattern, func(_ *element, name string) (string, bool) {
+		_, defined := p.variables[name]
+		return "${" + name + "}", defined
+	}}
+	p.trimmed = spec.Variables{}
+	for name, value := range p.variables {
+		p.trimmed[name] = usual.replace(nil, strings.TrimFunc(value, func(r rune) bool { return r <= ' ' }))
+	}
+	return cmp.Or(p.variables.Expand(), p.trimmed.Expand())
+}
+
+// substitute returns a text with references, and with the values of the variables. One without a value is a reference in both.
+func (p *preprocessor) substitute(e *element, text string) (content, value string) {
+	content = text
+	for _, a := range p.passes {
+		content = a.replace(e, content)
+	}
+	if p.environment != nil { // the node may have variables that this process lacks
+		content = pass{p.environment, func(_ *element, name string) (string, bool) {
+			return reference(name), environmentName.MatchString(name)
+		}}.replace(e, content)
+	}
+	for _, left := range p.pattern.FindAllStringSubmatch(content, -1) {
+		if p.strict {
+			e.gap("%s", strings.Join(append([]string{"the variable " + left[1] + " is not defined"}, p.skipped...), "; there is no file "))
+		} else {
+			e.differs("%s stays as text; if it is a variable, define it and check the property preProcessors", left[0])
+		}
+	}
+	return content, rewrite(content, unchanged, func(name string) string {
+		if defined, found := p.variables[name]; found {
+			return defined
+		}
+		if defined, found := os.LookupEnv(name); found {
+			return defined
+		}
+		return reference(name)
+	})
+}
+
+func (p *preprocessor) fromFile(e *element, name string) (string, bool) {
+	value, found := p.trimmed[name]
+	if p.size += len(value); !found || p.size > maxSize {
+		return "", false
+	}
+	if letters := nonASCII.FindString(value); letters != "" && strings.Contains(p.texts, letters) {
+		e.differs("the variable %s is read as UTF-8; Interlok reads its file as ISO-8859-1", name)
+	}
+	switch {
+	case refuseValue(e, name, value):
+		return "", true
+	case fileName.MatchString(name) && value == p.variables[name] && !interpreted.MatchString(value) && !p.pattern.MatchString(value):
+		return reference(name), true
+	}
+	// Interlok replaces variables before it parses the XML. Within a value, it needs no pre-processor for the other sources.
+	value = entity.ReplaceAllStringFunc(value, html.UnescapeString)
+	for _, a := range p.systemPasses(p.pattern) {
+		value = a.replace(e, value)
+	}
+	return pass{p.pattern, p.fromEnvironment}.replace(e, value), true
+}
+
+// refuseValue records a gap for a value that Interlok would decode or parse, and reports whether it did.
+func refuseValue(e *element, name, value string) bool {
+	switch {
+	case markup.MatchString(value), strings.Contains(value, marker):
+		e.gap("the variable %s contains XML elements or a NUL; write its value into the adapter file", name)
+	case encoded.MatchString(value):
+		e.gap("the variable %s is an encoded password, which cannot be read; define it as ${NAME}, and set that environment variable", name)
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *preprocessor) fromEnvironment(_ *element, name string) (string, bool) {
+	value, found := os.LookupEnv(name)
+	if _, inFile := p.variables[name]; inFile || !environmentName.MatchString(name) { // a reference would not reach the environment
+		return value, found
+	}
+	return reference(name), found
+}
+
+// fromSystem returns a reference to a property if the node can resolve one, and otherwise the value.
+func (p *preprocessor) fromSystem(e *element, name string) (string, bool) {
+	value, found := p.system.values.Lookup(name)
+	if !found || refuseValue(e, name, value) {
+		return "", found
+	}
+	p.system.applied[name] = true
+	if name == "user.dir" && !p.options.forNode {
+		e.differs("user.dir is the folder in which the import runs, %s", value)
+	}
+	if !p.options.forNode || value == "" || !fileName.MatchString(name) || interpreted.MatchString(value) {
+		return value, true
+	}
+	if !slices.Contains(p.files, spec.SystemFile) {
+		p.files = append(p.files, spec.SystemFile)
+	}
+	p.variables[spec.SystemPrefix+name] = value
+	return reference(spec.SystemPrefix + name), true
+}
