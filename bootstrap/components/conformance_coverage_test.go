@@ -34,6 +34,8 @@ var conformanceRuns = map[string]string{
 	"message_id service":   "steps/messageid/conformance_test.go TestConformance",
 	"pgp_decrypt service":  "formats/pgp/pgp_test.go TestConformance",
 	"pgp_encrypt service":  "formats/pgp/pgp_test.go TestConformance",
+	"pgp_sign service":     "formats/pgp/pgp_test.go TestConformance",
+	"pgp_verify service":   "formats/pgp/pgp_test.go TestConformance",
 	"produce service":      "conformance_produce_test.go TestProduceConformance",
 	"reply producer":       "steps/reply/conformance_test.go TestConformance",
 	"reply service":        "steps/reply/conformance_test.go TestConformance",

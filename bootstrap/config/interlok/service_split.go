@@ -75,7 +75,8 @@ func splitJoin(s *scope, e *element) []step {
 	if handler := e.child("service-error-handler"); handler != nil && handler.kind() != "default-service-exception-handler" {
 		handler.unsupported("only default-service-exception-handler is supported")
 	}
-	if s.flow.lenient {
+	older := e.kind() != "pooled-split-join-service" // these join only if there are pieces, and none has failed
+	if s.flow.lenient && !older {
 		e.differs("if a piece fails, the message continues as it was before the split; Interlok joins the pieces first")
 	}
 	if e.has("timeout") {
@@ -107,6 +108,9 @@ func splitJoin(s *scope, e *element) []step {
 	}
 	var lines []string
 	if content := join(); content != "" {
+		if older {
+			content = "if @subflow_results.length() > 0 { " + content + " }"
+		}
 		lines = append(lines, "root = "+content)
 	}
 	if aggregator.boolean("overwrite-metadata", false) {

@@ -212,14 +212,22 @@ func TestConformance(t *testing.T) {
 	g.newKey("shop", curve)
 	plain := func(content []byte) []byte {
 		part, _ := g.process(decrypt, "key-file: shop.key,", content)
+		part, _ = g.process(verify, "key-file: shop.pub", part.Content)
 		return part.Content
 	}
-	var samples sync.Map
+	var samples, signed sync.Map
+	line := func(n int) []byte { return fmt.Appendln(nil, n) }
 	for which, fixture := range []componenttest.Fixture{
 		encrypt: {Options: "key-file: shop.pub", Decode: plain},
 		decrypt: {Options: "{key-file: shop.key, key-passphrase: " + passphrase + "}", Secrets: []string{passphrase}, Bad: []byte("plain"), Sample: func(n int) []byte {
 			part, _ := g.process(encrypt, "key-file: shop.pub", fmt.Append(nil, n))
 			sample, _ := samples.LoadOrStore(n, part.Content)
+			return sample.([]byte)
+		}},
+		sign: {Options: "{key-file: shop.key, key-passphrase: " + passphrase + "}", Secrets: []string{passphrase}, Decode: plain, Sample: line},
+		verify: {Options: "key-file: shop.pub", Bad: []byte("plain"), Sample: func(n int) []byte {
+			part, _ := g.process(sign, "key-file: shop.key,", line(n))
+			sample, _ := signed.LoadOrStore(n, part.Content)
 			return sample.([]byte)
 		}},
 	} {
