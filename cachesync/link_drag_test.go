@@ -38,3 +38,44 @@ func TestDraggingStandby(t *testing.T) {
 		expect("it is the last copy", 0, slow, "[a c]")
 	})
 }
+
+func TestNothingIsCommittedWithoutTheLastCopy(t *testing.T) {
+	for _, delay := range []time.Duration{400 * time.Millisecond, 900 * time.Millisecond} {
+		for _, loss := range []string{"process", "machine"} {
+			t.Run(fmt.Sprint(loss, " ", delay), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { losesFastStandby(t, loss, delay) })
+			})
+		}
+	}
+}
+
+func losesFastStandby(t *testing.T, loss string, delay time.Duration) {
+	net := newNetwork(t, 1, func(c *cachesync.Config) { c.ShedSlow = true })
+	defer net.stop()
+	a, b, c := net.start("a"), net.start("b"), net.start("c")
+	lead(t, a, 1)
+	write := func(members string) (withoutC int) {
+		t.Helper()
+		for begun := time.Now(); time.Since(begun) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
+			if <-begin(a, 1, received(time.Now().String())); c.State().Position != a.State().Position {
+				withoutC++
+			}
+		}
+		if got := fmt.Sprint(a.State().SetMembers); got != members {
+			t.Fatalf("the set is %s, want %s", got, members)
+		}
+		return withoutC
+	}
+	net.slow("a", "c", delay)
+	write("[a b]")
+	if loss == "process" {
+		net.kill(b)
+	} else {
+		net.cut("a", "b")
+	}
+	if alone := write("[a c]"); alone > 0 {
+		t.Errorf("%d changes were committed by the master alone", alone)
+	}
+	net.start("d")
+	write("[a d]")
+}

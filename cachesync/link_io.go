@@ -289,9 +289,8 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	if ours && !k.stream.closing && k.progress.acknowledge(position.Index) {
 		nearlyCaughtUp := k.progress.kept(&g.log) <= config.MessageBytes // one batch would bring it up to date
 		if !k.set.joining && nearlyCaughtUp && k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) && !k.dragsLocked(now) {
-			// From here on commits wait for the standby, so that it cannot fall behind again.
-			k.set.joining, k.pulse.slowFrom, review = true, time.Time{}, true
-			k.progress.keep = config.Backlog
+			k.joinLocked()
+			review = true
 		}
 		review = review || !g.sets.proposed.Has(k.peer)
 		g.advanceLocked(k.r)

@@ -13,7 +13,7 @@ import (
 // without the standby takes effect; believes is cleared earlier if the standby acknowledges that set. A member of a term's first set starts
 // with only member set.
 type setKnowledge struct {
-	// joining is set when the standby has nearly caught up and may enter the set. It may stay set after that.
+	// joining is set when the standby has nearly caught up, or is needed, and may enter the set. It may stay set after that.
 	joining bool
 	// believes is set when a set that includes the standby is sent, because the standby may consider itself a member from then on.
 	believes bool

@@ -24,7 +24,7 @@ func (k *link) whyLostLocked(now time.Time) error {
 		return errBehind
 	case k.overdueLocked(now):
 		return errSilent
-	case k.pulse.slow():
+	case k.pulse.slow() && !k.neededLocked(now):
 		return errSlow
 	case k.dragsLocked(now):
 		return errDrags
@@ -34,11 +34,30 @@ func (k *link) whyLostLocked(now time.Time) error {
 
 // dragsLocked reports whether the standby should stay out of the in-sync set because the others are much faster.
 func (k *link) dragsLocked(now time.Time) bool {
-	if !k.drag.drags(now) {
+	return k.drag.drags(now) && !k.neededLocked(now)
+}
+
+// neededLocked reports whether the standby has one of the last copies, which are not given up for speed.
+func (k *link) neededLocked(now time.Time) bool {
+	if !k.r.config.ShedSlow || k.r.config.Mode != Sync {
 		return false
 	}
 	_, enough := k.othersLocked(now)
-	return enough
+	return !enough
+}
+
+// recallLocked makes commits wait for an excluded standby that is needed, however far it lags. The standby must have acknowledged a change
+// on its current stream: one with a hung disk would otherwise block the commits after each reconnection.
+func (k *link) recallLocked(now time.Time) {
+	advances := k.followsLocked() && !k.stream.closing && k.drag.at.After(k.pulse.partedAt)
+	if advances && !k.set.counts() && k.neededLocked(now) && k.whyLostLocked(now) == nil {
+		k.joinLocked()
+	}
+}
+
+// joinLocked makes commits wait for the standby, so that it cannot fall further behind.
+func (k *link) joinLocked() {
+	k.set.joining, k.pulse.slowFrom, k.progress.keep = true, time.Time{}, k.r.config.Backlog
 }
 
 // othersLocked returns how long the fastest of the other healthy members took for its last change, and whether there are enough of them to
@@ -154,6 +173,9 @@ func (r *Replicator) reviewLocked(g *masterState) {
 		return
 	}
 	now := time.Now()
+	for _, k := range g.links {
+		k.recallLocked(now)
+	}
 	if wanted := g.wantedLocked(r, now); wanted != nil && !slices.Equal(wanted, g.sets.proposed.Members) {
 		r.proposeLocked(g, wanted)
 	}

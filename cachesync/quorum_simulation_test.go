@@ -114,7 +114,7 @@ func vote(t *testing.T, seed uint64, broken mutant) (violation string) {
 		random := rand.New(rand.NewPCG(seed, 17))
 		ids := []string{"a", "b", "c"}[:2+random.IntN(2)]
 		net := newNetwork(t, seed, func(c *cachesync.Config) {
-			c.MessageBytes = 2000
+			c.MessageBytes, c.ShedSlow = 2000, seed%2 == 0
 			c.LagTimeout, c.AloneAfter = time.Second, time.Duration(1+random.IntN(8))*time.Second
 		})
 		b := &ballot{net: net, voters: make(map[string]*voter)}

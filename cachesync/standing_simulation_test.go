@@ -38,7 +38,7 @@ func runTrial(t *testing.T, seed uint64, mutant mutant) (violation string) {
 		onDisk := random.IntN(2) == 0
 		w := &world{
 			network: newNetwork(t, seed, func(c *cachesync.Config) {
-				c.MessageBytes = 2000
+				c.MessageBytes, c.ShedSlow = 2000, seed%2 == 0
 				c.LagTimeout, c.AloneAfter = time.Second, time.Duration(1+random.IntN(8))*time.Second
 				if random.IntN(3) == 0 {
 					c.Alone = cachesync.Wait
