@@ -51,7 +51,7 @@ func (r *runner) watchConnections(ctx context.Context) (stop func()) {
 		nodeID: r.nodeID, interval: interval, log: r.log,
 		test: func(ctx context.Context, c *Connection) {
 			if r.setup.test(ctx, c, ConnectionTestTimeout); ctx.Err() == nil {
-				r.Host().Prober().Record(c.Path, c.Took, testFailure(c.Err))
+				r.Host().Prober().Record(c.Path, c.Took, ConnectionTestTimeout, testFailure(c.Err))
 			}
 		},
 		report: func(reasons []health.Reason) { r.problems.Set(connectionTestCode, reasons) },

@@ -93,6 +93,14 @@ func (j *Judge) SetProbes(probes []Probe) {
 	}
 }
 
+// TimeoutOf returns how long the next run of a probe may take.
+func (j *Judge) TimeoutOf(name string) time.Duration {
+	if p := j.probes.find(keyOf(name)); p != nil && p.Server && p.Unanswered && p.failures >= maxRefusals {
+		return longTimeout
+	}
+	return Timeout
+}
+
 // Record takes the result of a probe that Step has started, or of a regular connection test.
 func (j *Judge) Record(name string, r Result) {
 	p := j.probes.find(keyOf(name))

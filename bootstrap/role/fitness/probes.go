@@ -11,9 +11,11 @@ import (
 const Timeout = 4 * time.Second
 
 const (
+	// longTimeout replaces Timeout for a server that has not answered maxRefusals probes, because servers delay the refusal of a login.
+	longTimeout = 20 * time.Second
 	// localPause is the time between two probes of a disk, folder or link.
 	localPause = 3 * time.Second
-	// unreachablePause is the time until an unreachable server is probed again, unless a master asks earlier.
+	// unreachablePause is the time until an unreachable or silent server is probed again, unless a master asks earlier.
 	unreachablePause = time.Minute
 	// slowMemory is how long a slow probe keeps a node from counting as better. On an overloaded machine some probes are quick by chance.
 	slowMemory = 15 * time.Second
@@ -36,9 +38,9 @@ type Probe struct {
 // Result is the outcome of one run of a probe.
 type Result struct {
 	Began, Ended time.Duration
-	// Fault is empty after a success. Refused is set if a server was reached, so that a repeat might lock an account.
-	Fault   string
-	Refused bool
+	// Fault is empty after a success. If a server was reached, either Refused is set, so that a repeat might lock an account, or Unanswered.
+	Fault               string
+	Refused, Unanswered bool
 }
 
 func (r *Result) timedOut() bool { return r.Ended-r.Began >= Timeout }
@@ -124,7 +126,7 @@ func (t probeTable) find(key uint32) *probeState {
 func (t probeTable) blocking(v View) (faults probeTable) {
 	for _, p := range t {
 		workflows := v.Stalled
-		if p.Refused && !p.timedOut() {
+		if p.Refused {
 			workflows = v.Failing
 		}
 		if v.Works && p.Fault != "" && p.needed(workflows) {

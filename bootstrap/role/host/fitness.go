@@ -66,13 +66,15 @@ func (p *Prober) SetProbes(probes []Probe) {
 	p.judge.SetProbes(described)
 }
 
-// Record takes the result of a probe that has just ended.
-func (p *Prober) Record(name string, took time.Duration, err error) {
+// Record takes the result of a probe that has just ended, and was allowed to take timeout.
+func (p *Prober) Record(name string, took, timeout time.Duration, err error) {
 	now := p.nodes.opt.Clock()
 	result := fitness.Result{Began: now - took, Ended: now}
 	if err != nil {
-		network, is := errors.AsType[*net.OpError](err)
-		result.Fault, result.Refused = err.Error(), !is || network.Op != "dial" // a timeout may hide a refusal
+		result.Fault = err.Error()
+		if network, is := errors.AsType[*net.OpError](err); !is || network.Op != "dial" {
+			result.Refused, result.Unanswered = took < timeout, took >= timeout
+		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -83,9 +85,9 @@ func (p *Prober) Record(name string, took time.Duration, err error) {
 }
 
 // probe runs one probe. A call that hangs in the kernel cannot be interrupted, so later runs wait for the same call.
-func (p *Prober) probe(ctx context.Context, probe Probe) {
+func (p *Prober) probe(ctx context.Context, probe Probe, timeout time.Duration) {
 	began := p.nodes.opt.Clock()
-	limited, cancel := context.WithTimeout(ctx, fitness.Timeout)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var err error
 	select {
@@ -95,11 +97,11 @@ func (p *Prober) probe(ctx context.Context, probe Probe) {
 	}):
 		err = result.Err
 	case <-ctx.Done():
-	case <-time.After(fitness.Timeout + fitness.Timeout/16): // a little later, because the probe's own error is more exact
-		err = fmt.Errorf("no answer within %s", fitness.Timeout)
+	case <-time.After(timeout + timeout/16): // a little later, because the probe's own error is more exact
+		err = fmt.Errorf("no answer within %s", timeout)
 	}
 	if ctx.Err() == nil {
-		p.Record(probe.Name, p.nodes.opt.Clock()-began, err)
+		p.Record(probe.Name, p.nodes.opt.Clock()-began, timeout, err)
 	}
 }
 
@@ -123,8 +125,8 @@ func (p *Prober) run(ctx context.Context, n *Node) {
 		p.mu.Lock()
 		names, findings, move := p.judge.Step(view)
 		for _, name := range names {
-			probe := p.probes[name]
-			probing.Go(func() { p.probe(ctx, probe) })
+			probe, timeout := p.probes[name], p.judge.TimeoutOf(name)
+			probing.Go(func() { p.probe(ctx, probe, timeout) })
 		}
 		faults := p.judge.Faults()
 		p.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -77,4 +78,29 @@ func TestAdviceWithoutMovesLastsAsLongAsTheErrors(t *testing.T) {
 		s.expect(t, "lead 7:a", "start term=7:a in-flight=1")
 		s.end(t)
 	})
+}
+
+func TestProbeThatTimesOutIsRepeatedUntilItIsAnswered(t *testing.T) {
+	for _, answer := range []error{nil, errors.New("login refused")} {
+		synctest.Test(t, func(t *testing.T) {
+			var logins atomic.Int32
+			var fails atomic.Bool
+			s := setStage(t, true, nil, func(_ *stage, opt *host.Options) {
+				opt.Fitness.Report = func(faults []fitness.Fault, _ *fitness.Move) { fails.Store(len(faults) > 0) }
+				opt.Fitness.Stalled = func(time.Duration) (stalled, failing []string) { return nil, nil }
+			})
+			s.node.Prober().SetProbes([]host.Probe{{Probe: fitness.Probe{Name: "receiver", Server: true}, Run: func(ctx context.Context) error {
+				if logins.Add(1); !wait.Sleep(ctx, 2*fitness.Timeout) {
+					return ctx.Err()
+				}
+				return answer
+			}}})
+			time.Sleep(time.Minute)
+			s.node.Prober().Record("receiver", fitness.Timeout, fitness.Timeout, context.DeadlineExceeded)
+			if time.Sleep(5 * time.Minute); logins.Load() != 2 || fails.Load() != (answer != nil) {
+				t.Errorf("late answer %v: %d more logins, and the probe fails: %v", answer, logins.Load(), fails.Load())
+			}
+			s.end(t)
+		})
+	}
 }
