@@ -147,7 +147,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
 		newStatusCommand(dataDir), newHealthCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
-		newBackupCommand(dataDir), newAuditCommand(dataDir),
+		newBackupCommand(dataDir), newAuditCommand(dataDir), newAcceptLossCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newDeployCommand(dataDir), newReloadCommand(dataDir), newProfileCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",

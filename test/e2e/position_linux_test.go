@@ -126,6 +126,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 	has(fresh, "2")
 	has(stale, "1")
 
+	before := promotedCopies(c)
 	first.Kill()
 	if next := leader(t, c); next != fresh {
 		t.Fatalf("%s was promoted, and %s has more", next.ID, fresh.ID)
@@ -141,6 +142,10 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 		}
 		return err
 	})
+
+	if moves := promotedCopies(c) - before; moves != 1 {
+		t.Errorf("%d copies were promoted after the crash, want 1", moves)
+	}
 
 	stale.Kill()
 	fresh.Kill()
@@ -160,4 +165,24 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 		t.Fatalf("%s was promoted after the restart, and %s has more", next.ID, fresh.ID)
 	}
 	has(fresh, "3")
+
+	refuses(t, stale, fresh.ID, "accept-loss")
+	fresh.Kill()
+	eventually(t, "the loss is accepted for the freshest copy that is left", func() error {
+		_, err := first.Command(t.Context(), "accept-loss")
+		return err
+	})
+	has(leader(t, c), "2")
+}
+
+// promotedCopies counts the terms in which a program was promoted. A node that resigns in favour of a fresher copy reports no promotion.
+func promotedCopies(c *cluster.Cluster) (count int) {
+	for _, node := range c.Nodes {
+		for _, line := range node.Log.Lines(0) {
+			if line.Msg == "takeover report" && strings.Contains(line.Raw, `"what":"promotion"`) {
+				count++
+			}
+		}
+	}
+	return count
 }

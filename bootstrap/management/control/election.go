@@ -53,6 +53,20 @@ func (s *electionHandler) handover(ctx context.Context, request *controlv1.Hando
 	}, nil
 }
 
+// AcceptLoss implements controlv1.ControlServiceServer.
+func (s *electionHandler) AcceptLoss(ctx context.Context, request *controlv1.AcceptLossRequest) (_ *controlv1.AcceptLossResponse, err error) {
+	if _, err := s.failover(); err != nil {
+		return nil, err
+	}
+	defer s.audit(ctx, change(request.Who, "accept-loss"))(&err)
+	has, end, err := s.node.Host().AcceptLoss(ctx)
+	if err != nil {
+		return nil, grpcError(err)
+	}
+	s.logCommand(request.Who, "accept-loss")
+	return &controlv1.AcceptLossResponse{Position: has, LastKnownPosition: end}, nil
+}
+
 // Pause implements management.Source. The election plugin broadcasts the pause; this node logs the operator's name.
 func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseRequest) (_ *controlv1.PauseResponse, err error) {
 	command := "resume"

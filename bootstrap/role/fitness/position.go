@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -40,6 +41,11 @@ func (r Record) share(of Timeline) uint64 {
 	return 0
 }
 
+// diverged reports whether the copy went on beyond the point at which the latest timeline began.
+func (r Record) diverged() bool {
+	return r.Measured && r.On != r.Latest.ID && r.On == r.Latest.Parent && r.Position > r.Latest.Base
+}
+
 // Copy is a node's report of its copy.
 type Copy struct {
 	Record
@@ -61,6 +67,10 @@ type Tracker struct {
 	// due is the position that the copy should have reached by now, and next is the one that it should reach by nextAt.
 	due, next uint64
 	nextAt    time.Duration
+	// movedIn is the ID of the timeline that was the latest when the position last changed.
+	movedIn uint64
+	// accepted is the state whose loss an operator has accepted. Any change of it ends the acceptance.
+	accepted Record
 	// present identifies the standbys that were ready at this master's last call of Presence.
 	present string
 }
@@ -96,13 +106,30 @@ func (t *Tracker) Learn(now time.Duration, peers []Peer) {
 // Measured records a position. A standby's copy joins the latest timeline if it cannot have diverged from it, or evidently replicates.
 func (t *Tracker) Measured(round, position uint64) {
 	c, latest := &t.own, &t.own.Latest
-	// A copy that advances from beyond the end of the timeline is a former master that finishes its own writes.
-	replicates := c.Ready && position != c.Position && min(position, c.Position) <= latest.End || position == latest.End
-	if c.Standby && (replicates || c.On == latest.Parent && position <= latest.Base) {
+	if position != c.Position {
+		t.movedIn = latest.ID
+	}
+	if c.Standby && (t.replicates(position) || c.On == latest.Parent && position <= latest.Base) {
 		c.On = latest.ID
 	}
 	c.Position, c.Ready, c.Round, t.started = position, true, round, true
 	latest.End = max(latest.End, c.share(*latest))
+}
+
+// replicates reports whether a new position shows that the copy follows the latest master. A mere advance does not, because a former master
+// also advances while it finishes its own writes. Nor does a master that reaches the position at which a diverged copy has stopped.
+func (t *Tracker) replicates(position uint64) bool {
+	c := &t.own
+	reaches := func(reported uint64) bool { return c.Position < reported && reported <= position }
+	switch {
+	case position == c.Latest.End:
+		return !c.diverged() || t.movedIn == c.Latest.ID
+	case !c.Ready:
+		return false
+	case position < c.Position: // it was rewound
+		return position < c.Latest.End
+	}
+	return reaches(c.Latest.End) || reaches(t.next) || reaches(t.due)
 }
 
 // Unavailable records that the position could not be measured.
@@ -135,15 +162,36 @@ func (t *Tracker) Presence(peers []Peer) uint64 {
 // Obstacle explains why the copy is too far behind to stand for election; it is empty if it is not. led is set if there is a master.
 func (t *Tracker) Obstacle(led bool) string {
 	has := t.own.share(t.own.Latest)
-	if !t.own.Measured || !t.own.Standby || !t.own.Ready || has >= t.due || t.due-has <= t.maxLag {
+	if !t.own.Measured || !t.own.Standby || !t.own.Ready || has >= t.due || t.due-has <= t.maxLag || t.own.Record == t.accepted {
 		return ""
 	}
-	end := t.own.Latest.End
-	text := fmt.Sprintf("its copy is at position %d, and the last known position is %d: ", has, end)
+	text := fmt.Sprintf("its copy is at position %d, and the last known position is %d: ", has, t.own.Latest.End)
+	if t.own.diverged() {
+		text = fmt.Sprintf("its copy has diverged at position %d, and the last known position is %d: ", has, t.own.Latest.End)
+	}
 	if led {
 		return text + "check the replication of the program"
 	}
-	return text + fmt.Sprintf("start a node with a fresher copy, or accept the loss by starting this one once with -Dworkload.position.max.lag=%d", end-has)
+	return text + "start a node with a fresher copy, or run bootstrap accept-loss"
+}
+
+// AcceptLoss lets a copy that is too far behind be promoted once. It returns the position of the copy, and the last known one.
+func (t *Tracker) AcceptLoss(peers []Peer) (has, end uint64, err error) {
+	latest := t.own.Latest
+	has = t.own.share(latest)
+	for i := range peers {
+		switch p := &peers[i]; {
+		case p.Leads && !p.Copy.Standby:
+			return 0, 0, fmt.Errorf("%s is the master, so nothing is lost", p.Node)
+		case p.Alive && p.Copy.Ready && p.Copy.Measured && p.Copy.share(latest) > has:
+			return 0, 0, fmt.Errorf("%s has a fresher copy, at position %d: run the command there, or stop that node", p.Node, p.Copy.share(latest))
+		}
+	}
+	if !t.own.Standby || latest.End-has <= t.maxLag {
+		return 0, 0, errors.New("the copy of this node is not too far behind")
+	}
+	t.accepted = t.own.Record
+	return has, latest.End, nil
 }
 
 // Awaits reports whether the node that was elected in a round still lacks the answer of a standby.

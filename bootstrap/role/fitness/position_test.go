@@ -161,7 +161,7 @@ func TestMaxLag(t *testing.T) {
 			t.Errorf("limit %d: obstacle %q", maxLag, got)
 		}
 		c.crash(a)
-		if got := c.elect(b); strings.HasSuffix(got, "max.lag=50") != refused || (c.master == nil) != refused {
+		if got := c.elect(b); strings.HasSuffix(got, "accept-loss") != refused || (c.master == nil) != refused {
 			t.Errorf("limit %d: reason %q", maxLag, got)
 		}
 	}
@@ -177,5 +177,60 @@ func TestMostRecentNodeIsPreferred(t *testing.T) {
 	early.down, late.down = false, false
 	if reason := c.elect(early); c.master != late {
 		t.Errorf("master %+v, reason %q", c.master, reason)
+	}
+}
+
+func TestDivergedCopyIsNoReplica(t *testing.T) {
+	// Each step has the positions of the former master and of the new one, which began at 200.
+	for name, test := range map[string]struct {
+		steps [][2]uint64
+		joins bool
+	}{
+		"it finishes its own writes": {steps: [][2]uint64{{250, 300}, {251, 300}}},
+		"the master passes it":       {steps: [][2]uint64{{250, 249}, {250, 250}, {250, 251}}},
+		"it is replaced":             {steps: [][2]uint64{{250, 300}, {300, 300}}, joins: true},
+		"it is rewound":              {steps: [][2]uint64{{250, 300}, {220, 310}}, joins: true},
+		"it follows with a lag":      {steps: [][2]uint64{{250, 300}, {290, 400}, {390, 500}, {490, 600}, {590, 700}, {690, 800}, {790, 900}}, joins: true},
+	} {
+		c := newReplicas(true, 0)
+		a, b := c.nodes[0], c.nodes[1]
+		c.elect(a)
+		a.position, b.position = 250, 200
+		a.Measured(c.term, a.position)
+		c.crash(a)
+		c.elect(b)
+		a.down = false
+		for _, step := range test.steps {
+			a.position, b.position = step[0], step[1]
+			c.measure()
+		}
+		if joined := a.Copy().On == b.Copy().On; joined != test.joins {
+			t.Errorf("%s: it counts as a replica: %v", name, joined)
+		}
+	}
+}
+
+func TestAcceptLoss(t *testing.T) {
+	c := newReplicas(true, 0)
+	first, fresher, staler := c.nodes[0], c.nodes[1], c.nodes[2]
+	accepts := func(n *replica) bool {
+		_, _, err := n.AcceptLoss(c.peers(n))
+		return err == nil
+	}
+	c.elect(first)
+	first.position, fresher.position, staler.position = 250, 200, 100
+	if c.measure(); accepts(first) || accepts(fresher) {
+		t.Error("a loss was accepted while the master runs")
+	}
+	if c.crash(first); c.elect(fresher) == "" || accepts(staler) || !accepts(fresher) || c.elect(fresher) != "" {
+		t.Fatalf("the freshest copy was not promoted by the acceptance alone: master %+v", c.master)
+	}
+	if c.crash(fresher); !accepts(staler) {
+		t.Fatal("the last copy was refused")
+	}
+	fresher.down = false
+	c.elect(fresher)
+	if c.crash(fresher); c.elect(staler) == "" {
+		t.Error("the acceptance has outlasted another master")
 	}
 }

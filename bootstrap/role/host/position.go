@@ -192,3 +192,23 @@ func (p *positions) promote(ctx context.Context, term contract.Term) (demote fun
 		}
 	}
 }
+
+// AcceptLoss lets this node's copy of a warm program be promoted although it is too far behind. It returns the position of the copy, and the
+// last known one.
+func (n *Node) AcceptLoss(ctx context.Context) (has, end uint64, err error) {
+	p := n.positions
+	if p == nil || p.cfg.Measure == nil {
+		return 0, 0, refused("this node has no warm program with a workload.position")
+	}
+	_, peers := p.measure(ctx, n.Role())
+	p.update(func(t *fitness.Tracker) {
+		if err = p.fault; err == nil {
+			has, end, err = t.AcceptLoss(peers)
+		}
+	})
+	if err != nil {
+		return 0, 0, refused("%v", err)
+	}
+	n.log.Warn("an operator has accepted the loss of the program's last writes", "position", has, "last_known_position", end)
+	return has, end, nil
+}

@@ -4702,6 +4702,104 @@ func (x *ReleaseRecord) GetReplaces() string {
 	return ""
 }
 
+type AcceptLossRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The operator, for the log.
+	Who           string `protobuf:"bytes,1,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptLossRequest) Reset() {
+	*x = AcceptLossRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptLossRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptLossRequest) ProtoMessage() {}
+
+func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptLossRequest.ProtoReflect.Descriptor instead.
+func (*AcceptLossRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *AcceptLossRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type AcceptLossResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The writes between these two positions are lost when the copy is promoted.
+	Position          uint64 `protobuf:"varint,1,opt,name=position,proto3" json:"position,omitempty"`
+	LastKnownPosition uint64 `protobuf:"varint,2,opt,name=last_known_position,json=lastKnownPosition,proto3" json:"last_known_position,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *AcceptLossResponse) Reset() {
+	*x = AcceptLossResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptLossResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptLossResponse) ProtoMessage() {}
+
+func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptLossResponse.ProtoReflect.Descriptor instead.
+func (*AcceptLossResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *AcceptLossResponse) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *AcceptLossResponse) GetLastKnownPosition() uint64 {
+	if x != nil {
+		return x.LastKnownPosition
+	}
+	return 0
+}
+
 type HandoverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who shall lead; empty for the best one.
@@ -4718,7 +4816,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4828,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4841,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -4793,7 +4891,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4805,7 +4903,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4818,7 +4916,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *HandoverResponse) GetTerm() *v12.Term {
@@ -4888,7 +4986,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +4998,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +5011,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -4943,7 +5041,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4955,7 +5053,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4968,7 +5066,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -5005,7 +5103,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5115,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5128,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -5063,7 +5161,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5173,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5186,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -5108,7 +5206,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5120,7 +5218,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5133,7 +5231,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -5156,7 +5254,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5266,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5181,7 +5279,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -5218,7 +5316,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5328,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5341,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -5270,7 +5368,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5380,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5393,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -5339,7 +5437,7 @@ type WorkflowStatus struct {
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5351,7 +5449,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5364,7 +5462,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -5513,7 +5611,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5525,7 +5623,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5538,7 +5636,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -5638,7 +5736,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5748,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5761,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -5740,7 +5838,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5752,7 +5850,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5765,7 +5863,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -5796,7 +5894,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +5906,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +5919,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -5861,7 +5959,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5873,7 +5971,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5886,7 +5984,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -5959,7 +6057,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5971,7 +6069,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5984,7 +6082,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -6097,7 +6195,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6109,7 +6207,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6122,7 +6220,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -6158,7 +6256,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6268,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6281,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -6228,7 +6326,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6240,7 +6338,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6253,7 +6351,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -6322,7 +6420,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6334,7 +6432,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6347,7 +6445,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Figure) GetName() string {
@@ -6454,7 +6552,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6466,7 +6564,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6479,7 +6577,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -6784,7 +6882,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6796,7 +6894,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6809,7 +6907,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
 }
 
 type AspectsResponse struct {
@@ -6829,7 +6927,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6841,7 +6939,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6854,7 +6952,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -6920,7 +7018,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6932,7 +7030,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6945,7 +7043,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -7019,7 +7117,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7031,7 +7129,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7044,7 +7142,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -7462,7 +7560,12 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bdeployed\x18\x05 \x01(\bR\bdeployed\x12\x12\n" +
 	"\x04back\x18\x06 \x01(\bR\x04back\x12\x0e\n" +
 	"\x02by\x18\a \x01(\tR\x02by\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\tR\breplaces\"u\n" +
+	"\breplaces\x18\b \x01(\tR\breplaces\"%\n" +
+	"\x11AcceptLossRequest\x12\x10\n" +
+	"\x03who\x18\x01 \x01(\tR\x03who\"`\n" +
+	"\x12AcceptLossResponse\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\x04R\bposition\x12.\n" +
+	"\x13last_known_position\x18\x02 \x01(\x04R\x11lastKnownPosition\"u\n" +
 	"\x0fHandoverRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
@@ -7690,11 +7793,13 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xe9\x16\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xcc\x17\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
-	"\x05Pause\x12#.understudy.control.v1.PauseRequest\x1a$.understudy.control.v1.PauseResponse\x12j\n" +
+	"\x05Pause\x12#.understudy.control.v1.PauseRequest\x1a$.understudy.control.v1.PauseResponse\x12a\n" +
+	"\n" +
+	"AcceptLoss\x12(.understudy.control.v1.AcceptLossRequest\x1a).understudy.control.v1.AcceptLossResponse\x12j\n" +
 	"\rChangeMembers\x12+.understudy.control.v1.ChangeMembersRequest\x1a,.understudy.control.v1.ChangeMembersResponse\x12a\n" +
 	"\n" +
 	"ListFailed\x12(.understudy.control.v1.ListFailedRequest\x1a).understudy.control.v1.ListFailedResponse\x12a\n" +
@@ -7739,7 +7844,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),          // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),         // 1: understudy.control.v1.ForwardedResponse
@@ -7792,63 +7897,65 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ExchangeReleaseRequest)(nil),    // 48: understudy.control.v1.ExchangeReleaseRequest
 	(*ExchangeReleaseResponse)(nil),   // 49: understudy.control.v1.ExchangeReleaseResponse
 	(*ReleaseRecord)(nil),             // 50: understudy.control.v1.ReleaseRecord
-	(*HandoverRequest)(nil),           // 51: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),          // 52: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),              // 53: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),             // 54: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),      // 55: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),     // 56: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),             // 57: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),                // 58: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),          // 59: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),         // 60: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),            // 61: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                   // 62: understudy.control.v1.Account
-	(*StepTotals)(nil),                // 63: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),                // 64: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),               // 65: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),             // 66: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),              // 67: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),      // 68: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),     // 69: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),             // 70: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                    // 71: understudy.control.v1.Figure
-	(*StatusResponse)(nil),            // 72: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),            // 73: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),           // 74: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),            // 75: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),               // 76: understudy.control.v1.AgentEvents
-	nil,                               // 77: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                               // 78: understudy.control.v1.Figure.LabelsEntry
-	(*ProfileRequest)(nil),            // 79: understudy.control.v1.ProfileRequest
-	(*ActivityExchange)(nil),          // 80: understudy.control.v1.ActivityExchange
-	(*ExchangeHealthRequest)(nil),     // 81: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),        // 82: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),   // 83: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),  // 84: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),           // 85: understudy.control.v1.ProfileResponse
-	(*ExchangeHealthResponse)(nil),    // 86: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),       // 87: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),  // 88: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil), // 89: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                    // 90: understudy.history.v1.Key
-	(*v12.Position)(nil),              // 91: understudy.cluster.v1.Position
-	(*v12.Term)(nil),                  // 92: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),              // 93: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                     // 94: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),        // 95: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),        // 96: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                    // 97: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),   // 98: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),     // 99: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),    // 100: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),      // 101: understudy.audit.v1.ListAuditRequest
-	(*ActivityRequest)(nil),           // 102: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),  // 103: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),    // 104: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),   // 105: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),     // 106: understudy.audit.v1.ListAuditResponse
-	(*ActivityResponse)(nil),          // 107: understudy.control.v1.ActivityResponse
+	(*AcceptLossRequest)(nil),         // 51: understudy.control.v1.AcceptLossRequest
+	(*AcceptLossResponse)(nil),        // 52: understudy.control.v1.AcceptLossResponse
+	(*HandoverRequest)(nil),           // 53: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),          // 54: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),              // 55: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),             // 56: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),      // 57: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),     // 58: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),             // 59: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),                // 60: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),          // 61: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),         // 62: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),            // 63: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                   // 64: understudy.control.v1.Account
+	(*StepTotals)(nil),                // 65: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),                // 66: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),               // 67: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),             // 68: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),              // 69: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),      // 70: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),     // 71: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),             // 72: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                    // 73: understudy.control.v1.Figure
+	(*StatusResponse)(nil),            // 74: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),            // 75: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),           // 76: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),            // 77: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),               // 78: understudy.control.v1.AgentEvents
+	nil,                               // 79: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                               // 80: understudy.control.v1.Figure.LabelsEntry
+	(*ProfileRequest)(nil),            // 81: understudy.control.v1.ProfileRequest
+	(*ActivityExchange)(nil),          // 82: understudy.control.v1.ActivityExchange
+	(*ExchangeHealthRequest)(nil),     // 83: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 84: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 85: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 86: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),           // 87: understudy.control.v1.ProfileResponse
+	(*ExchangeHealthResponse)(nil),    // 88: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 89: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 90: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 91: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 92: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 93: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 94: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 95: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 96: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 97: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 98: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 99: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 100: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 101: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 102: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 103: understudy.audit.v1.ListAuditRequest
+	(*ActivityRequest)(nil),           // 104: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),  // 105: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 106: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 107: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 108: understudy.audit.v1.ListAuditResponse
+	(*ActivityResponse)(nil),          // 109: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -7858,26 +7965,26 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	16,  // 4: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	57,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	79,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
-	80,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	59,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	59,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	81,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	82,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	61,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 11: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
 	27,  // 12: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	51,  // 13: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	53,  // 13: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
 	38,  // 14: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
 	18,  // 15: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
 	11,  // 16: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
 	14,  // 17: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
 	40,  // 18: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
 	48,  // 19: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
-	81,  // 20: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	83,  // 20: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
 	21,  // 21: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	53,  // 22: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	55,  // 22: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
 	41,  // 23: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	82,  // 24: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	83,  // 25: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	84,  // 26: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	84,  // 24: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	85,  // 25: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	86,  // 26: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
 	31,  // 27: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
 	33,  // 28: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
 	35,  // 29: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
@@ -7885,134 +7992,136 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	17,  // 31: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
 	5,   // 32: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
 	26,  // 33: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	72,  // 34: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	85,  // 35: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	80,  // 36: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	60,  // 37: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	74,  // 34: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	87,  // 35: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	82,  // 36: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	62,  // 37: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
 	8,   // 38: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
 	29,  // 39: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	52,  // 40: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	54,  // 40: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
 	39,  // 41: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
 	23,  // 42: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
 	12,  // 43: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
 	15,  // 44: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
 	44,  // 45: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
 	49,  // 46: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	86,  // 47: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	88,  // 47: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
 	22,  // 48: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	54,  // 49: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	56,  // 49: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
 	42,  // 50: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	87,  // 51: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	88,  // 52: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	89,  // 53: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	90,  // 54: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	89,  // 51: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	90,  // 52: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	91,  // 53: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	92,  // 54: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
 	2,   // 55: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
 	4,   // 56: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	77,  // 57: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	79,  // 57: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
 	2,   // 58: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
 	7,   // 59: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
 	13,  // 60: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
 	2,   // 61: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
 	20,  // 62: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
 	19,  // 63: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	91,  // 64: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	93,  // 64: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
 	24,  // 65: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
 	24,  // 66: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
 	28,  // 67: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
 	7,   // 68: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	61,  // 69: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	63,  // 69: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
 	43,  // 70: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
 	44,  // 71: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
 	43,  // 72: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
 	50,  // 73: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
 	50,  // 74: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
 	44,  // 75: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	92,  // 76: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	92,  // 77: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	93,  // 78: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	72,  // 79: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	66,  // 80: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	65,  // 81: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	62,  // 82: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	64,  // 83: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	67,  // 84: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	67,  // 85: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	78,  // 86: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	94,  // 87: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	92,  // 88: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	61,  // 89: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	67,  // 90: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	95,  // 91: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	96,  // 92: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	70,  // 93: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	94,  // 76: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	94,  // 77: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	95,  // 78: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	74,  // 79: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	68,  // 80: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	67,  // 81: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	64,  // 82: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	66,  // 83: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	69,  // 84: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	69,  // 85: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	80,  // 86: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	96,  // 87: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	94,  // 88: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	63,  // 89: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	69,  // 90: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	97,  // 91: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	98,  // 92: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	72,  // 93: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
 	47,  // 94: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	63,  // 95: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	58,  // 96: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	71,  // 97: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	97,  // 98: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	65,  // 95: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	60,  // 96: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	73,  // 97: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	99,  // 98: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
 	19,  // 99: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	75,  // 100: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	76,  // 101: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	57,  // 102: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	51,  // 103: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	53,  // 104: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	55,  // 105: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 106: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 107: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 108: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 109: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 110: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 111: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 112: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 113: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 114: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 115: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 116: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 117: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	98,  // 118: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	99,  // 119: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	83,  // 120: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	100, // 121: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	101, // 122: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 123: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	68,  // 124: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	40,  // 125: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	41,  // 126: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	45,  // 127: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	79,  // 128: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	102, // 129: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	73,  // 130: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	72,  // 131: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	52,  // 132: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	54,  // 133: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	56,  // 134: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 135: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 136: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 137: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 138: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 139: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 140: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 141: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 142: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 143: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 144: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 145: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 146: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	103, // 147: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	104, // 148: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	88,  // 149: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	105, // 150: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	106, // 151: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 152: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	69,  // 153: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	44,  // 154: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	42,  // 155: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	46,  // 156: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	85,  // 157: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	107, // 158: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	74,  // 159: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	131, // [131:160] is the sub-list for method output_type
-	102, // [102:131] is the sub-list for method input_type
+	77,  // 100: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	78,  // 101: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	59,  // 102: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	53,  // 103: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	55,  // 104: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	51,  // 105: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	57,  // 106: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 107: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 108: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 109: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 110: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 111: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 112: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 113: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 114: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 115: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 116: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 117: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 118: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	100, // 119: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	101, // 120: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	85,  // 121: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	102, // 122: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	103, // 123: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 124: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	70,  // 125: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	40,  // 126: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	41,  // 127: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	45,  // 128: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	81,  // 129: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	104, // 130: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	75,  // 131: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	74,  // 132: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	54,  // 133: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	56,  // 134: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	52,  // 135: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	58,  // 136: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 137: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 138: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 139: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 140: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 141: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 142: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 143: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 144: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 145: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 146: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 147: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 148: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	105, // 149: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	106, // 150: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	90,  // 151: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	107, // 152: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	108, // 153: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 154: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	71,  // 155: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	44,  // 156: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	42,  // 157: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	46,  // 158: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	87,  // 159: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	109, // 160: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	76,  // 161: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	132, // [132:162] is the sub-list for method output_type
+	102, // [102:132] is the sub-list for method input_type
 	102, // [102:102] is the sub-list for extension type_name
 	102, // [102:102] is the sub-list for extension extendee
 	0,   // [0:102] is the sub-list for field type_name
@@ -8090,7 +8199,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   79,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

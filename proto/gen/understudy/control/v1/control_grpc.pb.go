@@ -26,6 +26,7 @@ const (
 	ControlService_Status_FullMethodName           = "/understudy.control.v1.ControlService/Status"
 	ControlService_Handover_FullMethodName         = "/understudy.control.v1.ControlService/Handover"
 	ControlService_Pause_FullMethodName            = "/understudy.control.v1.ControlService/Pause"
+	ControlService_AcceptLoss_FullMethodName       = "/understudy.control.v1.ControlService/AcceptLoss"
 	ControlService_ChangeMembers_FullMethodName    = "/understudy.control.v1.ControlService/ChangeMembers"
 	ControlService_ListFailed_FullMethodName       = "/understudy.control.v1.ControlService/ListFailed"
 	ControlService_ShowFailed_FullMethodName       = "/understudy.control.v1.ControlService/ShowFailed"
@@ -66,6 +67,9 @@ type ControlServiceClient interface {
 	// Pause says to the whole cluster that nobody may be promoted, or ends that, and returns when all nodes have confirmed it, or after
 	// two delays. Every node takes it.
 	Pause(ctx context.Context, in *PauseRequest, opts ...grpc.CallOption) (*PauseResponse, error)
+	// AcceptLoss lets this node's copy of a warm program be promoted although it is too far behind. It is refused (FAILED_PRECONDITION)
+	// while there is a master, or a running node has a fresher copy.
+	AcceptLoss(ctx context.Context, in *AcceptLossRequest, opts ...grpc.CallOption) (*AcceptLossResponse, error)
 	// ChangeMembers changes the list of voters, and returns when it holds. Only a master can.
 	ChangeMembers(ctx context.Context, in *ChangeMembersRequest, opts ...grpc.CallOption) (*ChangeMembersResponse, error)
 	// ListFailed lists the messages that wait for an operator: those of this node's store, and, on the master, those that
@@ -158,6 +162,16 @@ func (c *controlServiceClient) Pause(ctx context.Context, in *PauseRequest, opts
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PauseResponse)
 	err := c.cc.Invoke(ctx, ControlService_Pause_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) AcceptLoss(ctx context.Context, in *AcceptLossRequest, opts ...grpc.CallOption) (*AcceptLossResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcceptLossResponse)
+	err := c.cc.Invoke(ctx, ControlService_AcceptLoss_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -445,6 +459,9 @@ type ControlServiceServer interface {
 	// Pause says to the whole cluster that nobody may be promoted, or ends that, and returns when all nodes have confirmed it, or after
 	// two delays. Every node takes it.
 	Pause(context.Context, *PauseRequest) (*PauseResponse, error)
+	// AcceptLoss lets this node's copy of a warm program be promoted although it is too far behind. It is refused (FAILED_PRECONDITION)
+	// while there is a master, or a running node has a fresher copy.
+	AcceptLoss(context.Context, *AcceptLossRequest) (*AcceptLossResponse, error)
 	// ChangeMembers changes the list of voters, and returns when it holds. Only a master can.
 	ChangeMembers(context.Context, *ChangeMembersRequest) (*ChangeMembersResponse, error)
 	// ListFailed lists the messages that wait for an operator: those of this node's store, and, on the master, those that
@@ -521,6 +538,9 @@ func (UnimplementedControlServiceServer) Handover(context.Context, *HandoverRequ
 }
 func (UnimplementedControlServiceServer) Pause(context.Context, *PauseRequest) (*PauseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Pause not implemented")
+}
+func (UnimplementedControlServiceServer) AcceptLoss(context.Context, *AcceptLossRequest) (*AcceptLossResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcceptLoss not implemented")
 }
 func (UnimplementedControlServiceServer) ChangeMembers(context.Context, *ChangeMembersRequest) (*ChangeMembersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeMembers not implemented")
@@ -671,6 +691,24 @@ func _ControlService_Pause_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServiceServer).Pause(ctx, req.(*PauseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_AcceptLoss_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcceptLossRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).AcceptLoss(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_AcceptLoss_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).AcceptLoss(ctx, req.(*AcceptLossRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1154,6 +1192,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Pause",
 			Handler:    _ControlService_Pause_Handler,
+		},
+		{
+			MethodName: "AcceptLoss",
+			Handler:    _ControlService_AcceptLoss_Handler,
 		},
 		{
 			MethodName: "ChangeMembers",

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+func newAcceptLossCommand(dataDir func() (string, error)) *cobra.Command {
+	var output outputFlag
+	cmd := &cobra.Command{
+		Use:   "accept-loss",
+		Short: "let a stale copy of a warm program be promoted",
+		Long: "Lets this node become master once, although its copy is more than workload.position.max.lag behind. The writes that it\n" +
+			"lacks are lost. The command is refused while there is a master, or a running node has a fresher copy.",
+		Args: argsExactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			loss, err := ask(cmd.Context(), dataDir, drainPatience,
+				func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.AcceptLossResponse, error) {
+					return c.AcceptLoss(ctx, &controlv1.AcceptLossRequest{Who: whoAmI()})
+				})
+			if err != nil {
+				return err
+			}
+			return show(cmd.OutOrStdout(), output, loss, printLoss)
+		},
+	}
+	output.add(cmd)
+	return cmd
+}
+
+func printLoss(w io.Writer, r *controlv1.AcceptLossResponse) error {
+	_, err := fmt.Fprintf(w, "this node may be promoted at position %d; the writes from there to position %d are then lost\n", r.Position, r.LastKnownPosition)
+	return err
+}
