@@ -27,6 +27,8 @@ type turn struct {
 	passed            passedClaim
 	// successor is the node that the last master wants to lead next.
 	successor succession
+	// Claims that are read before staleUntil may have expired during a stall. Saving a grant for each would keep a slow voter behind.
+	staleUntil time.Duration
 	// failed counts claims in a row that found no majority.
 	failed int
 	// expired is the last of them. window is how long the next claim waits for voters that answered it too late; 0 if none did.
@@ -218,6 +220,7 @@ func (m *Machine) pursue(own *claim) {
 		own.repeatAt = m.now
 	}
 	switch {
+	case m.quorum() && m.now < own.notBefore && !m.host.responsive(m.now): // After a stall, the host's report may still be unread.
 	case !m.canLead():
 		m.becomeStandby("claim withdrawn: " + m.obstacle())
 	case m.quorum():
@@ -252,7 +255,11 @@ func (m *Machine) backOff() time.Duration {
 // distant network would never elect a master.
 func (m *Machine) noteLateVote(voter string, a Answer) {
 	last := m.turn.expired
-	if last == nil || !a.Vote || a.Claim != last.body.Term {
+	if last == nil || !a.Vote || a.Claim.Node != m.cfg.ID || last.body.Term.Less(a.Claim) {
+		return
+	}
+	if a.Claim != last.body.Term { // Claims arrive faster than the voter can save its grants.
+		m.turn.window = m.cfg.Suspicion()
 		return
 	}
 	if _, counted := last.grants[voter]; !counted {

@@ -66,12 +66,14 @@ type node struct {
 	running  bool
 	pausedAt time.Duration
 	resumeAt time.Duration // 0: not paused
-	waiting  []func()      // what has come meanwhile
-	host     cluster.HostReport
-	silent   bool
-	life     int // of the process; timers of an earlier one do nothing
-	stopsFor time.Duration
-	term     cluster.Term
+	// saveTakes is how long each write of the term or the vote blocks the node.
+	saveTakes time.Duration
+	waiting   []func() // what has come meanwhile
+	host      cluster.HostReport
+	silent    bool
+	life      int // of the process; timers of an earlier one do nothing
+	stopsFor  time.Duration
+	term      cluster.Term
 	// successor is whom it names when it resigns; leaving: it is about to do so, because the election has asked for it.
 	successor string
 	leaving   bool
@@ -244,7 +246,7 @@ func (c *testCluster) pause(n *node, d time.Duration) {
 		n.waiting = nil
 		c.tick(n)
 		for _, do := range waiting {
-			do()
+			c.whenAwake(n, do)
 		}
 	})
 }

@@ -301,8 +301,12 @@ func (m *Machine) advance(at time.Duration) {
 	}
 	m.report(Stalled, "", "this process did not run for %v: it listens for %v before it decides anything", gap.Round(time.Millisecond), m.cfg.Delay)
 	m.turn.notBefore = max(m.turn.notBefore, at+m.cfg.Delay)
-	m.turn.from = never
+	m.turn.from, m.turn.staleUntil = never, at+m.cfg.Window()/2
 	switch master := m.role.master(); {
+	case m.role.is(Candidate) && m.quorum() && gap < m.cfg.Suspicion():
+		// A slow disk stalls every claim, so withdrawing would elect no node. A stale winner gets no lease.
+		own := m.role.claim()
+		own.notBefore, own.repeatAt, own.until = at+m.cfg.Delay, at, own.until+gap+m.cfg.Delay
 	case m.role.is(Candidate):
 		m.becomeStandby("paused during a claim")
 	case master != nil && at >= master.support.At+m.cfg.Suspicion():

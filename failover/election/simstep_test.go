@@ -10,6 +10,7 @@ import (
 
 func (c *testCluster) step(n *node, event election.Event) {
 	actions, voted := n.machine.Step(event), false
+	var saving time.Duration
 	for i, action := range actions {
 		c.note(n, action)
 		switch a := action.(type) {
@@ -22,6 +23,7 @@ func (c *testCluster) step(n *node, event election.Event) {
 				return
 			}
 			n.savedTerm, n.boot = a.Number, max(n.boot, a.Boot)
+			saving += n.saveTakes
 		case election.SaveVote:
 			full := c.full(n)
 			if full && c.mutation == failuresIgnored {
@@ -33,6 +35,7 @@ func (c *testCluster) step(n *node, event election.Event) {
 			}
 			c.checkVote(n, a.Vote)
 			n.savedVote, voted = a.Vote, true
+			saving += n.saveTakes
 			c.news++
 		case election.SavePause:
 			n.savedPause = a.Pause
@@ -40,7 +43,9 @@ func (c *testCluster) step(n *node, event election.Event) {
 			n.savedNodes = slices.Clone(a.Nodes)
 		case election.Send:
 			c.checkSend(n, a.Message)
+			c.network.latency += saving
 			c.send(n, a.To, a.Message)
+			c.network.latency -= saving
 		case election.Promote:
 			c.promote(n, a)
 		case election.Demote:
@@ -52,6 +57,9 @@ func (c *testCluster) step(n *node, event election.Event) {
 				c.conflicts++
 			}
 		}
+	}
+	if saving > 0 {
+		c.pause(n, saving)
 	}
 	until := n.until
 	n.until = max(n.until, n.machine.State().Lease)

@@ -53,3 +53,26 @@ func TestSlowSaveOfTheTerm(t *testing.T) {
 		t.Errorf("masters %v after %d promotions, want one of each; faults %v", c.masters(), c.promotions, c.faults)
 	}
 }
+
+// TestSlowDisks: a crashed master is replaced although each write blocks one or both of the other voters for several heartbeats.
+func TestSlowDisks(t *testing.T) {
+	t.Parallel()
+	for _, slow := range [][]int{{1}, {2}, {1, 2}} {
+		for _, save := range []time.Duration{simDelay * 7 / 4, simDelay * 5 / 2} {
+			for seed := range uint64(2) {
+				c := newVoters(3, 9, 8, 7)
+				c.random, c.oneGate = newCluster(seed).random, true
+				c.startAll(c.nodes)
+				c.run(3*simRetries*simDelay + time.Duration(seed)*simDelay/2)
+				for _, i := range slow {
+					c.nodes[i].saveTakes = save
+				}
+				c.kill(c.nodes[0])
+				c.run(8 * simRetries * simDelay)
+				if masters := c.masters(); len(masters) != 1 || c.promotions != 2 || len(c.faults) > 0 {
+					t.Errorf("nodes %v take %v, seed %d: masters %v after %d promotions; faults %v", slow, save, seed, masters, c.promotions, c.faults)
+				}
+			}
+		}
+	}
+}

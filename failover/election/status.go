@@ -2,6 +2,7 @@ package election
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election/quorum"
@@ -209,7 +210,7 @@ func (m *Machine) explain() (text, obstacle string) {
 	if obstacle == "" && m.quorum() && !m.fresh(&m.leader) {
 		obstacle = m.unreachable()
 	}
-	if obstacle != "" {
+	if obstacle != "" && !strings.HasSuffix(text, "cannot lead: "+obstacle) { // the obstacle may be why this node stepped down
 		text += "; cannot lead: " + obstacle
 	}
 	return text, obstacle

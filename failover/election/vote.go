@@ -140,7 +140,7 @@ const maxOpenGrants = 16
 func (m *Machine) mayGrant(c Claim) bool {
 	granted := m.vote.Granted
 	again := c.Term == granted && slices.Contains(m.vote.Open, GrantedTerm{granted, m.peers.find(c.Term.Node).boot})
-	return m.withheld() == "" && !m.refuseLacking(c) && (again || c.Term.Number > granted.Number) &&
+	return m.withheld() == "" && !m.refuseLacking(c) && (again || c.Term.Number > granted.Number && m.now >= m.turn.staleUntil) &&
 		c.Voters.Compare(m.vote.Voters.Stamp) >= 0
 }
 
