@@ -51,6 +51,7 @@ var table = []Default{
 
 	// Better defaults for new files.
 	{V04, Producer, "amqp", "rabbitmq-text", "data", nil},
+	{V04, Producer, "amqp", "trace-context", "true", nil},
 	{V04, Producer, "amqp", "if-exchange-rejects", "fail", nil},
 	{V04, Producer, "sftp ftp s3", "track-uploads", "true", nil},
 	{V04, Consumer | Producer, "sftp ftp", "connections-per", "account", nil},

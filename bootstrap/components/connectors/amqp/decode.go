@@ -88,7 +88,7 @@ type decoded struct {
 	fault error
 	// digest stands for all that the sender has set, and is the same for each redelivery.
 	digest string
-	// bareDigest leaves the annotations out. It is the digest before component.FormatKeys.
+	// bareDigest has no annotations, but has the trace context. It is the digest before component.FormatKeys.
 	bareDigest string
 	// hasID is set if the sender has set a message id, and first if the broker states that no consumer has received the message before.
 	hasID, first bool
@@ -114,8 +114,8 @@ func decode(raw []byte) decoded {
 		d.part.Content, d.part.Metadata[metaBody] = bare, bodyRaw
 	}
 	d.bareDigest = digestOf(d.part)
-	if d.digest = d.bareDigest; setAnnotations(d.part, message) {
-		d.digest = digestOf(d.part)
+	if d.digest = d.bareDigest; setAnnotations(d.part, message) || d.part.Metadata[component.HeaderTraceParent] != nil {
+		d.digest = digestOf(d.part, component.HeaderTraceParent, component.HeaderTraceState)
 	}
 	if id, is := message.ApplicationProperties[propertyOpenWireID].(string); is && utf8.ValidString(id) {
 		d.part.Metadata[metaMessageID] = id
@@ -348,11 +348,12 @@ func setBody(part *component.Message, message *amqp.Message) (err error) {
 }
 
 // digestOf leaves out what differs between the attempts of our own producer, so that the next adapter drops its duplicates.
-func digestOf(part *component.Message) string {
+func digestOf(part *component.Message, varying ...string) string {
+	varying = append(varying, propertyTerm, propertyPossibleDuplicate, metaTimestamp, metaExpiration)
 	_, ours := part.Metadata[propertyMessageID]
 	hash := sha256.New()
 	for _, key := range slices.Sorted(maps.Keys(part.Metadata)) {
-		if ours && slices.Contains([]string{propertyTerm, propertyPossibleDuplicate, metaTimestamp, metaExpiration}, key) {
+		if ours && slices.Contains(varying, key) {
 			continue
 		}
 		text := part.Meta(key)

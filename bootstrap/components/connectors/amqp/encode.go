@@ -41,6 +41,7 @@ type encoder struct {
 	// set has the options of headerOptions that the adapter file sets.
 	set            map[string]bool
 	ttl            time.Duration
+	traces         bool
 	durable, reply bool
 }
 
@@ -48,7 +49,7 @@ func readEncoder(options *component.Config, env component.Env) encoder {
 	e := encoder{
 		path: env.Path, body: options.String("body"), patterns: options.Strings("metadata"), set: map[string]bool{},
 		fieldTypes: readTypes(options, "field-types"), propertyTypes: readTypes(options, "property-types"),
-		ttl: options.Duration("ttl"), durable: options.Bool("durable"), reply: options.Bool("reply"),
+		ttl: options.Duration("ttl"), durable: options.Bool("durable"), reply: options.Bool("reply"), traces: options.Bool("trace-context"),
 	}
 	for _, option := range headerOptions {
 		e.set[option] = options.Has(option)
@@ -213,7 +214,9 @@ func (e *encoder) setProperties(message *amqp.Message, part *component.Message) 
 		}
 	}
 	for name, value := range part.Trace.Headers() {
-		properties[name] = value
+		if e.traces {
+			properties[name] = value
+		}
 	}
 	message.ApplicationProperties = properties
 	return nil

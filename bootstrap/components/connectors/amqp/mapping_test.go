@@ -187,3 +187,20 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestRepeatWithAnotherSpanHasTheSameDigest(t *testing.T) {
+	send := func(options, span string) decoded {
+		part := keyed("1001", "order")
+		part.Trace.Parent = span
+		sent, _, err := testEncoder(t, options).encode(part, component.FormatNewest)
+		must(t, err)
+		return decode(marshal(t, sent))
+	}
+	first, again := send("trace-context: true", "a"), send("trace-context: true", "b")
+	if first.digest != again.digest || again.part.Meta(component.HeaderTraceParent) != "b" {
+		t.Errorf("the digests are %s and %s, the metadata is %v", first.digest, again.digest, again.part.Metadata)
+	}
+	if send("", "a").bareDigest != send("", "b").bareDigest {
+		t.Error("an older consumer does not recognise the repeat of a producer without trace-context")
+	}
+}

@@ -62,6 +62,10 @@ var producerSpec = component.Spec{
 		{Name: "field-types", Type: component.TypeMap, Doc: "The [types](#types) of the fields of a map message, such as `{quantity: int}`."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become properties and headers."},
 		{Name: "property-types", Type: component.TypeMap, Doc: "The [types](#types) of properties, such as `{amount: double}`."},
+		{
+			Name: "trace-context", Type: component.TypeBool, Default: "false",
+			Doc: "Sends the [trace context](../monitoring.md#traces) as properties. They differ between attempts, so an `amqp` consumer up to 0.3.0 no longer recognises a repeat.",
+		},
 		{Name: "correlation-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSCorrelationID`; by default `amqp_correlation_id`. An empty result leaves a header out."},
 		{Name: "reply-to", Type: component.TypeTemplate, NotNull: true, Doc: "The queue in `JMSReplyTo`; by default `amqp_reply_to`."},
 		{Name: "subject", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSType`; by default `amqp_subject`."},
