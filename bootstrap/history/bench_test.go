@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"runtime"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
@@ -38,6 +39,33 @@ func BenchmarkRecord(b *testing.B) {
 	}
 	h.writer.flush(b.Context())
 	b.ReportMetric(float64(n.sizeOfA())/float64(messages), "disk-B/op")
+}
+
+// BenchmarkFullHistory writes 20,000 messages a second into the small histories of three nodes, beside a slow workflow.
+func BenchmarkFullHistory(b *testing.B) {
+	const perRound, slowEvery = 400, 10_000
+	n, small := newNetwork(b), func(o *Options) { o.MaxSize, o.MaxQueued = 16<<20, 32<<20 }
+	h, standby, _ := n.start("a", small), n.start("b", small), n.start("c", small)
+	messages, rounds := 0, time.NewTicker(writeInterval)
+	defer reportProcessorTime(b)()
+	for b.Loop() {
+		if messages++; messages%slowEvery == 0 {
+			finish(receive(h, messages, "slow"), ports.OutcomeDelivered)
+		} else {
+			deliver(h, messages)
+		}
+		if messages%perRound == 0 {
+			<-rounds.C
+		}
+	}
+	h.writer.flush(b.Context())
+	if ids, warnings := findAll(b, standby, &historyv1.SearchHistoryRequest{Workflow: "slow"}); len(ids) != messages/slowEvery || len(warnings) > 0 {
+		b.Errorf("a standby has %d of %d slow messages, and warns: %q", len(ids), messages/slowEvery, warnings)
+	}
+	var memory runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&memory)
+	b.ReportMetric(float64(memory.HeapAlloc)/(1<<20), "heap-MiB")
 }
 
 // BenchmarkSearch searches a million messages.

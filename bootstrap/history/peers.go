@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"cmp"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/history/store"
@@ -140,16 +141,18 @@ func (p *peers) run(ctx context.Context) {
 	}
 }
 
-// converge exchanges with a node until neither lacks anything. The caller has the node's turn.
+// converge exchanges with a node until each has what the other had at the beginning: under load there is always more. The caller has the
+// node's turn.
 func (p *peers) converge(ctx context.Context, other *peer) (err error) {
 	defer ports.Recover("the exchange", &err)
 	s := p.history.store.Load()
 	if s == nil {
 		return errStuck
 	}
+	writes, ours := p.writes.Load(), s.Progress()
+	var theirs *historyv1.Progress
 	// One round without progress is normal if a node has lost its files or has learned of an erasure.
 	for fetched, stalls := false, 0; stalls < 2; {
-		writes := p.writes.Load()
 		offer := s.Offer(other.progress)
 		if fetched && isEmpty(offer) {
 			other.sent.Store(writes)
@@ -164,6 +167,11 @@ func (p *peers) converge(ctx context.Context, other *peer) (err error) {
 			stalls = 0
 		}
 		fetched, other.progress = isEmpty(reply), reply.Sender
+		theirs = cmp.Or(theirs, reply.Sender)
+		if len(offer.Erasures)+len(reply.Erasures) == 0 && !store.Advanced(reply.Sender, ours) && !store.Advanced(s.Progress(), theirs) {
+			other.sent.Store(writes)
+			return nil
+		}
 	}
 	return errStuck
 }
