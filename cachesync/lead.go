@@ -122,7 +122,7 @@ func (r *Replicator) Lead(ctx context.Context, term cluster.Term) (cluster.Lead,
 	return r.LeadWithBacklog(ctx, term, "")
 }
 
-// LeadWithBacklog is Lead, with the backlog that ledger.Snapshot.SplitBacklog makes for a reason.
+// LeadWithBacklog is Lead, with the backlog that ledger.Table.SplitBacklog makes for a reason.
 func (r *Replicator) LeadWithBacklog(ctx context.Context, term cluster.Term, reason string) (cluster.Lead, error) {
 	g, asked, err := r.beginTerm(term)
 	if err != nil {
@@ -248,7 +248,7 @@ func (r *Replicator) seal(ctx context.Context, g *masterState, asked []*link, ba
 	}
 	g.returned.done, g.returned.index = true, r.table.Position().Index
 	lead.Sealed = g.base
-	lead.Entries, lead.Backlog = r.table.Snapshot().SplitBacklog(backlogReason)
+	lead.Entries, lead.Backlog = r.table.SplitBacklog(backlogReason)
 	for _, end := range r.table.Log().Seals.Ends {
 		lead.Ended = append(lead.Ended, end.Term)
 	}

@@ -41,7 +41,7 @@ func (c *Change) Size() int {
 
 // Changed returns the effect of op, which must be the operation applied last.
 func (t *Table) Changed(op *cluster.Op) Change {
-	c := Change{Position: t.position, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: len(t.entries)}
+	c := Change{Position: t.position, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len()}
 	switch op.Kind {
 	case cluster.OpTermBegun:
 		seals := t.seals
@@ -50,11 +50,11 @@ func (t *Table) Changed(op *cluster.Op) Change {
 		c.Finished, c.Receipt = true, t.Receipt(op.MessageID)
 		_, c.Elsewhere = t.Finished(op.MessageID)
 	case cluster.OpElsewhere:
-		c.Entry = t.entries[op.MessageID]
+		c.Entry = t.entries.get(op.MessageID)
 		c.Finished, c.Elsewhere, c.Receipt = c.Entry == nil, c.Entry == nil, op.Receipt
 	case cluster.OpReleased:
 	default:
-		c.Entry = t.entries[op.MessageID]
+		c.Entry = t.entries.get(op.MessageID)
 		c.Payload = op.Payload != nil || op.Kind == cluster.OpReceived
 	}
 	if c.Finished {

@@ -20,8 +20,8 @@ func (t *Table) FinishedOf(ids []string, before cluster.HeldMessages, nowMilli i
 	}
 	held.Position = t.position
 	for _, id := range ids {
-		e, inFlight := t.entries[id]
-		switch {
+		e := t.entries.get(id)
+		switch inFlight := e != nil; {
 		case inFlight && wasHeld[id] && before.Position.Less(e.Arrival):
 			finished = append(finished, id) // this is a later message with the same id
 		case inFlight && (e.State == cluster.EntryHeld || wasHeld[id]):

@@ -19,11 +19,7 @@ type Snapshot struct {
 
 // Snapshot returns the table as it is now.
 func (t *Table) Snapshot() *Snapshot {
-	s := &Snapshot{position: t.position, seals: t.seals, entries: make([]*cluster.Entry, 0, len(t.entries)), finished: t.finished.remembered()}
-	for _, e := range t.entries {
-		s.entries = append(s.entries, e)
-	}
-	return s
+	return &Snapshot{position: t.position, seals: t.seals, entries: t.entries.all(), finished: t.finished.remembered()}
 }
 
 // Position is where the snapshot was taken.
@@ -147,7 +143,7 @@ func (r *Restorer) add(c *Chunk) (*Table, error) {
 			return nil, &SnapshotError{Reason: "an entry without a message id"}
 		case e.State < cluster.EntryReceived || e.State > cluster.EntryHeld:
 			return nil, &SnapshotError{Reason: fmt.Sprintf("message %q is in an unknown state %d", e.MessageID, e.State)}
-		case t.entries[e.MessageID] != nil:
+		case t.entries.get(e.MessageID) != nil:
 			return nil, &SnapshotError{Reason: fmt.Sprintf("message %q comes twice", e.MessageID)}
 		}
 		if e.Payload == nil {

@@ -44,8 +44,8 @@ const (
 // Table is the messages in flight and the window of finished ids, at one position of the log.
 type Table struct {
 	position cluster.Position
-	entries  map[string]*cluster.Entry // the entries themselves are never changed, only replaced
-	notes    int                       // number of entries that are notes; see Notes
+	entries  entrySet
+	notes    int // number of entries that are notes; see Notes
 	bytes    int
 	finished window
 	seals    Seals
@@ -53,14 +53,14 @@ type Table struct {
 
 // New returns the empty table at position zero.
 func New(limits Limits) *Table {
-	return &Table{entries: make(map[string]*cluster.Entry), finished: newWindow(limits)}
+	return &Table{entries: newEntrySet(), finished: newWindow(limits)}
 }
 
 // Position returns the position of the last applied log entry.
 func (t *Table) Position() cluster.Position { return t.position }
 
 // Len is the number of entries: messages in flight, and notes.
-func (t *Table) Len() int { return len(t.entries) }
+func (t *Table) Len() int { return t.entries.len() }
 
 // Notes returns the number of notes: entries that belong to no workflow and are therefore not messages.
 func (t *Table) Notes() int { return t.notes }
@@ -85,8 +85,8 @@ func (t *Table) Receipt(messageID string) string { return t.finished.receipts[me
 
 // Entry returns a message in flight.
 func (t *Table) Entry(messageID string) (cluster.Entry, bool) {
-	e, found := t.entries[messageID]
-	if !found {
+	e := t.entries.get(messageID)
+	if e == nil {
 		return cluster.Entry{}, false
 	}
 	return *e, true
@@ -105,9 +105,9 @@ func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 		return Invalid, err
 	}
 	if op.Kind == cluster.OpReceived || op.Kind == cluster.OpElsewhere {
-		if e, found := t.entries[op.MessageID]; found && (op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere || replacesReceipt(op, e)) {
+		if e := t.entries.get(op.MessageID); e != nil && (op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere || replacesReceipt(op, e)) {
 			return Accept, nil
-		} else if found {
+		} else if e != nil {
 			return InFlight, nil
 		}
 		if t.finished.contains(op.MessageID, op.Time.UnixMilli()) {
@@ -175,7 +175,7 @@ func (t *Table) check(op *cluster.Op) error {
 		return invalid(op, "the step id is empty")
 	}
 	if op.Kind != cluster.OpReceived && op.Kind != cluster.OpElsewhere {
-		if _, found := t.entries[op.MessageID]; !found {
+		if t.entries.get(op.MessageID) == nil {
 			return invalid(op, "no such message is in flight")
 		}
 	}
@@ -184,7 +184,7 @@ func (t *Table) check(op *cluster.Op) error {
 
 // change applies a checked operation; t.position is its position already.
 func (t *Table) change(op *cluster.Op) {
-	old := t.entries[op.MessageID]
+	old := t.entries.get(op.MessageID)
 	switch op.Kind {
 	case cluster.OpTermBegun:
 	case cluster.OpReceived:
@@ -246,17 +246,17 @@ func (t *Table) change(op *cluster.Op) {
 }
 
 func (t *Table) put(e *cluster.Entry) {
-	if old := t.entries[e.MessageID]; old != nil {
+	if old := t.entries.get(e.MessageID); old != nil {
 		t.bytes -= old.Size()
 	} else if e.WorkflowID == "" {
 		t.notes++
 	}
-	t.entries[e.MessageID] = e
+	t.entries.put(e)
 	t.bytes += e.Size()
 }
 
 func (t *Table) remove(e *cluster.Entry) {
-	delete(t.entries, e.MessageID)
+	t.entries.remove(e.MessageID)
 	t.bytes -= e.Size()
 	if e.WorkflowID == "" {
 		t.notes--

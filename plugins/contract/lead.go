@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -32,6 +33,9 @@ func LeadWithBacklog(ctx context.Context, mirror CacheSync, term Term, reason st
 	return mirror.Lead(ctx, term)
 }
 
+// backlogDelay leaves the processors to the start of the workflows, before a backlog is sent.
+const backlogDelay = 250 * time.Millisecond
+
 func (s *cacheSyncServer) Lead(r *cachesyncv1.LeadRequest, stream cachesyncv1.CacheSyncService_LeadServer) error {
 	lead, err := LeadWithBacklog(stream.Context(), s.impl, clusterproto.ToTerm(r.GetTerm()), r.GetBacklogReason())
 	if err != nil {
@@ -57,6 +61,11 @@ func (s *cacheSyncServer) Lead(r *cachesyncv1.LeadRequest, stream cachesyncv1.Ca
 	seal.Backlog = &cachesyncv1.Backlog{Families: lead.Backlog.Families, Counts: lead.Backlog.Counts}
 	if err := send(lead.Entries, seal); err != nil {
 		return err
+	}
+	select {
+	case <-time.After(backlogDelay):
+	case <-stream.Context().Done():
+		return toStatus(stream.Context().Err())
 	}
 	later, err := lead.Backlog.Load(stream.Context())
 	if err != nil {

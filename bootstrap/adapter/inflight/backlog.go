@@ -2,6 +2,7 @@ package inflight
 
 import (
 	"maps"
+	"slices"
 	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -10,12 +11,18 @@ import (
 
 // backlog stands for the failed messages that the table does not have yet.
 type backlog struct {
-	families map[uint64]struct{}
-	counts   map[string]uint64
-	load     func(*Table)
+	families []uint64
+	// filter has a bit for each family, which spares most ids the search. A map would take too long to build.
+	filter []uint64
+	counts map[string]uint64
+	load   func(*Table)
 	// begun is set by the goroutine that loads, which then closes done.
 	begun atomic.Bool
 	done  chan struct{}
+}
+
+func (b *backlog) place(family uint64) (word *uint64, bit uint64) {
+	return &b.filter[family/64%uint64(len(b.filter))], 1 << (family % 64)
 }
 
 // Defer gives an empty table a cluster.Backlog. Any method that is called with an id of its families first waits for Complete, so no caller
@@ -23,19 +30,23 @@ type backlog struct {
 //
 // load is called once, and puts the messages into the table that it is given.
 func (t *Table) Defer(families []uint64, counts map[string]uint64, load func(*Table)) {
-	b := &backlog{families: make(map[uint64]struct{}, len(families)), counts: counts, load: load, done: make(chan struct{})}
+	b := &backlog{families: families, filter: make([]uint64, len(families)+1), counts: counts, load: load, done: make(chan struct{})}
 	for _, family := range families {
-		b.families[family] = struct{}{}
+		word, bit := b.place(family)
+		*word |= bit
 	}
 	t.backlog.Store(b)
 }
 
 // IsDeferred reports whether an id belongs to a family that has not been loaded yet.
-func (t *Table) IsDeferred(id string) (deferred bool) {
-	if b := t.backlog.Load(); b != nil {
-		_, deferred = b.families[cluster.Family(id)]
+func (t *Table) IsDeferred(id string) bool {
+	b := t.backlog.Load()
+	if b == nil {
+		return false
 	}
-	return deferred
+	family := cluster.Family(id)
+	word, bit := b.place(family)
+	return *word&bit != 0 && slices.Contains(b.families, family)
 }
 
 // Complete loads the backlog, or waits for the goroutine that does.

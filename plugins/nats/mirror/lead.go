@@ -157,7 +157,7 @@ func (r *replica) becomeWriterLocked(found end, backlogReason string) cluster.Le
 
 	table := r.writer.Table()
 	var lead cluster.Lead
-	lead.Entries, lead.Backlog = table.Snapshot().SplitBacklog(backlogReason)
+	lead.Entries, lead.Backlog = table.SplitBacklog(backlogReason)
 	for _, sealed := range table.Log().Seals.Ends {
 		lead.Ended, lead.Sealed = append(lead.Ended, sealed.Term), sealed
 	}
