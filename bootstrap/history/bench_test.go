@@ -4,10 +4,10 @@ package history
 
 import (
 	"fmt"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
-	"runtime"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
