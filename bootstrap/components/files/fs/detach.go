@@ -31,7 +31,7 @@ func beginCall(f func() (*component.Delivery, error)) *call {
 		defer close(c.done)
 		defer func() {
 			if r := recover(); r != nil {
-				c.err = fmt.Errorf("the consumer panicked: %v", r)
+				c.err = fmt.Errorf("the component panicked: %v", r)
 			}
 		}()
 		c.delivery, c.err = f()

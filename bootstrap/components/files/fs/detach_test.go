@@ -51,3 +51,30 @@ func TestHungCallIsLeftBehind(t *testing.T) {
 		}
 	})
 }
+
+func TestHungWriteBlocksItsFolderUntilItReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hung, share, part := newHungWrites(), make(chan struct{}), &component.Message{}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		write := func(_ context.Context, group []component.Write) []error {
+			<-share
+			group[0].Parts[0].Answer = "written"
+			return []error{nil}
+		}
+		if err := hung.produce(ended, "out", []component.Write{{Parts: []*component.Message{part}}}, write)[0]; !errors.Is(err, context.Canceled) {
+			t.Fatalf("produce: %v", err)
+		}
+		next := &Producer{config: ProducerConfig{Directory: "out", hung: hung}}
+		closeErr := hung.close("out", func() error { <-share; return nil })
+		for i, err := range []error{closeErr, next.Open(t.Context()), next.Produce(t.Context(), nil), next.TestConnection(t.Context())} {
+			if !errors.Is(err, errHung) {
+				t.Errorf("call %d beside the hung write: %v", i, err)
+			}
+		}
+		close(share)
+		if synctest.Wait(); hung.check("out") != nil || part.Answer != "" {
+			t.Errorf("after the late write: %v, answer %q", hung.check("out"), part.Answer)
+		}
+	})
+}

@@ -148,6 +148,8 @@ type ProducerConfig struct {
 	TrackOffsets bool
 	// Permissions and FolderPermissions are the modes of new files and folders; 0 leaves them to the umask.
 	Permissions, FolderPermissions fs.FileMode
+	// hung is shared by all producers of the process; nil for a producer that shares its folder with none.
+	hung *hungWrites
 }
 
 // ReadProducerConfig converts the options, and reports their errors to them.
@@ -158,6 +160,7 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 		Directory: readDirectory(options, env.Dir, "directory", options.String("directory")),
 		Sync:      options.Bool("fsync"),
 		Separator: options.String("separator"), NameTemplate: options.String("name"), TrackOffsets: options.Bool("track-offsets"),
+		hung: component.Shared(env.Process, newHungWrites),
 	}
 	if journal := options.String("journal"); journal != "" {
 		config.Journal = readDirectory(options, env.Dir, "journal", journal)

@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
+	"github.com/understudy-ha/understudy/internal/diskspace"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -39,6 +41,7 @@ var (
 
 // NewProducer touches nothing yet.
 func NewProducer(config ProducerConfig) *Producer {
+	config.hung = cmp.Or(config.hung, newHungWrites())
 	p := &Producer{
 		config:  config,
 		storage: &storage{root: config.Directory, sync: config.Sync, permissions: config.Permissions, folderPermissions: config.FolderPermissions},
@@ -55,6 +58,9 @@ func NewProducer(config ProducerConfig) *Producer {
 
 // Open checks the folder and opens the journal.
 func (p *Producer) Open(ctx context.Context) error {
+	if err := p.config.hung.check(p.config.Directory); err != nil {
+		return wrap(p.config.Path, err)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open {
@@ -88,8 +94,18 @@ func (p *Producer) Grouping() component.Grouping {
 	return p.shared.Grouping()
 }
 
-// ProduceGroup implements component.GroupProducer.
+// ProduceGroup implements component.GroupProducer. A write that hangs is left behind only if it is fenced.
 func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
+	if err := p.config.hung.check(p.config.Directory); err != nil {
+		return append([]error{err}, component.NotAttempted(len(group)-1)...)
+	}
+	if p.Restrict(component.Capabilities{}).Fences {
+		return p.config.hung.produce(ctx, p.config.Directory, group, p.write)
+	}
+	return p.write(ctx, group)
+}
+
+func (p *Producer) write(ctx context.Context, group []component.Write) []error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.shared.ProduceGroup(ctx, group)
@@ -104,8 +120,12 @@ func (p *Producer) note(part *component.Message, name string) {
 	}
 }
 
-// Close waits for the produces under way.
+// Close waits for the produces under way, unless one has been left behind.
 func (p *Producer) Close(ctx context.Context) error {
+	return p.config.hung.close(p.config.Directory, func() error { return p.close(ctx) })
+}
+
+func (p *Producer) close(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	journal := p.journal
@@ -118,8 +138,17 @@ func (p *Producer) Restrict(declared component.Capabilities) component.Capabilit
 	return p.shared.Restrict(declared)
 }
 
+// minRoom is the free space below which a folder counts as full.
+const minRoom = 64 << 10
+
 // TestConnection implements component.ConnectionTester.
 func (p *Producer) TestConnection(context.Context) error {
+	if err := p.config.hung.check(p.config.Directory); err != nil {
+		return err
+	}
+	if space, err := diskspace.Of(p.config.Directory); err == nil && space.Total > 0 && space.Free < minRoom {
+		return fmt.Errorf("the disk of the folder %s is full", p.config.Directory)
+	}
 	return Usable(p.config.Directory, p.config.Create)
 }
 
