@@ -247,7 +247,8 @@ TIME ?= 20m
 .PHONY: chaos
 chaos: ## as root: every fault there is at a cluster under load, and every message counted; TIME=20m, SEED=7 draws the same faults
 	go test -count=1 -timeout=0 -run='TestOperators$$' -v ./test/e2e -operators.deployments=50 -operators.seed=$(SEED)
-	UNDERSTUDY_NETNS=1 go test -count=1 -timeout=0 -run='TestChaos$$' -v ./test/e2e/netns -chaos.time=$(TIME) -chaos.seed=$(SEED)
+	go test -count=1 -run=TestFreshest -v ./test/e2e
+	UNDERSTUDY_NETNS=1 go test -count=1 -timeout=0 -run='TestChaos$$|TestSickMachines|TestClonedStandby' -v ./test/e2e/netns -chaos.time=$(TIME) -chaos.seed=$(SEED)
 
 FUZZTIME ?= 10s
 .PHONY: fuzz

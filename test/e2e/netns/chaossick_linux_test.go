@@ -51,19 +51,21 @@ func (c *chaos) blocksAllSinks(master, _ *cluster.Node) func() {
 	return nil
 }
 
-// hangsFolder mounts a FUSE file system that never answers, in the mount namespace that ip netns exec has made for the node.
-func (c *chaos) hangsFolder(node *cluster.Node) func() {
+func (c *chaos) hangsFolder(node *cluster.Node) func() { return c.hang(node, c.sunk) }
+
+// hang mounts a FUSE file system that never answers, in the mount namespace that ip netns exec has made for the node.
+func (s *stage) hang(node *cluster.Node, folder string) (repair func()) {
 	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
-		c.t.Fatal(err)
+		s.t.Fatal(err)
 	}
-	repair := func() { _ = device.Close() }
-	c.t.Cleanup(repair)
-	mount := exec.CommandContext(c.within(), "nsenter", "-m", "-t", strconv.Itoa(node.PID()),
-		"mount", "-inc", "-t", "fuse", "-o", "fd=3,rootmode=40000,user_id=0,group_id=0", "hung", c.sunk)
+	repair = func() { _ = device.Close() }
+	s.t.Cleanup(repair)
+	mount := exec.CommandContext(s.within(), "nsenter", "-m", "-t", strconv.Itoa(node.PID()),
+		"mount", "-inc", "-t", "fuse", "-o", "fd=3,rootmode=40000,user_id=0,group_id=0", "hung", folder)
 	mount.ExtraFiles = []*os.File{device}
 	if out, err := mount.CombinedOutput(); err != nil {
-		c.t.Fatalf("mount: %v: %s", err, out)
+		s.t.Fatalf("mount: %v: %s", err, out)
 	}
 	return repair
 }
