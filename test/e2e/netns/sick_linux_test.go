@@ -42,8 +42,9 @@ func TestSickMachines(t *testing.T) {
 			s.movesOnce("full-output", s.fillsOutput)
 			s.movesOnce("unfit-standby", s.crashesBesideUnfitStandby)
 			if _, err := os.Stat("/dev/fuse"); err == nil {
-				s.movesOnce("hung-output", func(master *cluster.Node) func() { return s.hang(master, s.Out) })
+				s.movesOnce("hung-output", s.hangsDuringWrites)
 			}
+			s.settled()
 			s.end()
 		})
 	}
@@ -61,7 +62,6 @@ func (s *stage) movesOnce(fault string, strike func(master *cluster.Node) (repai
 	}
 	repair := strike(master)
 	struck, running := time.Now(), master.Running()
-	s.feed("during-"+fault, 20)
 	s.leads(s.others(master))
 	s.feed("after-"+fault, 20)
 	took := s.firstWrite(journals, s.others(master)).Sub(struck)
@@ -94,6 +94,12 @@ func (s *stage) drained() {
 func (s *stage) losesCarrier(node *cluster.Node) (repair func()) {
 	s.net.must("-n", s.net.space(node.ID), "link", "set", "cable", "down")
 	return func() { s.net.must("-n", s.net.space(node.ID), "link", "set", "cable", "up") }
+}
+
+func (s *stage) hangsDuringWrites(node *cluster.Node) (repair func()) {
+	repair = s.hang(node, s.Out)
+	s.feed("hung", 20)
+	return repair
 }
 
 // fillsOutput mounts a full disk in the mount namespace of the node, which ends with its process.

@@ -67,11 +67,17 @@ func TestHungWriteBlocksItsFolderUntilItReturns(t *testing.T) {
 		}
 		next := &Producer{config: ProducerConfig{Directory: "out", hung: hung}}
 		closeErr := hung.close("out", func() error { <-share; return nil })
-		for i, err := range []error{closeErr, next.Open(t.Context()), next.Produce(t.Context(), nil), next.TestConnection(t.Context())} {
+		for i, err := range []error{closeErr, next.Open(t.Context()), next.Produce(ended, nil), next.TestConnection(t.Context())} {
 			if !errors.Is(err, errHung) {
 				t.Errorf("call %d beside the hung write: %v", i, err)
 			}
 		}
+		go func() {
+			if err := hung.await(t.Context(), "out"); err != nil {
+				t.Errorf("the next write has not waited: %v", err)
+			}
+		}()
+		synctest.Wait()
 		close(share)
 		if synctest.Wait(); hung.check("out") != nil || part.Answer != "" {
 			t.Errorf("after the late write: %v, answer %q", hung.check("out"), part.Answer)

@@ -35,6 +35,21 @@ func (h *hungWrites) check(folder string) error {
 	return nil
 }
 
+// await is check, but first waits for the calls until ctx ends. Failing at once would use up the retries of every waiting message.
+func (h *hungWrites) await(ctx context.Context, folder string) error {
+	h.mu.Lock()
+	calls := slices.Clone(h.byFolder[folder])
+	h.mu.Unlock()
+	for _, c := range calls {
+		select {
+		case <-c.done:
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", errHung, ctx.Err())
+		}
+	}
+	return h.check(folder)
+}
+
 // produce returns soon after ctx has ended, even if write hangs. write gets copies of the parts, because it may outlive the call.
 func (h *hungWrites) produce(ctx context.Context, folder string, group []component.Write, write func(context.Context, []component.Write) []error) []error {
 	copies := slices.Clone(group)

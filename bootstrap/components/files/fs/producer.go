@@ -96,7 +96,7 @@ func (p *Producer) Grouping() component.Grouping {
 
 // ProduceGroup implements component.GroupProducer. A write that hangs is left behind only if it is fenced.
 func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
-	if err := p.config.hung.check(p.config.Directory); err != nil {
+	if err := p.config.hung.await(ctx, p.config.Directory); err != nil {
 		return append([]error{err}, component.NotAttempted(len(group)-1)...)
 	}
 	if p.Restrict(component.Capabilities{}).Fences {
