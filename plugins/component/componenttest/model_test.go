@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -31,6 +32,7 @@ type model struct {
 	// second is closed by the second call.
 	second chan struct{}
 	shared atomic.Pointer[[]byte]
+	done   component.Deferred[string]
 }
 
 const modelLogin = "hunter2-hunter2"
@@ -210,6 +212,8 @@ func (m *model) deliver(file string, content []byte) *component.Delivery {
 		part.Metadata["source"] = m.login + "@server"
 	case "removes early":
 		_ = os.Remove(file)
+	case "revokes all":
+		delivery.Revoked = func() bool { return true }
 	}
 	delivery.Settle = func(_ context.Context, failure error) error {
 		switch {
@@ -224,7 +228,19 @@ func (m *model) deliver(file string, content []byte) *component.Delivery {
 		}
 		return os.Remove(file)
 	}
+	delivery.Defer = func() { m.done.Add(file) }
+	delivery.Flush = func(ctx context.Context) error { return m.done.Flush(ctx, m.remove) }
 	return delivery
+}
+
+func (m *model) remove(_ context.Context, files []string) (err error) {
+	if m.flaw == "flushes one" {
+		files = files[:1]
+	}
+	for _, file := range files {
+		err = errors.Join(err, os.Remove(file))
+	}
+	return err
 }
 
 func (m *model) Process(_ context.Context, parts []*component.Message) ([]*component.Message, error) {
@@ -259,6 +275,18 @@ func (m *model) Produce(ctx context.Context, parts []*component.Message) error {
 		parts[0].Metadata["sent"] = true
 	}
 	return err
+}
+
+func (*model) Grouping() component.Grouping { return component.TakesGroups }
+
+func (m *model) ProduceGroup(ctx context.Context, group []component.Write) []error {
+	results := component.InRuns(group,
+		func(_ context.Context, part *component.Message) (*component.Message, error) { return part, nil },
+		func(run []*component.Message) []error { return []error{m.write(ctx, run[0])} })
+	if m.flaw == "refuses the group" {
+		return slices.Repeat([]error{errors.Join(results...)}, len(group))
+	}
+	return results
 }
 
 func (m *model) write(ctx context.Context, part *component.Message) error {

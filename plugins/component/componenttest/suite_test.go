@@ -106,6 +106,12 @@ var wrongComponents = []struct {
 	{service, "writes in place", "delivery", "has written into the Content"},
 	{service, "forgets the origin", "delivery", "was not made with Derive"},
 	{service, "effect", "purity", "the receiver of a pure service"},
+
+	{consumer, "flushes one", "group acknowledgement", "delivered after a Flush"},
+	{consumer, "revokes all", "group revocation", "revoked because of a later one"},
+	{producer, "refuses the group", "group with bad content", "only message 1 of a group must fail"},
+	{producer, "keys in memory", "group repeated", "is duplicated"},
+	{producer, "no fence", "group of an old master", "must be fenced"},
 }
 
 func TestWrongComponentsFail(t *testing.T) {
