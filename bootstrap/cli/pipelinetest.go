@@ -20,17 +20,21 @@ import (
 const testHelp = `Runs the tests under the key tests: in an adapter file or a Benthos pipeline, or beside it in NAME_benthos_test.yaml.
 They have the form of Benthos's unit tests. Without a file it takes the adapter file of this node. A folder stands for all files in it.
 
-Only the tested processors are started. Their side effects are real, so mock those that call other systems.`
+It also repeats the runs that bootstrap try --save has saved for an adapter file.
+
+Give a mock to each processor that calls another system. From compatibility level 0.4 on, a test that reaches one without a mock fails;
+at earlier levels, and with --live, the processor really runs.`
 
 // newTestCommand tests pipelines; it asks no node. adapterFile and dataDir are those of the configuration.
-func newTestCommand(adapterFile, dataDir func() (string, error), withComponents pluginComponents) *cobra.Command {
+func newTestCommand(own node.Options, adapterFile, dataDir func() (string, error), withComponents pluginComponents) *cobra.Command {
 	var output outputFlag
 	var resources []string
 	var level string
+	var live bool
 	cmd := &cobra.Command{
 		Use: "test [FILE | FOLDER]...", Short: "run the tests of services and pipelines", Long: testHelp,
 		RunE: func(cmd *cobra.Command, paths []string) error {
-			options := pipelinetest.Options{}
+			options := pipelinetest.Options{Live: live, Try: own.Try, Warn: func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text) }}
 			if level != "" {
 				var least slog.Level
 				if err := least.UnmarshalText([]byte(level)); err != nil {
@@ -97,6 +101,7 @@ func newTestCommand(adapterFile, dataDir func() (string, error), withComponents 
 		},
 	}
 	output.add(cmd)
+	cmd.Flags().BoolVar(&live, "live", false, "let processors without a mock reach other systems")
 	cmd.Flags().StringArrayVarP(&resources, "resources", "r", nil, "a file with resources that the pipelines use, or a pattern; may be repeated")
 	cmd.Flags().StringVar(&level, "log", "", "show what the processors log, from this level on: debug, info, warn, error")
 	return cmd

@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/pipelinetest"
 
+	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -40,7 +41,7 @@ tests:
 	empty := file("empty.yaml", "")
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		cmd := newTestCommand(func() (string, error) { return own, nil }, func() (string, error) { return dir, nil },
+		cmd := newTestCommand(node.Options{}, func() (string, error) { return own, nil }, func() (string, error) { return dir, nil },
 			func(_ context.Context, use func(*component.Registry) error) error { return use(nil) })
 		cmd.SetArgs(args)
 		cmd.SetOut(&out)

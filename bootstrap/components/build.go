@@ -24,6 +24,8 @@ type builder struct {
 	memory *budget.Budget
 	// broken is the error of the file's resources, if any.
 	broken error
+	// standIn is that of Factory.ProducerWith, or nil.
+	standIn func(*steptree.Step) ports.Producer
 }
 
 // build calls one of the methods of builder for a component of the file.
@@ -152,6 +154,11 @@ func (b builder) leaf(s *steptree.Step) (ports.Producer, error) {
 	catches := s.Closest(func(outer *steptree.Step) bool {
 		return (outer == s || outer.Chooses()) && b.runtime.Catches(outer.Node)
 	}) != nil
+	if b.standIn != nil {
+		if producer := b.standIn(s); producer != nil {
+			return guard.Producer(producer, node, b.runtime.Files(), catches), nil
+		}
+	}
 	policy, single := benthos.Batching(node)
 	if s.Definition != nil || isChosen(s) {
 		policy, single = nil, node

@@ -132,7 +132,7 @@ func New(options Options) (*Factory, error) {
 	f.runtime = benthos.NewRuntime(config, before.runtime)
 	a.runtime, f.types.runtime = f.runtime, f.runtime
 	faults = slices.Concat(faults, f.types.fill(options.Registry), a.checkResources(options.File, config.Resources))
-	f.analyzer, f.builder = a, builder{a, options.Memory, errors.Join(f.secrets.Errors(faults)...)}
+	f.analyzer, f.builder = a, builder{analyzer: a, memory: options.Memory, broken: errors.Join(f.secrets.Errors(faults)...)}
 	return f, f.builder.broken
 }
 

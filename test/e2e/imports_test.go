@@ -233,7 +233,7 @@ var importRules = []importRule{
 			"bootstrap/node", "bootstrap/config", "bootstrap/management/control", "bootstrap/management", "bootstrap/config/scaffold", "bootstrap/components/benthos/pipelinetest", "bootstrap/role/supervisor",
 			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 			"bootstrap/components", "bootstrap/components/config/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/config/interlok",
-			"bootstrap/backup", "internal/durable", "bootstrap/management/profile",
+			"bootstrap/components/trial", "profiler", "bootstrap/backup", "internal/durable", "bootstrap/management/profile",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.

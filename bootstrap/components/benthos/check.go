@@ -115,7 +115,7 @@ func (r *Runtime) Check(
 			lints[i].What += "; " + spelling.Allowed(field, fieldNames(view))
 		}
 	}
-	faults := r.lintFaults(source, kind, what+" "+name, lints, text)
+	faults := r.lintFaults(source, kind, what+" "+name, lints, node, text)
 	faults = append(faults, r.missing(source, what, node)...)
 	faults = append(faults, unusable(source, what, node)...)
 	if !r.config.Served {
@@ -149,15 +149,15 @@ func (r *Runtime) lintResources() []error {
 	case err == nil:
 		return nil
 	case errors.As(err, &lints):
-		return r.lintFaults(source, "", "resources", lints, text)
+		return r.lintFaults(source, "", "resources", lints, node, text)
 	case errors.As(err, &lint):
-		return r.lintFaults(source, "", "resources", service.LintError{lint}, text)
+		return r.lintFaults(source, "", "resources", service.LintError{lint}, node, text)
 	}
 	return []error{source.Fault(node.Line, "resources: %v", err)}
 }
 
 // lintFaults converts lints to errors with the file's line numbers. Benthos reports some twice, and in no order. kind is "" for resources.
-func (r *Runtime) lintFaults(source document.Source, kind Kind, what string, lints []service.Lint, text *document.Text) []error {
+func (r *Runtime) lintFaults(source document.Source, kind Kind, what string, lints []service.Lint, node *yaml.Node, text *document.Text) []error {
 	var found []document.Fault
 	for _, lint := range lints {
 		if lint.Type == service.LintShouldOmit {
@@ -168,7 +168,7 @@ func (r *Runtime) lintFaults(source document.Source, kind Kind, what string, lin
 		case service.LintComponentMissing, service.LintComponentNotFound:
 			reason = cmp.Or(r.standaloneFault(kind, reason), reason)
 		case service.LintBadBloblang:
-			reason = bloblangFault(lint.What)
+			reason = placeInImport(node, lint.What) + bloblangFault(lint.What)
 		case service.LintDuplicateLabel: // the line is that of the text
 			label, first, _ := strings.Cut(reason, " collides with a previously defined label at line ")
 			at, _ := strconv.Atoi(first)

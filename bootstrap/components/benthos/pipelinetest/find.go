@@ -22,10 +22,13 @@ type Target struct {
 	// Pipeline is the file that is tested, Definition the one with the tests, which may be the same.
 	Pipeline, Definition string
 	cases                []testCase
+	// saved is set in place of cases for a saved run, which is both files.
+	saved *savedRun
 }
 
 // Find returns the pipelines that have tests. A path is a file, one with tests for another file, a pattern, a folder, or a folder with
-// /... behind it, which is the same. The files of Benthos that workflows of an adapter file run belong to it.
+// /... behind it, which is the same. The files of Benthos that workflows of an adapter file run belong to it,
+// and so do its saved runs.
 func Find(paths []string) ([]Target, error) {
 	var files []string
 	for _, path := range paths {
@@ -44,6 +47,17 @@ func Find(paths []string) ([]Target, error) {
 			continue
 		}
 		seen[target.Pipeline] = true
+		if strings.HasSuffix(target.Pipeline, savedSuffix) {
+			saved, err := readSaved(target.Pipeline)
+			if err != nil {
+				return nil, err
+			}
+			targets = append(targets, saved)
+			continue
+		}
+		if files = append(savedFor(target.Pipeline), files...); strings.EqualFold(filepath.Ext(target.Pipeline), ".xml") {
+			continue
+		}
 		if _, err := os.Stat(target.Pipeline); err != nil {
 			return nil, fmt.Errorf("%s has tests for a file that is not there: %w", target.Definition, err)
 		}

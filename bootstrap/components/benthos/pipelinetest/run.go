@@ -21,10 +21,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/trial"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Options are what all tests have in common. The zero value will do.
+// Options are what all tests have in common. The zero value will do, except for saved runs.
 type Options struct {
 	// Resources are files with resources that the tested files use.
 	Resources []string
@@ -34,6 +35,11 @@ type Options struct {
 	Registry *component.Registry
 	// Level is for files that set no compatibility level. Default: compatibility.Base.
 	Level compatibility.Level
+	// Live lets services without a mock reach other systems. Below level 0.4 they do so anyway, and Warn, which may be nil, reports that.
+	Live bool
+	Warn func(text string)
+	// Try loads the adapter file of a saved run.
+	Try func(ctx context.Context, adapterFile string, options trial.Options, use func(*trial.Trial) error) error
 }
 
 // Result is the outcome of a test.
@@ -49,6 +55,9 @@ type Result struct {
 // Run runs the tests of a file that Find has found. Its error is about a file that cannot be read. The environment variables that tests
 // define are those of the process meanwhile, so only one Run can be under way.
 func Run(ctx context.Context, target Target, options Options) ([]Result, error) {
+	if target.saved != nil {
+		return []Result{runSaved(ctx, target, options)}, ctx.Err()
+	}
 	results := make([]Result, 0, len(target.cases))
 	for _, c := range target.cases {
 		if err := ctx.Err(); err != nil {
@@ -81,7 +90,8 @@ func runCase(ctx context.Context, target Target, c *testCase, options Options) (
 	if err != nil {
 		return nil, err
 	}
-	if batches, err = steps.run(ctx, batches); err != nil {
+	batches, err = steps.run(ports.WithObserver(ctx, &steps.effects), batches)
+	if err = cmp.Or(steps.effects.verdict(c.Name, options), err); err != nil {
 		return nil, err
 	}
 	return c.compare(dir, batches)
@@ -147,7 +157,9 @@ func (c *testCase) compare(dir string, batches []ports.Batch) (failures []string
 // steps are the processors of a test, and what they are made with.
 type steps struct {
 	made     *components.Factory
+	specs    []ports.Spec
 	services []ports.Service
+	effects  effects
 	// passes is set if a failed part continues to the next processor.
 	passes bool
 }
@@ -155,9 +167,10 @@ type steps struct {
 // run puts the batches through all processors. Parts that stop at a failure are returned last, each in a separate batch, as in a workflow.
 func (s *steps) run(ctx context.Context, batches []ports.Batch) ([]ports.Batch, error) {
 	var failed []ports.Batch
-	for _, step := range s.services {
+	for i, step := range s.services {
 		var next []ports.Batch
 		for _, batch := range batches {
+			s.effects.Enter(ctx, s.specs[i].ID, batch)
 			out, err := step.Process(ctx, batch)
 			if err != nil {
 				return nil, err
@@ -238,14 +251,17 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	level.Apply(compatibility.Resources, resources)
 	level.Apply(compatibility.Service, at)
 	made, err := components.New(components.Options{File: file, Resources: resources, Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry})
-	s := &steps{made: made}
+	s := &steps{made: made, specs: specs, effects: effects{blocked: !options.Live && level.AtLeast(compatibility.V04), places: map[string]string{}}}
 	for _, spec := range specs {
 		if err != nil {
 			break
 		}
+		s.effects.find(made, spec)
 		var step ports.Service
 		if step, err = made.Service(spec); err == nil {
 			s.services = append(s.services, step)
+		} else if faults := made.Check(spec); len(faults) > 0 { // they have files and lines
+			err = errors.Join(faults...)
 		}
 	}
 	if err == nil {

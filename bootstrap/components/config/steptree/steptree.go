@@ -21,7 +21,7 @@ const (
 	Fallback = "fallback"
 )
 
-// Step is a component at any depth. It is read-only after Parse.
+// Step is a component at any depth. It is read-only after Parse, except for Mock.
 type Step struct {
 	// Spec has the resolved Node. The ID and the Path of a nested step are those of the root, followed by "/" for a service or "." for a
 	// branch, and by its Name.

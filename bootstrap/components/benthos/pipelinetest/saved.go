@@ -1,0 +1,195 @@
+package pipelinetest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/trial"
+)
+
+// A run of bootstrap try is saved as tests/NAME.try.yaml beside its adapter file. Unlike a test of Benthos, it covers the producer.
+const savedFolder, savedSuffix = "tests", ".try.yaml"
+
+// savedRun is the content of such a file.
+type savedRun struct {
+	// File is the adapter file, relative to this one.
+	File     string            `yaml:"file"`
+	Workflow string            `yaml:"workflow"`
+	Mocks    map[string]string `yaml:"mocks,omitempty"`
+	Messages []savedMessage    `yaml:"messages"`
+}
+
+type savedMessage struct {
+	Input  trial.Input  `yaml:",inline"`
+	Writes []savedWrite `yaml:"writes"`
+	// FailsAt has the step of each failure.
+	FailsAt []string `yaml:"fails_at,omitempty"`
+}
+
+// savedWrite is an expected write. What it does not mention is not checked.
+type savedWrite struct {
+	Step       string            `yaml:"step"`
+	To         map[string]string `yaml:"to,omitempty"`
+	Conditions conditions        `yaml:",inline"`
+}
+
+// MarshalYAML implements yaml.Marshaler for what Save expects.
+func (s savedWrite) MarshalYAML() (any, error) {
+	return struct {
+		Step    string            `yaml:"step"`
+		To      map[string]string `yaml:"to,omitempty"`
+		Content trial.Verbatim    `yaml:"content_equals"`
+	}{s.Step, s.To, trial.Verbatim(*s.Conditions.ContentEquals)}, nil
+}
+
+// write is a part that a step would have written.
+type write struct {
+	step string
+	trial.Part
+}
+
+func writesOf(events []*trial.Event) (writes []write) {
+	for _, e := range events {
+		writes = append(writes, writesOf(e.Steps)...)
+		for _, part := range e.Writes {
+			if part.Error == "" {
+				writes = append(writes, write{e.Step, part})
+			}
+		}
+	}
+	return writes
+}
+
+func failedSteps(result trial.Result) (steps []string) {
+	for _, failure := range result.Failures {
+		steps = append(steps, failure.Step)
+	}
+	return steps
+}
+
+// Save writes the results of a trial as a new test, and returns that.
+func Save(adapterFile, name string, options trial.Options, results []trial.Result) (Target, error) {
+	run := &savedRun{File: "../" + filepath.Base(adapterFile), Workflow: options.Workflow, Mocks: options.Mocks}
+	for _, result := range results {
+		m := savedMessage{Input: result.Input, FailsAt: failedSteps(result)}
+		for _, w := range writesOf(result.Steps) {
+			m.Writes = append(m.Writes, savedWrite{Step: w.step, To: w.To, Conditions: conditions{ContentEquals: &w.Content}})
+		}
+		run.Messages = append(run.Messages, m)
+	}
+	var text bytes.Buffer
+	encoder := yaml.NewEncoder(&text)
+	encoder.SetIndent(2)
+	path := filepath.Join(filepath.Dir(adapterFile), savedFolder, name+savedSuffix)
+	if err := errors.Join(encoder.Encode(run), os.MkdirAll(filepath.Dir(path), 0o777)); err != nil {
+		return Target{}, err
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return Target{}, fmt.Errorf("save the test: %w", err)
+	}
+	_, err = text.WriteTo(file)
+	if err = errors.Join(err, file.Close()); err != nil {
+		return Target{}, err
+	}
+	return readSaved(path)
+}
+
+func readSaved(path string) (Target, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return Target{}, err
+	}
+	run, decoder := &savedRun{}, yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(run); err != nil {
+		return Target{}, fmt.Errorf("%s: %s", path, plain(err))
+	}
+	if run.File == "" || len(run.Messages) == 0 {
+		return Target{}, fmt.Errorf("%s: want file, workflow and messages, as bootstrap try --save writes them", path)
+	}
+	run.File = within(filepath.Dir(path), run.File)
+	return Target{Pipeline: path, Definition: path, saved: run}, nil
+}
+
+// savedFor returns the paths of the saved runs of an adapter file, and of those that cannot be read.
+func savedFor(adapterFile string) (paths []string) {
+	dir := filepath.Join(filepath.Dir(adapterFile), savedFolder)
+	entries, _ := os.ReadDir(dir) // there may be none
+	for _, entry := range entries {
+		if path := filepath.Join(dir, entry.Name()); strings.HasSuffix(path, savedSuffix) {
+			if target, err := readSaved(path); err != nil || target.saved.File == adapterFile {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+func runSaved(ctx context.Context, target Target, options Options) Result {
+	run := target.saved
+	result := Result{File: target.Definition, Line: 1, Name: strings.TrimSuffix(filepath.Base(target.Definition), savedSuffix), Failures: []string{}}
+	err := options.Try(ctx, run.File, trial.Options{Workflow: run.Workflow, Mocks: run.Mocks}, func(t *trial.Trial) error {
+		for _, m := range run.Messages {
+			got, err := t.Run(ctx, m.Input)
+			if err != nil {
+				return err
+			}
+			for _, wrong := range m.compare(filepath.Dir(target.Definition), got) {
+				result.Failures = append(result.Failures, "message "+m.Input.ID+": "+wrong)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		result.Failures = append(result.Failures, err.Error())
+	}
+	return result
+}
+
+// compare returns how a result differs. The order of writes does not count, because steps may run concurrently.
+func (m *savedMessage) compare(dir string, got trial.Result) (wrong []string) {
+	if steps := failedSteps(got); !slices.Equal(steps, m.FailsAt) {
+		wrong = append(wrong, fmt.Sprintf("it fails at %q, want %q", steps, m.FailsAt))
+		for _, failure := range got.Failures {
+			wrong = append(wrong, failure.Step+": "+failure.Error)
+		}
+	}
+	writes := writesOf(got.Steps)
+	for _, want := range m.Writes {
+		i := slices.IndexFunc(writes, func(w write) bool { return w.step == want.Step && len(want.check(dir, w)) == 0 })
+		if i < 0 {
+			i = slices.IndexFunc(writes, func(w write) bool { return w.step == want.Step })
+		}
+		if i < 0 {
+			wrong = append(wrong, "a write of "+want.Step+" is missing")
+			continue
+		}
+		for _, difference := range want.check(dir, writes[i]) {
+			wrong = append(wrong, want.Step+": "+difference)
+		}
+		writes = slices.Delete(writes, i, i+1)
+	}
+	for _, w := range writes {
+		wrong = append(wrong, fmt.Sprintf("a write of %s is not expected: %.200s", w.step, w.Content))
+	}
+	return wrong
+}
+
+func (s *savedWrite) check(dir string, got write) (wrong []string) {
+	for _, field := range slices.Sorted(maps.Keys(s.To)) {
+		if err := same(got.To[field], s.To[field]); err != nil {
+			wrong = append(wrong, field+": "+err.Error())
+		}
+	}
+	return append(wrong, s.Conditions.check(dir, got.Message())...)
+}

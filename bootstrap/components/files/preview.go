@@ -1,0 +1,54 @@
+package files
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// ReadSample returns the first messages that a consumer would make of a local file, if that were in its directory. The file stays as it is.
+func (c *ConsumerConfig) ReadSample(ctx context.Context, file, directory string, most int) (messages []*component.Delivery, err error) {
+	info, err := os.Stat(file)
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() > c.MaxSize && !c.byReference(info.Size()) {
+		return nil, fmt.Errorf("%s has %d bytes, and the consumer's max-size is %d", file, info.Size(), c.MaxSize)
+	}
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	part := &component.Message{Content: content, Metadata: Metadata(path.Join(directory, info.Name()), directory, info.Name(), info.Size(), info.ModTime())}
+	if c.Records == nil {
+		decode(part, c.Charset, c.Logger)
+		return []*component.Delivery{{Parts: []*component.Message{part}}}, nil
+	}
+	part.Stream = &component.Stream{Size: info.Size(), Open: func(_ context.Context, offset int64) (io.ReadCloser, error) {
+		return io.NopCloser(io.NewSectionReader(bytes.NewReader(content), offset, int64(len(content)))), nil
+	}}
+	f := &recordFile{part: part}
+	defer f.closeReader()
+	for len(messages) < most {
+		m, err := f.read(ctx, ctx, &c.Handling, c.Logger)
+		if m == nil {
+			return messages, err
+		}
+		messages = append(messages, &component.Delivery{Parts: m.parts(), Fault: m.fault})
+	}
+	return messages, nil
+}
+
+// Preview implements components.Previewer.
+func (p *Producer) Preview(_ context.Context, part *component.Message) (map[string]string, error) {
+	if p.config.Collect != nil {
+		return map[string]string{"collect": "one record of a collected file"}, nil
+	}
+	name, err := p.config.name(part, component.FormatNewest)
+	return map[string]string{"name": name}, err
+}

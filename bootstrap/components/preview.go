@@ -1,0 +1,176 @@
+package components
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// This file has what bootstrap try and bootstrap test need to run steps without their effects.
+
+// localServices are not pure, but reach nothing beyond this process and its converters.
+var localServices = []string{"memory_cache", "xsd", "xslt"}
+
+// HasEffects reports whether a service itself, or a resource that it names, uses a server, a program or a file cache. The steps inside it
+// do not count.
+func (f *Factory) HasEffects(s *steptree.Step) bool {
+	if s.Definition != nil {
+		return reachesOutside(s.Definition.Spec)
+	}
+	return slices.ContainsFunc(f.runtime.WithResources(native.ForLinter(s.Node, s.Services)), f.types.hasEffects)
+}
+
+func reachesOutside(service component.Spec) bool {
+	return !service.Capabilities.Pure && !native.IsContainer(service) && !slices.Contains(localServices, service.Name)
+}
+
+// hasEffects searches a configuration of Benthos. Of its own processors and caches, only the cache file has effects.
+func (r *registry) hasEffects(node *yaml.Node) bool {
+	for key, value := range document.Pairs(node) {
+		name := key.Value
+		if name == "type" {
+			name = value.Value
+		} else if value.Kind != yaml.MappingNode {
+			continue
+		}
+		if of, found := r.native.Find(component.KindService, name); name == "file" || found && reachesOutside(of.Spec) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(node.Content, r.hasEffects)
+}
+
+// ProducerWith is Producer with other producers in the place of its leaves. If standIn returns nil, the real leaf is built.
+func (f *Factory) ProducerWith(spec ports.Spec, standIn func(leaf *steptree.Step) ports.Producer) (ports.Producer, error) {
+	b := f.builder
+	b.standIn = standIn
+	return build(b, spec, b.producer)
+}
+
+// ProcessorsOf builds the processors that Benthos runs together with an output. It returns nil if there are none.
+func (f *Factory) ProcessorsOf(s *steptree.Step) (ports.Service, error) {
+	list := document.Value(s.Node, "processors")
+	if list == nil || s.Preparation() != nil {
+		return nil, nil
+	}
+	step := &steptree.Step{Spec: s.Spec, Services: s.Services}
+	step.Kind, step.Type = profiler.KindService, "processors"
+	step.Node = &yaml.Node{Kind: yaml.MappingNode, Line: list.Line, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: step.Type}, list}}
+	return f.builder.service(step)
+}
+
+// Previewer is a component that derives the destination of a part from more than the values of its options. It is found by assertion.
+type Previewer interface {
+	// Preview describes the write of a part, or returns why that would fail. The component is not open, and must not do any I/O.
+	Preview(ctx context.Context, part *component.Message) (map[string]string, error)
+}
+
+// Preview is the destination of a part, such as its file name, its URL, or its statement and values.
+type Preview struct {
+	Fields map[string]string
+	Err    error
+}
+
+// Preview returns for each part what a producer or a service would write. It has no fields for a component of Benthos.
+func (f *Factory) Preview(ctx context.Context, s *steptree.Step, batch ports.Batch) ([]Preview, error) {
+	var instance *bridge.Instance
+	var err error
+	if of, isNative := f.types.nativeType(s.Spec); s.Definition != nil {
+		instance, err = f.analyzer.standalone(s, s.Node)
+	} else if isNative {
+		instance, err = of.Parse(s.Options, f.analyzer.env(s))
+	}
+	messages, unreadable := message.Lend(batch, message.WritesAnywhere)
+	if err = errors.Join(err, unreadable); err != nil || instance == nil {
+		return make([]Preview, batch.Parts()), f.secrets.Error(err)
+	}
+	p := &previewing{Component: instance.Component, config: instance.Config}
+	instance.Component = p
+	err = instance.Write(ctx, messages, func(*component.Message) {})
+	for i, preview := range p.results {
+		p.results[i].Err = f.secrets.Error(preview.Err)
+		for name, value := range preview.Fields {
+			preview.Fields[name] = f.secrets.Hide(value)
+		}
+	}
+	return p.results, f.secrets.Error(err)
+}
+
+// previewing takes the place of a component behind its bridge, so it gets the parts with their options evaluated as in a real write.
+type previewing struct {
+	component.Component
+	config  *component.Config
+	results []Preview
+}
+
+// destinationOptions are shown although they are the same for all messages.
+var destinationOptions = []string{"directory", "bucket", "statement", "topic", "subject", "queue", "address", "name"}
+
+// Produce implements component.Producer.
+func (p *previewing) Produce(ctx context.Context, parts []*component.Message) error {
+	for _, part := range parts {
+		fields, err := p.options(ctx, part)
+		if own, is := p.Component.(Previewer); is {
+			var more map[string]string
+			more, err = own.Preview(ctx, part)
+			maps.Copy(fields, more)
+		}
+		p.results = append(p.results, Preview{fields, err})
+	}
+	return nil
+}
+
+func (p *previewing) options(ctx context.Context, part *component.Message) (fields map[string]string, failure error) {
+	fields = map[string]string{}
+	_, previews := p.Component.(Previewer)
+	p.config.Walk(func(path string, option component.Option, owner *component.Config) {
+		result, evaluated := part.Evaluated[path]
+		switch {
+		case option.Secret || !owner.Has(option.Name):
+		case option.Type == component.TypeString && slices.Contains(destinationOptions, option.Name):
+			fields[path] = owner.String(option.Name)
+		case previews:
+		case option.Type == component.TypeExpressions:
+			fields[path] = listOf(result.Values)
+		case evaluated:
+			fields[path] = fmt.Sprint(result.Values...)
+		case option.Type == component.TypeTemplate:
+			fields[path], result.Err = component.Render(ctx, owner.String(option.Name), []*component.Message{part})
+		}
+		failure = cmp.Or(failure, result.Err)
+	})
+	return fields, failure
+}
+
+// listOf writes values so that their types show: 7, "7", null.
+func listOf(values []any) string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		var text strings.Builder
+		encoder := json.NewEncoder(&text)
+		encoder.SetEscapeHTML(false)
+		if raw, is := value.([]byte); is {
+			fmt.Fprintf(&text, "bytes %q", raw)
+		} else if encoder.Encode(value) != nil { // NaN
+			fmt.Fprint(&text, value)
+		}
+		texts[i] = strings.TrimSpace(text.String())
+	}
+	return strings.Join(texts, ", ")
+}
