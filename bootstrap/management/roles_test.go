@@ -194,7 +194,7 @@ func TestWorkerCannotSendCommands(t *testing.T) {
 	for i := range fields.Len() {
 		request := &controlv1.ForwardedRequest{}
 		request.ProtoReflect().Mutable(fields.Get(i))
-		check(request, among("report_share adopt_failed exchange_audit exchange_activity", string(fields.Get(i).Name())))
+		check(request, among("report_share adopt_failed exchange_audit exchange_activity exchange_health", string(fields.Get(i).Name())))
 		if history := request.GetExchangeHistory(); history != nil {
 			history.UploadOnly = true
 			check(request, true)

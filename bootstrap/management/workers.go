@@ -103,7 +103,8 @@ func isWork(request *controlv1.ForwardedRequest) bool {
 	if trail := request.GetExchangeAudit(); trail != nil {
 		return trail.Wanted == nil && !slices.ContainsFunc(trail.Entries, func(e *auditv1.Entry) bool { return len(e.Erases) > 0 })
 	}
-	return request.GetReportShare() != nil || request.GetExchangeActivity() != nil || request.GetAdoptFailed() != nil || request.GetExchangeHistory().GetUploadOnly()
+	return request.GetReportShare() != nil || request.GetExchangeActivity() != nil || request.GetExchangeHealth() != nil ||
+		request.GetAdoptFailed() != nil || request.GetExchangeHistory().GetUploadOnly()
 }
 
 // UplinkOptions are the properties of a worker.
