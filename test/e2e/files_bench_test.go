@@ -20,8 +20,6 @@ const benchFiles = 1000
 // same files go through a cluster with a mirror and one without, in turns. It wants the machine for itself.
 func BenchmarkFiles(b *testing.B) {
 	b.Run("names=id", func(b *testing.B) { benchmarkFiles(b, "pool: 8", "") })
-	b.Run("ordered", func(b *testing.B) { benchmarkFiles(b, "pool: 1", "") })
-	b.Run("window=64", func(b *testing.B) { benchmarkFiles(b, "window: 64", "") })
 	// The producer cannot tell a repeat by such a name, so the mirror has to know of each produce before.
 	b.Run("names=own", func(b *testing.B) { benchmarkFiles(b, "pool: 8", `name: '${! meta("fs_name") }', `) })
 }

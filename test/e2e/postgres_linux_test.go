@@ -18,7 +18,7 @@ import (
 type database struct{ *cluster.Postgres }
 
 // newDatabase makes one, or skips the test.
-func newDatabase(t *testing.T) database {
+func newDatabase(t testing.TB) database {
 	t.Helper()
 	binaries(t) // or skip
 	p, err := cluster.NewPostgres(t.Context(), t.TempDir())

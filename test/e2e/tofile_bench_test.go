@@ -20,8 +20,8 @@ const (
 	benchLine  = `{"id":1234,"name":"order"}` + "\n"
 )
 
-// BenchmarkToFile appends messages to a file in three ways, in turns: by a stream of Benthos, by a node without a mirror, and by a node with a
-// standby in sync. It reports the rates of the last two as parts of the first. It wants the machine for itself.
+// BenchmarkToFile appends messages to a file in three ways, in turns: by a stream of Benthos, by a node without a mirror, and by the
+// recommended set-up. It reports the rates of the last two as parts of the first. It wants the machine for itself.
 func BenchmarkToFile(b *testing.B) {
 	for _, workers := range []int{1, 2, 16} {
 		b.Run(fmt.Sprint("lines/in-flight=", workers), func(b *testing.B) {
@@ -35,28 +35,6 @@ func BenchmarkToFile(b *testing.B) {
 	for _, workers := range []int{1, 16} {
 		b.Run(fmt.Sprint("posts/in-flight=", workers), func(b *testing.B) {
 			compareToFile(b, benchPosts, nativePosts(b, workers), nodePosts(b, workers, false), nodePosts(b, workers, true))
-		})
-	}
-}
-
-// BenchmarkDiskMirror has 16 senders post to a cluster with the mirror on disk, and to one with the mirror in memory, in turns.
-func BenchmarkDiskMirror(b *testing.B) {
-	for _, setting := range []string{"pool: 16", "window: 64"} {
-		b.Run(strings.ReplaceAll(setting, ": ", "="), func(b *testing.B) {
-			var sides []func() time.Duration
-			for _, store := range []string{"memory", "disk"} {
-				output, _ := appending(b)
-				address := fmt.Sprint("127.0.0.1:", freeport.For(b))
-				workflowWith(b, true, store, fmt.Sprintf("%s, acknowledge: late, consumer: {http_server: {address: %q, path: /}}, producer: %s", setting, address, output))
-				sides = append(sides, posting(b, address, 16))
-			}
-			var memory, disk time.Duration
-			for b.Loop() {
-				memory, disk = memory+sides[0](), disk+sides[1]()
-			}
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(b.N*benchPosts)/disk.Seconds(), "disk-msgs/s")
-			b.ReportMetric(memory.Seconds()/disk.Seconds(), "disk/memory")
 		})
 	}
 }
@@ -97,18 +75,13 @@ func readingLines(b *testing.B) string {
 
 // workflowOn runs a workflow with these settings, and returns the master.
 func workflowOn(b *testing.B, mirrored bool, settings string) *cluster.Node {
-	return workflowWith(b, mirrored, "memory", settings)
-}
-
-// workflowWith is workflowOn with this cachesync.store.
-func workflowWith(b *testing.B, mirrored bool, store, settings string) *cluster.Node {
 	options := cluster.Options{
-		Nodes: 1, Properties: map[string]string{"cachesync.enabled": fmt.Sprint(mirrored), "cachesync.store": store},
+		Nodes: 1, Properties: map[string]string{"cachesync.enabled": fmt.Sprint(mirrored)},
 		Adapter: "adapter:\n  id: bench\n  channels:\n    - workflows:\n        - {id: w, " + settings + "}\n" +
 			"        - {consumer: {generate: {interval: 1h, mapping: root = 1}}, producer: {drop: {}}}\n", // or the node would end with its input
 	}
 	if mirrored {
-		options.Nodes = 2
+		options = options.Recommended()
 	}
 	c := newCluster(b, options)
 	if mirrored {

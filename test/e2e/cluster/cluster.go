@@ -51,6 +51,14 @@ type Options struct {
 	Interface string
 }
 
+// Recommended returns the options with three nodes, a quorum, a key and the mirror on disk.
+func (o Options) Recommended() Options {
+	properties := map[string]string{"failover.members": "3", "cachesync.store": "disk"}
+	maps.Copy(properties, o.Properties)
+	o.Nodes, o.Keyed, o.Properties = 3, true, properties
+	return o
+}
+
 // Cluster is a set of nodes that share an in and an out folder.
 type Cluster struct {
 	// Name is the cluster's name, unique to it.

@@ -27,12 +27,12 @@ func amqpAdapter(address, name string, pool int) string {
     - workflows:
         - id: move
           pool: %d
-          window: %[4]d
+          %[4]s
           consumer:
             amqp: {%[2]s, queue: %[3]s.in}
           producer:
             amqp: {%[2]s, queue: %[3]s.out}
-`, pool, login, name, *windowFlag)
+`, pool, login, name, windowSetting())
 }
 
 // amqpClient uses Artemis through the client library, with a new connection for each call.

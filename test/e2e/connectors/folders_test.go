@@ -28,10 +28,10 @@ func moverAdapter(workflows int, component, connection, in, out string) cluster.
 	for i := range workflows {
 		adapter += fmt.Sprintf(`        - id: move-%d
           pool: %d
-          window: %[8]d
+          %[8]s
           consumer: {%[3]s: {%[4]s, %[5]s, filter: "*[%[7]s]", poll: 200ms, quiet: 0s}}
           producer: {%[3]s: {%[4]s, %[6]s}}
-`, i, moverPool, component, connection, in, out, "0123456789"[i*10/workflows:(i+1)*10/workflows], *windowFlag)
+`, i, moverPool, component, connection, in, out, "0123456789"[i*10/workflows:(i+1)*10/workflows], windowSetting())
 	}
 	return cluster.Options{Adapter: adapter}
 }

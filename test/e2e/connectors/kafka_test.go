@@ -47,17 +47,17 @@ func TestKafka(t *testing.T) {
 
 func BenchmarkKafka(b *testing.B) {
 	server := testserver.StartKafka(b, 1)
-	for _, pool := range []int{8, 64} {
+	for pool, order := range map[int]string{1: "", 8: "order: none"} {
 		b.Run(fmt.Sprint("pool=", pool), func(b *testing.B) {
 			topics, bare := newKafkaTopics(b, server, fmt.Sprint("nodes-", pool)), newKafkaTopics(b, server, fmt.Sprint("bare-", pool))
 			throughput{
-				Cluster: cluster.Options{Adapter: topics.adapter(fmt.Sprintf("pool: %d, window: %d", pool, *windowFlag), "order: none", "")}, Workflow: "copy", Put: topics.put,
+				Cluster: cluster.Options{Adapter: topics.adapter(fmt.Sprintf("pool: %d", pool), order, "")}, Workflow: "copy", Put: topics.put,
 				Arrived: func(ctx context.Context) (int, error) {
 					arrivals, err := topics.received(ctx)
 					return len(arrivals), err
 				},
 				Bare: func(ctx context.Context, contents []string) (func() error, error) {
-					return func() error { return bare.copy(ctx, len(contents), pool) }, bare.put(ctx, contents)
+					return func() error { return bare.copy(ctx, len(contents), 500) }, bare.put(ctx, contents)
 				},
 			}.run(b)
 		})

@@ -22,7 +22,7 @@ import (
 var (
 	messagesFlag = flag.Int("messages", 300, "how many messages a count or a benchmark moves")
 	roundsFlag   = flag.Int("rounds", 1, "how often a count injects each fault")
-	windowFlag   = flag.Int("window", 1, "the window of the workflows")
+	windowFlag   = flag.Int("window", 0, "the window of the workflows; 0 sets none")
 	seedFlag     = flag.Uint64("seed", 1, "the seed for the order and the moments of the faults")
 )
 
@@ -132,4 +132,11 @@ func numbered(first, n int) []string {
 		contents[i] = fmt.Sprintf("message-%07d", first+i)
 	}
 	return contents
+}
+
+func windowSetting() string {
+	if *windowFlag == 0 {
+		return ""
+	}
+	return fmt.Sprint("window: ", *windowFlag)
 }

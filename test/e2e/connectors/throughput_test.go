@@ -3,7 +3,6 @@
 package connectors_test
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -13,10 +12,10 @@ import (
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
-// throughput compares a master that has a standby with the bare client library. Each moves -messages messages of 1 KiB that wait in the
+// throughput compares the recommended set-up with the bare client library. Each moves -messages messages of 1 KiB that wait in the
 // source. Run it with -benchtime=1x.
 type throughput struct {
-	// Cluster has the adapter file. Nodes is 2 by default.
+	// Cluster has the adapter file.
 	Cluster cluster.Options
 	// Workflow is the id of the workflow. It is stopped while the source is filled.
 	Workflow string
@@ -31,8 +30,7 @@ type throughput struct {
 
 func (m throughput) run(b *testing.B) {
 	b.Helper()
-	m.Cluster.Nodes = cmp.Or(m.Cluster.Nodes, 2)
-	c := newCluster(b, m.Cluster)
+	c := newCluster(b, m.Cluster.Recommended())
 	must(b, c.Start())
 	master := settled(b, c)
 	// The first round is not timed: Java compiles the broker's code in it, and both sides create what they need.
