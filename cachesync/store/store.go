@@ -226,8 +226,13 @@ func (s *Store) Append(changes []ledger.Change) error {
 	}
 	batch := s.db.NewBatch()
 	defer batch.Close()
-	for i := range changes {
-		if err := s.change(batch, &changes[i]); err != nil {
+	for i := 0; i < len(changes); i++ {
+		c := changes[i]
+		// Of consecutive states of one entry only the last is written.
+		for ; c.Entry != nil && i+1 < len(changes) && changes[i+1].Entry != nil && changes[i+1].MessageID == c.MessageID; i++ {
+			c.Entry, c.Payload = changes[i+1].Entry, c.Payload || changes[i+1].Payload
+		}
+		if err := s.change(batch, &c); err != nil {
 			return err
 		}
 	}

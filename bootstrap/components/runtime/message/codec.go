@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -31,52 +30,6 @@ const (
 	fieldEnvelope = 10
 	fieldParts    = 1
 )
-
-func marshalPart(message *service.Message, format ports.FormatVersion) (*mirrorv1.PayloadPart, error) {
-	content, err := message.AsBytes()
-	if err == nil && len(content) == 0 && message.HasStructured() { // Benthos returns no bytes for a value that JSON cannot hold
-		value, _ := message.AsStructured()
-		err = CheckValue(value)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("content: %w", err)
-	}
-	part := &mirrorv1.PayloadPart{Content: content, Name: uint64(nameOf(message)), Types: typesOf(message, format)}
-	if failure := message.GetError(); failure != nil {
-		part.Failed, part.Error = true, []byte(storedError(failure))
-	}
-	if at, ok := message.Context().Value(placeKey{}).(place); ok {
-		part.Place, part.Places = uint32(at.index+1), uint32(at.total)
-	}
-	err = message.MetaWalkMut(func(key string, value any) error {
-		part.Meta = append(part.Meta, marshalMeta(message, key, value))
-		return checkContainer(value)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("metadata: %w", err)
-	}
-	slices.SortFunc(part.Meta, func(a, b *mirrorv1.PayloadMeta) int { return bytes.Compare(a.GetKey(), b.GetKey()) })
-	return part, nil
-}
-
-// marshalMeta writes a NaN or an infinity as text.
-func marshalMeta(message *service.Message, key string, value any) *mirrorv1.PayloadMeta {
-	meta := &mirrorv1.PayloadMeta{Key: []byte(key), Kind: mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_TEXT}
-	switch value := value.(type) {
-	case string:
-		meta.Value = []byte(value)
-	case []byte:
-		meta.Kind, meta.Value = mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_BYTES, value
-	default:
-		if data, err := json.Marshal(value); err == nil {
-			meta.Kind, meta.Value = mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_JSON, data
-		} else {
-			text, _ := message.MetaGet(key)
-			meta.Value = []byte(text)
-		}
-	}
-	return meta
-}
 
 // Unmarshal gives the batches of a payload, which may come from another version of this program.
 func (Codec) Unmarshal(data []byte) ([]ports.Batch, error) {

@@ -1,8 +1,11 @@
 package message_test
 
 import (
+	"io"
 	"net/url"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/proto"
@@ -53,5 +56,25 @@ func TestCredentialsOfAnOldStoredMessage(t *testing.T) {
 	must(t, err)
 	if batches[0].Meta("token") != "c4711" || !message.HasCredential(batches[0], "token") {
 		t.Error(batches[0].Metadata())
+	}
+}
+
+func TestMarshalWritesWhatPackageProtoWrites(t *testing.T) {
+	part := service.NewMessage(make([]byte, 300))
+	for key, value := range map[string]any{"": "", "text": strings.Repeat("x", 200), "bytes": []byte{0}, "number": int64(-7), "time": time.Unix(0, 0)} {
+		part.MetaSetMut(key, value)
+	}
+	part.SetError(io.EOF)
+	full := message.NewBatch(service.MessageBatch{part})
+	full.SetPlace(200, 300)
+	full.SetNames([]ports.PartName{5})
+	payload, err := message.Codec{}.Marshal([]ports.Batch{full, message.NewBatch(service.MessageBatch{service.NewMessage(nil)})}, component.FormatNewest)
+	must(t, err)
+	var decoded mirrorv1.Payload
+	must(t, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(payload, &decoded))
+	again, err := proto.Marshal(&decoded)
+	must(t, err)
+	if p := decoded.Batches[0].Parts[0]; string(again) != string(payload) || len(p.Meta) != 5 || p.Place != 201 || p.Name != 5 || !p.Failed || p.Types == nil {
+		t.Errorf("%q\nis %v", payload, &decoded)
 	}
 }

@@ -5,14 +5,12 @@ import (
 	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// keptParts is how many parts MarshalUpTo keeps between its two passes. It converts the others twice: a converted part needs about a
-// kilobyte, which for a large split would be many times the payload.
+// keptParts is how many parts MarshalUpTo keeps between its two passes. It converts the others twice: keeping all parts of a large split
+// would double its memory.
 const keptParts = 1024
 
 // envelopeRoom saves the copy of a large payload when its envelope is appended.
@@ -31,7 +29,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 	}
 	var (
 		all   = make([]measured, 0, 1)
-		kept  = make([]*mirrorv1.PayloadPart, 0, 1)
+		kept  = make([]encodedPart, 0, 1)
 		total int
 	)
 	if format != 0 {
@@ -54,7 +52,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 			if len(kept) < keptParts {
 				kept = append(kept, part)
 			}
-			if size += protowire.SizeTag(fieldParts) + protowire.SizeBytes(proto.Size(part)); int64(total+size) > limit {
+			if size += protowire.SizeTag(fieldParts) + protowire.SizeBytes(part.size()); int64(total+size) > limit {
 				return nil, ports.ErrPayloadTooLarge
 			}
 		}
@@ -69,17 +67,14 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 	for _, batch := range all {
 		payload = appendLength(payload, fieldBatches, batch.size)
 		for _, message := range batch.messages {
-			var part *mirrorv1.PayloadPart
+			var part encodedPart
 			var err error
 			if len(kept) > 0 {
 				part, kept = kept[0], kept[1:]
 			} else if part, err = marshalPart(message, format); err != nil {
 				return nil, fmt.Errorf("marshal: %w", err)
 			}
-			payload = appendLength(payload, fieldParts, proto.Size(part))
-			if payload, err = (proto.MarshalOptions{Deterministic: true, UseCachedSize: true}).MarshalAppend(payload, part); err != nil {
-				return nil, fmt.Errorf("marshal: %w", err)
-			}
+			payload = append(appendBytes(appendLength(payload, fieldParts, part.size()), partContent, part.content), part.rest...)
 		}
 	}
 	if format != 0 {
