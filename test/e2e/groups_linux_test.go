@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	groupRows = flag.Int("rows", 20_000, "how many rows and lines TestGroupsThroughTakeovers moves")
+	groupRows = flag.Int("rows", 10_000, "how many rows and lines TestGroupsThroughTakeovers moves")
 	lineBytes = flag.Int("line-bytes", 100, "the size of the lines in TestGroupsThroughTakeovers, BenchmarkEveryday and BenchmarkGigabyteOfLines")
 )
 

@@ -62,9 +62,9 @@ type Budget struct {
 	// starved is closed and replaced when a request can only proceed if an old reservation is released.
 	starved           chan struct{}
 	logged, collected time.Time
-	// setGCPercent is nil unless BoundGarbage was called. tight says that the percentage is lowered.
-	setGCPercent func(int) int
-	tight        bool
+	// setGCPercent is nil unless BoundGarbage was called. gcPercent is its last argument, and changes counts those of used.
+	setGCPercent       func(int) int
+	gcPercent, changes int
 }
 
 // request asks for more bytes for a reservation. granted is closed when it has them.

@@ -1,30 +1,41 @@
 package budget
 
 // Go lets the heap double between two collections, which would double the peak of a large message. So the garbage collector runs more
-// often while much content is in flight. A node with small messages is not affected.
+// often while much content is in flight. With many small messages and a small heap it runs less often: it would take a quarter
+// of the processor time.
 const (
-	usualGCPercent, tightGCPercent = 100, 25
+	usualGCPercent, tightGCPercent, looseGCPercent = 100, 25, 200
 	// The percentage is lowered when tightFrom bytes are reserved, and restored below tightUntil. The gap keeps changes rare: each
 	// one pauses the process.
 	tightFrom, tightUntil = 16 << 20, 8 << 20
+	// It is raised below a live heap of looseBelow bytes, and restored from looseUntil. The heap is read after every heapEvery changes.
+	looseBelow, looseUntil, heapEvery = 24 << 20, 32 << 20, 4096
 )
 
 // BoundGarbage lets the budget change the GC percentage with set, which is debug.SetGCPercent outside of tests.
 func (b *Budget) BoundGarbage(set func(percent int) int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.setGCPercent = set
+	b.setGCPercent, b.gcPercent = set, usualGCPercent
 }
 
 // adjustGCLocked is called after the reserved bytes have changed.
 func (b *Budget) adjustGCLocked() {
-	switch {
+	percent := b.gcPercent
+	switch b.changes++; {
 	case b.setGCPercent == nil:
-	case !b.tight && b.used >= tightFrom:
-		b.tight = true
-		b.setGCPercent(tightGCPercent)
-	case b.tight && b.used < tightUntil:
-		b.tight = false
-		b.setGCPercent(usualGCPercent)
+	case b.used >= tightFrom, percent == tightGCPercent && b.used >= tightUntil:
+		percent = tightGCPercent
+	case percent == tightGCPercent:
+		percent = usualGCPercent
+	case b.changes%heapEvery != 0:
+	case b.heap(false) < looseBelow:
+		percent = looseGCPercent
+	case b.heap(false) >= looseUntil:
+		percent = usualGCPercent
+	}
+	if percent != b.gcPercent {
+		b.gcPercent = percent
+		b.setGCPercent(percent)
 	}
 }

@@ -36,4 +36,12 @@ func TestGCPercentFollowsTheContentInFlight(t *testing.T) {
 	expect("just below the threshold again", tightGCPercent)
 	first.Release()
 	expect("with nothing in flight", tightGCPercent, usualGCPercent)
+	got = got[:0]
+	for _, live := range []int64{looseBelow - 1, looseBelow, looseUntil} {
+		b.heap = func(bool) int64 { return live }
+		for range heapEvery {
+			reserve(1).Release()
+		}
+	}
+	expect("with many small messages while the heap grows", looseGCPercent, usualGCPercent)
 }

@@ -78,6 +78,7 @@ func (t *task) setScope() {
 	switch {
 	case t.worker.scope == nil:
 		return
+	case t.delivery != nil && t.record == nil && t.content.batches != nil: // loadDelivery has looked
 	case len(t.content.batches) > 0:
 		t.findParent(t.content.batches[0])
 	case t.delivery != nil && t.delivery.Batch != nil:
