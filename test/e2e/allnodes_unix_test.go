@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -46,6 +47,15 @@ func TestAllNodes(t *testing.T) {
 	t.Parallel()
 	s := newSharedCluster(t, 3)
 	killed, drained, late := s.Workers[0], s.Workers[1], s.Workers[2]
+	tokens := filepath.Join(s.Dir, "workers.key")
+	line, err := os.ReadFile(tokens)
+	setRole := func(role string) {
+		err = errors.Join(err, os.WriteFile(tokens+".new", []byte(strings.TrimSpace(string(line))+" "+role), 0o600), os.Rename(tokens+".new", tokens))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	setRole("worker")
 	s.start(killed, drained)
 	s.awaitWork("v1", s.running()...)
 	master := settled(t, s.Cluster)
@@ -87,6 +97,10 @@ func TestAllNodes(t *testing.T) {
 	s.awaitWork("v1", s.running()...)
 	master = atWork(t, s.Cluster)
 	s.awaitShares(master)
+	if _, err := late.Command(t.Context(), "pause"); err == nil || !strings.Contains(err.Error(), "requires the role administrator") {
+		t.Errorf("a command with the role worker: %v", err)
+	}
+	setRole("administrator")
 	s.awaitCommand(late, "422", "failed", "list")
 	s.awaitCommand(master, "", "failed", "retry", "--all")
 	s.awaitAll()
