@@ -234,7 +234,7 @@ soak-workers: ## workflows on all nodes, while workers are killed, frozen and cu
 
 .PHONY: bench
 bench: ## benchmarks, in the format that benchstat reads
-	go test -run='^$$' -bench=. -benchmem -timeout=60m ./...
+	go test -run='^$$' -bench=. -benchmem -timeout=120m ./...
 
 N ?= 1000000
 SEED ?= 0

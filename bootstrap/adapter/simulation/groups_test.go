@@ -204,3 +204,16 @@ func TestWhichWorkflowsGroupByDefault(t *testing.T) {
 		}
 	}
 }
+
+func TestProducerWithoutGroupsHasOneMessageAhead(t *testing.T) {
+	p := &plan{source: folder, pool: 1, idempotent: true, settings: []string{"pool: 1"}}
+	for i := range 30 {
+		p.messages = append(p.messages, part{Name: fmt.Sprintf("m%02d", i)})
+	}
+	inFlight := 0
+	for _, e := range simulate(t, p, filepath.Join(t.TempDir(), "adapter.yaml")).mirror.log {
+		if inFlight += map[cluster.OpKind]int{cluster.OpReceived: 1, cluster.OpDone: -1}[e.Op.Kind]; inFlight > 2 {
+			t.Fatalf("%s is the third message in flight", e.Op.MessageID)
+		}
+	}
+}

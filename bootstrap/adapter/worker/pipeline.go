@@ -12,7 +12,7 @@ import (
 
 // A group has at most maxGroup messages. One that goes to a producer also ends with the message that brings it to maxGroupBytes.
 const (
-	maxGroup      = 256
+	maxGroup      = 512
 	maxGroupBytes = 1 << 20
 )
 
@@ -66,12 +66,14 @@ func (w *Workflow) groupsByDefault() bool {
 }
 
 // isOpen reports whether the receiver may get a whole window again after a crash. Some producers know that only once they are connected.
+// One that is idempotent and takes no groups may recognise only the latest repeat.
 func (p *pipeline) isOpen() bool {
 	if p == nil {
 		return false
 	}
 	w := p.loop.Workflow
-	return w.Policy.Windowed || ports.GroupingOf(w.Producer.Producer) == ports.Appends || w.Producer.Idempotent()
+	grouping := ports.GroupingOf(w.Producer.Producer)
+	return w.Policy.Windowed || grouping == ports.Appends || grouping == ports.TakesGroups && w.Producer.Idempotent()
 }
 
 // sharesProduce reports whether the second stage works on groups. Otherwise it takes one message at a time.

@@ -8,7 +8,7 @@ import (
 
 const (
 	// maxAutomatic and maxAutomaticBytes bound a window whose size the adapter file does not set.
-	maxAutomatic      = 4 * maxGroup
+	maxAutomatic      = 2 * maxGroup
 	maxAutomaticBytes = 4 * maxGroupBytes
 	// maxStay is how long a message should stay in such a window. It is about what the window adds to a stop.
 	maxStay = time.Second
