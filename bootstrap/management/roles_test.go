@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -200,10 +201,52 @@ func TestWorkerCannotSendCommands(t *testing.T) {
 			check(request, true)
 		}
 		if trail := request.GetExchangeAudit(); trail != nil {
-			trail.Wanted = &auditv1.Day{}
+			trail.Inventory = &auditv1.Inventory{}
+			check(request, false)
+			trail.Inventory, trail.Wanted = nil, &auditv1.Day{}
 			check(request, false)
 			trail.Wanted, trail.Entries = nil, []*auditv1.Entry{{Erases: [][]byte{{1}}}}
 			check(request, false)
 		}
+	}
+}
+
+// relayed returns what the master receives of a client's request.
+func relayed(t *testing.T, client string, request *controlv1.ForwardedRequest) *controlv1.ForwardedRequest {
+	t.Helper()
+	answer := answerOf(httpHandler(withRoles(t), guarded{}, slog.New(slog.DiscardHandler)), requestAs(client, "POST /worker", encoded(request)))
+	got := &controlv1.ForwardedRequest{}
+	if err := proto.Unmarshal(answer.Body.Bytes(), got); err != nil || answer.Code != http.StatusOK {
+		t.Fatalf("as %s: %d %s", client, answer.Code, answer.Body)
+	}
+	return got
+}
+
+func TestWorkerCannotErase(t *testing.T) {
+	request := &controlv1.ForwardedRequest{Request: &controlv1.ForwardedRequest_ExchangeHistory{ExchangeHistory: &historyv1.ExchangeRequest{
+		UploadOnly: true, Transfer: &historyv1.Transfer{Erasures: []*historyv1.Erasure{{Sequence: 1}}, Frames: [][]byte{{1}}},
+	}}}
+	for client, word := range map[string]string{"worker": "worker", "administrator": "administrator", "old": ""} {
+		may := among(administrators, client)
+		if got := relayed(t, client, request).GetExchangeHistory().GetTransfer(); len(got.Frames) != 1 || (len(got.Erasures) == 1) != may {
+			t.Errorf("from %s the master receives %v", client, got)
+		}
+		uplink := &Uplink{options: UplinkOptions{TokenFile: filepath.Join(t.TempDir(), "token")}}
+		if err := os.WriteFile(uplink.options.TokenFile, []byte(client+" "+secret+" "+word), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if uplink.MayErase() != may {
+			t.Errorf("MayErase of %s: want %v", client, may)
+		}
+	}
+}
+
+func TestWorkerAuditEntriesNameTheToken(t *testing.T) {
+	nextYear := time.Now().AddDate(1, 0, 0).UnixNano()
+	got := relayed(t, "worker", &controlv1.ForwardedRequest{Request: &controlv1.ForwardedRequest_ExchangeAudit{ExchangeAudit: &auditv1.ExchangeAuditRequest{
+		Entries: []*auditv1.Entry{{Who: "root", Command: "backup", UnixNano: 1}, {UnixNano: nextYear}},
+	}}}).GetExchangeAudit().GetEntries()
+	if got[0].Who != "root with the token of worker" || got[0].UnixNano != 1 || got[1].UnixNano >= nextYear {
+		t.Errorf("the master receives %v", got)
 	}
 }

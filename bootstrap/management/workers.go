@@ -34,6 +34,8 @@ const (
 	maxWorkerBody = 65 << 20
 	// connectTimeout is how long a worker tries to connect to one node.
 	connectTimeout = 2 * time.Second
+	// maxClockLead is how far in the future the audit entry of a worker may be dated.
+	maxClockLead = time.Hour
 )
 
 // WorkerRelay is an HTTPSource that serves workers. It is found by assertion.
@@ -73,19 +75,32 @@ func serveWorkers(rs *routes, relay WorkerRelay) {
 	})
 }
 
-// admit checks an encoded request of a worker against the role of its token, and adds the token's name to a command.
+// admit checks an encoded request of a worker against the role of its token, and adds the token's name to commands and audit entries.
 func admit(who operator, encoded []byte) ([]byte, *refusal) {
 	var request controlv1.ForwardedRequest
 	if err := proto.Unmarshal(encoded, &request); err != nil {
 		return nil, &refusal{code: http.StatusBadRequest, text: "read the request: " + err.Error()}
 	}
-	if refused := who.require(roleAdministrator); refused != nil && !isWork(&request) {
-		return nil, refused
+	if refused := who.require(roleAdministrator); refused != nil {
+		if !isWork(&request) {
+			return nil, refused
+		}
+		// A worker offers every erasure that the master lacks, so a refusal would keep its records out too.
+		if transfer := request.GetExchangeHistory().GetTransfer(); transfer != nil {
+			transfer.Erasures = nil
+		}
+	}
+	withToken, now := " with the token of "+who.String(), time.Now()
+	for _, entry := range request.GetExchangeAudit().GetEntries() {
+		entry.Who += withToken
+		if entry.UnixNano > now.Add(maxClockLead).UnixNano() { // it would not expire, and later erasures would reach up to its date
+			entry.UnixNano = now.UnixNano()
+		}
 	}
 	for _, value := range request.ProtoReflect().Range {
 		command := value.Message()
 		if field := command.Descriptor().Fields().ByName("who"); field != nil {
-			command.Set(field, protoreflect.ValueOfString(command.Get(field).String()+" with the token of "+who.String()))
+			command.Set(field, protoreflect.ValueOfString(command.Get(field).String()+withToken))
 		}
 	}
 	encoded, err := proto.Marshal(&request)
@@ -101,7 +116,8 @@ func isWork(request *controlv1.ForwardedRequest) bool {
 		return false
 	}
 	if trail := request.GetExchangeAudit(); trail != nil {
-		return trail.Wanted == nil && !slices.ContainsFunc(trail.Entries, func(e *auditv1.Entry) bool { return len(e.Erases) > 0 })
+		return trail.Wanted == nil && trail.Inventory == nil &&
+			!slices.ContainsFunc(trail.Entries, func(e *auditv1.Entry) bool { return len(e.Erases) > 0 })
 	}
 	return request.GetReportShare() != nil || request.GetExchangeActivity() != nil || request.GetExchangeHealth() != nil ||
 		request.GetAdoptFailed() != nil || request.GetExchangeHistory().GetUploadOnly()
@@ -166,6 +182,12 @@ func (u *Uplink) token() (string, error) {
 		}
 	}
 	return "", fmt.Errorf("worker.token.file: %s changed while it was read", path)
+}
+
+// MayErase reports whether the role in the worker's token file lets the cluster accept its erasures.
+func (u *Uplink) MayErase() bool {
+	operators, err := readOperators(u.options.TokenFile)
+	return err == nil && len(operators) == 1 && operators[0].role.includes(roleAdministrator)
 }
 
 // Master returns the id that SetMaster was given last.

@@ -217,6 +217,8 @@ func (s *router) workingAdapter() (*adapter.Adapter, error) {
 
 // Uplink is a worker's connection to the master.
 type Uplink interface {
+	// MayErase reports whether the cluster accepts the erasures of this worker.
+	MayErase() bool
 	// Master returns the id of the master, or "" if it is not known.
 	Master() string
 	Ask(ctx context.Context, request []byte) ([]byte, error)

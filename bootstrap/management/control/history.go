@@ -118,6 +118,9 @@ func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.Er
 	if (request.Key == "") == (request.MessageId == "") {
 		return nil, historyError(fmt.Errorf("%w: want either a business key or the id of a message", history.ErrInvalid))
 	}
+	if s.uplink != nil && !s.uplink.MayErase() {
+		return nil, status.Error(codes.FailedPrecondition, "worker.token.file has no token with the role administrator; erase on a node that is not a worker")
+	}
 	s.logCommand(request.Who, "history erase")
 	defer s.audit(ctx, change(request.Who, "history erase"))(&err)
 	warnings := []string{"a worker cannot erase values from the audit trail; repeat this on a node that is not a worker"}
