@@ -29,6 +29,17 @@ type StepTotals struct {
 	// Took is the sum of all durations, RecentAverage that of the last 100 divided by their number.
 	Took, RecentAverage time.Duration
 	Buckets             []StepBucket
+	// Nested is set for a service or a branch inside another step, whose totals include its time.
+	Nested bool
+}
+
+// TypeLabel returns the type for the status and the metrics. Nested steps have their own, so that a sum over all services or all producers
+// counts nothing twice.
+func (t StepTotals) TypeLabel() string {
+	if t.Nested {
+		return "nested-" + t.StepType.String()
+	}
+	return t.StepType.String()
 }
 
 // StepBucket counts the steps that took no longer than Most.
@@ -61,10 +72,11 @@ func (t *totals) number() *uint32 {
 type stepKey struct {
 	workflow, id, name string
 	kind               Kind
+	nested             bool
 }
 
 func (t *totals) component(of *StepEvent) *component {
-	key := stepKey{of.WorkflowID, of.StepInstanceID, of.StepName, of.StepType}
+	key := stepKey{of.WorkflowID, of.StepInstanceID, of.StepName, of.StepType, of.ParentID != ""}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.components[key]
@@ -117,6 +129,7 @@ func (c *component) add(step *StepEvent, number uint32) {
 func (c *component) totals() StepTotals {
 	out := StepTotals{
 		StepName: c.key.name, StepInstanceID: c.key.id, WorkflowID: c.key.workflow, StepType: c.key.kind, Buckets: make([]StepBucket, len(bounds)),
+		Nested: c.key.nested,
 	}
 	var (
 		all    durations

@@ -141,3 +141,17 @@ func TestTotalsWithoutAllocation(t *testing.T) {
 		t.Errorf("%v allocations per step", n)
 	}
 }
+
+func TestTotalsKeepNestedStepsApart(t *testing.T) {
+	w, inner := adding(), took(time.Second, false)
+	inner.StepInstanceID, inner.ParentID = "stamp/credit", "stamp"
+	w.Steps(profiler.KindService, "a/c/w/stamp/credit", "mapping").Record(inner)
+	w.Steps(profiler.KindService, "a/c/w/stamp", "mapping").Record(took(2*time.Second, false))
+	sums := map[string]time.Duration{}
+	for _, step := range w.Totals() {
+		sums[step.TypeLabel()] += step.Took
+	}
+	if sums["service"] != 2*time.Second || sums["nested-service"] != time.Second {
+		t.Errorf("sums by type: %v", sums)
+	}
+}

@@ -189,7 +189,7 @@ func stepTotals(components []profiler.StepTotals) []*controlv1.StepTotals {
 	var out []*controlv1.StepTotals
 	for _, c := range components {
 		totals := &controlv1.StepTotals{
-			StepName: control.Text(c.StepName), StepInstanceId: control.Text(c.StepInstanceID), WorkflowId: control.Text(c.WorkflowID), StepType: c.StepType.String(),
+			StepName: control.Text(c.StepName), StepInstanceId: control.Text(c.StepInstanceID), WorkflowId: control.Text(c.WorkflowID), StepType: c.TypeLabel(),
 			Count: c.Count, Failed: c.Failed, TotalNanos: int64(c.Took), RecentAverageNanos: int64(c.RecentAverage),
 		}
 		for _, b := range c.Buckets {
