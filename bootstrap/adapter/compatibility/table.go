@@ -57,6 +57,8 @@ var table = []Default{
 	{V04, Consumer | Producer, "sftp ftp", "connections-per", "account", nil},
 	{V04, Consumer, "ftp", "server-time", "unknown", nil},
 	{V04, Producer, "jetstream", "padded-headers", "encode", nil},
+	{V04, Producer, "fs jetstream", "groups", "true", nil},
+	{V04, Consumer | Producer, "sql", "groups", "true", nil},
 	{V04, Producer, "fs", "track-offsets", "true", is("if-exists", "append")},
 	{V04, Producer, "file", "track_offsets", "true", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},

@@ -74,6 +74,8 @@ type ProducerConfig struct {
 	Metadata []string
 	// TrimHeaders lets the client remove the white space around a text, as release 0.3.0 does.
 	TrimHeaders bool
+	// Groups is the option groups.
+	Groups bool
 }
 
 func readConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
@@ -108,6 +110,7 @@ func readProducerConfig(options *component.Config, env component.Env) ProducerCo
 		Timeout:         options.Duration("timeout"),
 		Metadata:        readMetadata(options),
 		TrimHeaders:     options.String("padded-headers") == "trim",
+		Groups:          options.Bool("groups"),
 		Fence:           options.String("fence"),
 	}
 	if config.Fence != "" && env.AllNodes {

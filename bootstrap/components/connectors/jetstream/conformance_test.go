@@ -137,7 +137,7 @@ func TestProducerConformance(t *testing.T) {
 		t.Skip("the suite starts processes and servers")
 	}
 	componenttest.Run(t, jetstream.Components()[1], func(t *testing.T) componenttest.Fixture {
-		fixture := conformanceFixture(t, "subject: orders.done, fence: orders.term, padded-headers: encode")
+		fixture := conformanceFixture(t, "subject: orders.done, fence: orders.term, padded-headers: encode, groups: true")
 		fixture.Bad = make([]byte, 8192)
 		fixture.Evaluate = func(*component.Message) map[string][]any { return map[string][]any{"subject": {"orders.done"}} }
 		return fixture

@@ -74,5 +74,6 @@ var producerSpec = component.Spec{
 		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for one produce, including the wait for a connection."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. Names that begin with `Nats-` or `Understudy-` never do."},
 		{Name: "padded-headers", Type: component.TypeString, Default: "trim", Choices: []string{"trim", "encode"}, Doc: "What happens to a text with white space at its ends, which a header cannot carry."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Publish messages in groups. `true` at compatibility level 0.4."},
 	}),
 }

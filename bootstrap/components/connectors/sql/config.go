@@ -52,6 +52,7 @@ type ProducerConfig struct {
 	connectionConfig
 	WriterConfig
 	statement string
+	groups    bool
 }
 
 // ServiceConfig is what a service is made from.
@@ -69,7 +70,7 @@ type ServiceConfig struct {
 type ConsumerConfig struct {
 	connectionConfig
 	table, key, where, mark, order string
-	remove                         bool
+	remove, groups                 bool
 	poll                           time.Duration
 	prefetch                       int
 	// compare are the columns that identify a row together with its key; all if it is empty.
@@ -139,7 +140,7 @@ func readWriter(options *component.Config, env component.Env) WriterConfig {
 }
 
 func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
-	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env)}
+	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env), groups: options.Bool("groups")}
 	c.statement = readStatement(options, c.dialect)
 	c.updates().record(&c.connectionConfig, c.statement)
 	return c
@@ -169,6 +170,7 @@ func readConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		poll:     options.Duration("poll"),
 		prefetch: options.Int("prefetch"),
 		compare:  options.Strings("compare"),
+		groups:   options.Bool("groups"),
 	}
 	if c.order = c.key; options.Has("order") {
 		c.order = options.String("order")

@@ -52,7 +52,7 @@ func TestConformance(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
 		t.Run("producer", func(t *testing.T) {
 			componenttest.Run(t, producerType, func(t *testing.T) componenttest.Fixture {
-				return conformanceFixture(t, s, query, "statement: 'insert into conformance (n) values ($1)', values: this")
+				return conformanceFixture(t, s, query, "statement: 'insert into conformance (n) values ($1)', values: this, groups: true")
 			})
 		})
 		if s.driver == "mysql" { // the dialects differ most in how they fence and remove duplicates, and the suite takes its time
@@ -60,7 +60,7 @@ func TestConformance(t *testing.T) {
 		}
 		t.Run("consumer", func(t *testing.T) {
 			componenttest.Run(t, consumerType, func(t *testing.T) componenttest.Fixture {
-				fixture := conformanceFixture(t, s, query, "table: conformance, where: n > 0, when-done: delete, poll: 10ms")
+				fixture := conformanceFixture(t, s, query, "table: conformance, where: n > 0, when-done: delete, poll: 10ms, groups: true")
 				fixture.Bad = nil
 				fixture.Put = func(content []byte) error {
 					query(fmt.Sprintf("insert into conformance (n) values (%s)", content))

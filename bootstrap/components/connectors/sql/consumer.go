@@ -95,8 +95,10 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 		ID:     named.id,
 		Parts:  []*component.Message{part},
 		Settle: func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
-		Defer:  func() { p.done.Add(next) },
-		Flush:  func(ctx context.Context) error { return p.done.Flush(ctx, p.acknowledge) },
+	}
+	if c.config.groups {
+		delivery.Defer = func() { p.done.Add(next) }
+		delivery.Flush = func(ctx context.Context) error { return p.done.Flush(ctx, p.acknowledge) }
 	}
 	if named.short && !p.namer.byKey {
 		delivery.Digest = named.digest

@@ -73,7 +73,7 @@ func TestGroupAcknowledgementLeavesAChangedRow(t *testing.T) {
 		query("drop table if exists grouped")
 		query("create table grouped (id int primary key, n int)")
 		query("insert into grouped values (1, 1), (2, 1), (3, 1), (4, 1), (5, 1)")
-		c := consumer(t.Context(), t, "url: "+s.url, "table: grouped", "where: n > 0", "when-done: delete")
+		c := consumer(t.Context(), t, "url: "+s.url, "table: grouped", "where: n > 0", "when-done: delete", "groups: true")
 		deferring := ports.WithCall(t.Context(), func(c *ports.Call) { c.Deferring = true })
 		var last *ports.Delivery
 		for range 5 {
@@ -83,6 +83,19 @@ func TestGroupAcknowledgementLeavesAChangedRow(t *testing.T) {
 		query("update grouped set n = 2 where id = 2")
 		must(t, last.Flush(t.Context()))
 		if got := query("select id, n from grouped"); got != "2|2" {
+			t.Errorf("the table has %q", got)
+		}
+	})
+}
+
+func TestWithoutGroupsEachRowIsMarkedAlone(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists grouped")
+		query("create table grouped (id int primary key)")
+		query("insert into grouped values (1), (2)")
+		c := consumer(t.Context(), t, "url: "+s.url, "table: grouped", "where: id > 0", "when-done: delete")
+		must(t, receive(t, c).Settle(ports.WithCall(t.Context(), func(c *ports.Call) { c.Deferring = true }), nil))
+		if got := query("select id from grouped"); got != "2" {
 			t.Errorf("the table has %q", got)
 		}
 	})

@@ -58,6 +58,7 @@ var consumerSpec = component.Spec{
 		{Name: "order", Type: component.TypeString, Doc: "The order of the rows; by default the key."},
 		{Name: "poll", Type: component.TypeDuration, Default: "1s", Min: "10ms", Doc: "How long to wait when there is nothing to do."},
 		{Name: "prefetch", Type: component.TypeInt, Default: "100", Min: "1", Max: maxNumber, Doc: "How many rows are read at a time; more to fill a group, and fewer once they have 8 MiB."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Mark the rows of a group in one transaction. `true` at compatibility level 0.4."},
 	}),
 }
 
@@ -84,5 +85,6 @@ var producerSpec = component.Spec{
 		{Name: "statement", Type: component.TypeString, Required: true, Example: "insert into orders (id, content) values ($1, $2)",
 			Doc: "Any statement that changes rows. It runs once for each part."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` is the idempotency key of the part."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write a group of messages in one transaction. `true` at compatibility level 0.4."},
 	}, writerOptions),
 }

@@ -56,7 +56,12 @@ func (p *Producer) Produce(ctx context.Context, messages []*component.Message) e
 }
 
 // Grouping implements component.GroupProducer.
-func (*Producer) Grouping() component.Grouping { return component.TakesGroups }
+func (p *Producer) Grouping() component.Grouping {
+	if p.config.groups {
+		return component.TakesGroups
+	}
+	return component.NoGroups
+}
 
 // ProduceGroup implements component.GroupProducer.
 func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {

@@ -56,7 +56,7 @@ func TestProducerConformance(t *testing.T) {
 			componenttest.Run(t, fs.Components()[1], func(t *testing.T) componenttest.Fixture {
 				dir := t.TempDir()
 				fixture := componenttest.Fixture{
-					Options: fmt.Sprintf("{directory: %q, fsync: false%s}", dir, option),
+					Options: fmt.Sprintf("{directory: %q, groups: true, fsync: false%s}", dir, option),
 					Outage:  unmounted(t, dir),
 					Received: func() (contents [][]byte, err error) {
 						files, err := filepath.Glob(filepath.Join(dir, "[^.]*"))

@@ -53,6 +53,7 @@ var producerSpec = component.Spec{
 	}, files.ProducerOptions(true), []component.Option{
 		{Name: "separator", Type: component.TypeString, Default: "\n", Doc: "What follows each message with `if-exists: append`."},
 		{Name: "track-offsets", Type: component.TypeBool, Default: "false", Doc: "With `if-exists: append`: [record offsets](#appending), so that a takeover repeats nothing. `true` at compatibility level 0.4."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write files in groups; appending has `track-offsets` instead. `true` at compatibility level 0.4."},
 		{Name: "permissions", Type: component.TypePermissions, Doc: "The mode of files, such as `\"0640\"`; by default as the umask allows."},
 		{Name: "folder-permissions", Type: component.TypePermissions, Doc: "The mode of subfolders; by default as the umask allows."},
 		{Name: "journal", Type: component.TypeString, Doc: "A file that gets one JSON line for each file really written: `time_unix_nano`, `message_id`, `file`, `term`. " +
@@ -146,6 +147,8 @@ type ProducerConfig struct {
 	// NameTemplate and TrackOffsets are the options name and track-offsets.
 	NameTemplate string
 	TrackOffsets bool
+	// Groups is the option groups.
+	Groups bool
 	// Permissions and FolderPermissions are the modes of new files and folders; 0 leaves them to the umask.
 	Permissions, FolderPermissions fs.FileMode
 	// hung is shared by all producers of the process; nil for a producer that shares its folder with none.
@@ -159,6 +162,7 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 		Permissions: options.Permissions("permissions"), FolderPermissions: options.Permissions("folder-permissions"),
 		Directory: readDirectory(options, env.Dir, "directory", options.String("directory")),
 		Sync:      options.Bool("fsync"),
+		Groups:    options.Bool("groups"),
 		Separator: options.String("separator"), NameTemplate: options.String("name"), TrackOffsets: options.Bool("track-offsets"),
 		hung: component.Shared(env.Process, newHungWrites),
 	}

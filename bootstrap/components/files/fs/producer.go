@@ -91,6 +91,9 @@ func (p *Producer) Grouping() component.Grouping {
 	if p.config.IfExists == files.ExistsAppend {
 		return p.appender.Grouping()
 	}
+	if !p.config.Groups {
+		return component.NoGroups
+	}
 	return p.shared.Grouping()
 }
 
