@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -28,6 +29,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		Consumer: cfg.Consumer.ID, Producer: cfg.Producer.ID, Windowed: cfg.Window > 1, MaxTakeovers: cfg.MaxTakeovers, AllNodes: cfg.AllNodes,
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
+		Since04: b.level.AtLeast(compatibility.V04),
 	}
 	handlers := append(b.onError(n, cfg.OnError), c.onError...)
 	onErrors := b.addOnErrors(w, handlers)

@@ -162,6 +162,24 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 	return a.route(done, next, p.Services), next, a.check(done, next, p.Services)
 }
 
+// CheckImported returns why a message without a route cannot continue. It may have begun under an adapter.xml, where a service can be
+// several steps. An import makes one try or produce of them, which has the id of the first, and so moves the default ids that follow.
+func (p *Policy) CheckImported(b Bookmark) error {
+	next, _ := p.Route.after(b.Step) // Locate reports an unknown step
+	if !p.Since04 || b.Route != "" || next == 0 {
+		return nil
+	}
+	passed := p.Route.Stations[:next]
+	if passed[next-1].isNamed(next - 1) {
+		passed = passed[next-1:]
+	}
+	if slices.ContainsFunc(passed, func(s Station) bool { return s.Type == "try" || s.Type == "produce" }) {
+		return fmt.Errorf("a version up to 0.3.0 has recorded the message after %s, which may now include steps that it has not passed; "+
+			"finish it with the previous adapter file", b.Step)
+	}
+	return nil
+}
+
 // Rekeyed returns the path of a step that may have written a message, and has another key among the writers of another version of the
 // workflow. It returns "" if there is none.
 func (p *Policy) Rekeyed(others []ports.Writer, b Bookmark) string {

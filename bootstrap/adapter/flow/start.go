@@ -116,6 +116,9 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	if m.at.route, m.at.next, err = p.Locate(b); err != nil {
 		return err
 	}
+	if err := p.CheckImported(b); err != nil {
+		return err
+	}
 	if path := p.Rekeyed(c.Envelope.Writers, b); path != "" {
 		if m.origin.order == nil && !r.Released {
 			return errors.New(RekeyedReason(path))
