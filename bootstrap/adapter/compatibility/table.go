@@ -61,6 +61,7 @@ var table = []Default{
 	{V04, Consumer | Producer, "sql", "groups", "true", nil},
 	{V04, Producer, "fs", "track-offsets", "true", is("if-exists", "append")},
 	{V04, Producer, "file", "track_offsets", "true", nil},
+	{V04, Service, "xslt", "strict", "true", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -46,6 +47,7 @@ var xsltSpec = component.Spec{
 			Doc: "A Bloblang expression that returns an object with more parameters, such as `metadata()`. Keys that are not XML names are left out."},
 		{Name: "half-even", Type: component.TypeBool, Default: "false",
 			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. Saxon always does."},
+		{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Refuse a stylesheet with anything that xsltproc lacks, even if it may have no effect."},
 		noResultOption("if-empty",
 			"If the output is empty, `fail` fails the message, and `filter` drops it."),
 		{Name: "trust-paths", Type: component.TypeBool, Default: "false",
@@ -109,7 +111,7 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 			return nil, fmt.Errorf("parameters: %s: %w", name, err)
 		}
 	}
-	stylesheet, err := newStylesheet(config, options)
+	stylesheet, err := newStylesheet(config, options, env.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -128,9 +130,12 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 	}, nil
 }
 
-func newStylesheet(config program.Config, options *component.Config) (program.Transformer, error) {
+func newStylesheet(config program.Config, options *component.Config, log *slog.Logger) (program.Transformer, error) {
 	file, chosen := options.String("stylesheet"), program.Options{TrustPaths: options.Bool("trust-paths"), HalfEven: options.Bool("half-even")}
 	if options.String("engine") == engineXsltproc {
+		if !options.Bool("strict") {
+			chosen.Warn = func(err error) { log.Warn("The stylesheet may need another engine", "error", err) }
+		}
 		return program.NewStylesheet(context.Background(), config, file, chosen)
 	}
 	if config.Program == engineXsltproc { // the default

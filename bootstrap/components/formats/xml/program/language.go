@@ -52,15 +52,22 @@ type feature struct{ kind, namespace, name string }
 
 // languageCheck finds what is neither XSLT 1.0 nor an extension of the installed xsltproc.
 type languageCheck struct {
-	trustPaths bool
-	// used has the features in the order of their first use, and missing the error for each if it does not exist.
+	Options
+	// used has the features in the order of their first use, and users the elements that use each.
 	used    []feature
-	missing map[feature]error
+	users   map[feature][]user
 	defined map[feature]bool
 }
 
+// user is an element that needs something which xsltproc may lack.
+type user struct {
+	module  *module
+	element dom.Node
+	what    string
+}
+
 func (s *Stylesheet) checkLanguage(ctx context.Context, modules []*module) error {
-	c := &languageCheck{trustPaths: s.options.TrustPaths, missing: map[feature]error{}, defined: map[feature]bool{}}
+	c := &languageCheck{Options: s.options, users: map[feature][]user{}, defined: map[feature]bool{}}
 	for _, m := range modules {
 		for n := range m.elements() {
 			if err := c.element(m, n); err != nil {
@@ -78,34 +85,85 @@ func (s *Stylesheet) checkLanguage(ctx context.Context, modules []*module) error
 	}
 	unavailable, err := s.inspect(ctx, withTemplate(probe.String()), "-", s.path)
 	for i, f := range c.used {
-		if !c.defined[f] && strings.Contains(string(unavailable), "["+strconv.Itoa(i)+"]") {
-			return c.missing[f]
+		if c.defined[f] || !strings.Contains(string(unavailable), "["+strconv.Itoa(i)+"]") {
+			continue
+		}
+		for _, u := range c.users[f] {
+			if err := c.lacks(u); err != nil {
+				return err
+			}
 		}
 	}
 	return err
 }
 
+// lacks refuses the stylesheet, or fails only the documents that reach the element.
+func (c *languageCheck) lacks(u user) error {
+	m, n := u.module, u.element
+	err := m.unsupported(n, u.what)
+	for slices.Contains([]string{"with-param", "sort", "when", "otherwise"}, m.instruction(n)) {
+		n = m.Parent(n)
+	}
+	if c.Warn == nil || n == dom.Root || !m.mayBeSkipped(n) || m.instruction(n) == "param" {
+		return err
+	}
+	c.Warn(err)
+	m.barred[n] = err
+	return nil
+}
+
+// mayBeSkipped reports whether an element is within a condition, or within a template that not every document reaches.
+func (m *module) mayBeSkipped(element dom.Node) bool {
+	for n := m.Parent(element); n != dom.Root; n = m.Parent(n) {
+		if match := m.attribute(n, "match"); m.instruction(n) == "template" && (match != "/" && match != "/*" || m.attribute(n, "mode") != "") {
+			return true
+		}
+	}
+	return m.isConditional(m.Parent(element))
+}
+
+// harmless matches the later attributes that only check something, or ask for what xsltproc does anyway.
+var harmless = regexp.MustCompile(`^(?:(?:required|stable)=.*|(?:(?:copy|inherit)-namespaces|escape-uri-attributes|include-content-type)=yes|` +
+	`(?:tunnel|static|expand-text|byte-order-mark|undeclare-prefixes)=no|normalization-form=none|(?:default-)?validation=(?:strip|preserve))$`)
+
+// textType matches the types for which the text of a variable can stand.
+var textType = regexp.MustCompile(`:(?:string|integer|decimal|double)\??$`)
+
+// mayBeIgnored reports whether a later attribute usually leaves the result as it is. A type can change what the content of a variable means.
+func (m *module) mayBeIgnored(a dom.Node) bool {
+	n, name, value := m.Parent(a), m.Name(a).Local(), strings.TrimSpace(m.Value(a))
+	if name == "as" {
+		return m.instruction(n) == "template" || m.attribute(n, "select") != "" || textType.MatchString(value) || len(slices.Collect(m.Children(n))) == 0
+	}
+	return harmless.MatchString(name + "=" + value)
+}
+
 func (c *languageCheck) element(m *module, n dom.Node) error {
 	name, optional := m.Name(n), m.isOptional(n)
+	var lacking []string
 	switch _, known := laterAttributes[name.Local()]; {
 	case name.Namespace == functionsNamespace && name.Local() == "function":
 		c.defined[m.feature(n, "function", m.attribute(n, "name"))] = true
 	case optional:
 	case name.Namespace == xslNamespace && !known:
-		return m.unsupported(n, name.Qualified)
+		lacking = append(lacking, name.Qualified)
 	case m.hasLaterContent(n):
-		return m.unsupported(n, name.Qualified+" with this content")
+		lacking = append(lacking, name.Qualified+" with this content")
 	case name.Namespace != functionsNamespace && m.isExtension(n):
 		c.use(m, n, "element", name.Qualified)
 	}
 	for a := range m.Attributes(n) {
-		if what := m.laterAttribute(a); what != "" && !optional {
-			return m.unsupported(n, what)
+		switch what := m.laterAttribute(a); {
+		case what == "" || optional:
+		case c.Warn != nil && m.mayBeIgnored(a):
+			c.Warn(m.unsupported(n, what))
+		default:
+			lacking = append(lacking, what)
 		}
 		var sources []string
 		m.replaceExpressions(a, func(source string, _ bool) string { sources = append(sources, source); return source })
 		for _, source := range sources {
-			if source := strings.Join(strings.Fields(source), " "); !c.trustPaths && choosesFile(source) {
+			if source := strings.Join(strings.Fields(source), " "); !c.TrustPaths && choosesFile(source) {
 				return choosesFileError(source)
 			}
 			if _, calls := readExpression(source, false); !optional {
@@ -115,6 +173,9 @@ func (c *languageCheck) element(m *module, n dom.Node) error {
 			}
 		}
 	}
+	if lacking != nil {
+		return c.lacks(user{m, n, lacking[0]})
+	}
 	return nil
 }
 
@@ -123,8 +184,11 @@ func (c *languageCheck) element(m *module, n dom.Node) error {
 func (c *languageCheck) use(m *module, n dom.Node, kind, name string) {
 	f := m.feature(n, kind, name)
 	standard := f.namespace == "" || strings.HasPrefix(f.namespace, "http://www.w3.org/")
-	if c.missing[f] == nil && (standard || kind == "element" && !m.isStylesheet(m.extensionScope(n)) || !m.isConditional(n)) {
-		c.used, c.missing[f] = append(c.used, f), m.unsupported(n, "the "+kind+" "+name)
+	if standard || kind == "element" && !m.isStylesheet(m.extensionScope(n)) || !m.isConditional(n) {
+		if c.users[f] == nil {
+			c.used = append(c.used, f)
+		}
+		c.users[f] = append(c.users[f], user{m, n, "the " + kind + " " + name})
 	}
 }
 

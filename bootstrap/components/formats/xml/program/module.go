@@ -28,6 +28,8 @@ type module struct {
 	content []byte
 	// links has, for each xsl:import and xsl:include, the index of its module.
 	links map[dom.Node]int
+	// barred has the instructions that fail a transformation when it reaches them, with the reason.
+	barred map[dom.Node]error
 }
 
 func fileURL(path string) *url.URL {
@@ -58,7 +60,7 @@ func (s *Stylesheet) loadModules(ctx context.Context) ([]*module, error) {
 		if err := s.read(ctx, m); err != nil {
 			return nil, err
 		}
-		m.links = map[dom.Node]int{}
+		m.links, m.barred = map[dom.Node]int{}, map[dom.Node]error{}
 		for n := range m.elements() {
 			if name := m.instruction(n); name != "import" && name != "include" {
 				continue

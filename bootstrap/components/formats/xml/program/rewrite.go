@@ -32,6 +32,10 @@ func rewrite(modules []*module, halfEven bool) *rewritten {
 	for i, m := range modules {
 		edits[i] = m.Edit()
 		for n := range m.elements() {
+			if reason := m.barred[n]; reason != nil {
+				edits[i].Wrap(n, fmt.Sprintf(`<message xmlns="%s" terminate="yes">%s</message>`, xslNamespace, dom.AppendEscaped(nil, reason.Error())), "")
+				needed = true
+			}
 			needed = m.correctNumbers(edits[i], n, halfEven) || needed
 		}
 	}

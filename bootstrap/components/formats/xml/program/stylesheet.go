@@ -42,6 +42,8 @@ type Options struct {
 	TrustPaths bool
 	// HalfEven makes format-number round halves to the even digit, which Saxon always does.
 	HalfEven bool
+	// Warn, if not nil, is told what xsltproc lacks and the stylesheet may not need. Otherwise such a stylesheet is refused.
+	Warn func(error)
 }
 
 // Stylesheet transforms documents with XSLT 1.0, by xsltproc. It is safe for concurrent use.

@@ -117,3 +117,37 @@ func TestAmountsAreWrittenAndRoundedExactly(t *testing.T) {
 		expect(t, got[i], want[i])
 	}
 }
+
+func TestLaterCodeFailsOnlyWhereItMatters(t *testing.T) {
+	xmltest.Require(t, "xsltproc")
+	const group = `<xsl:for-each-group select="*" group-by="."/>`
+	within := func(match, body string) string {
+		return sheet(`<xsl:template match="` + match + `"><r>` + body + `</r></xsl:template>`)
+	}
+	for _, c := range [][2]string{
+		{template(`<xsl:param name="p" as="xs:string" required="no" select="1"/>` + valueOf("$p")), "1"},
+		{template(`<xsl:variable name="v" as="element()"><a/></xsl:variable>`), "refused: as="},
+		{template("<r>" + group + "</r>"), "refused: for-each-group"},
+		{template(`<xsl:if test="exists(a)"/>`), "refused: exists"},
+		{template(`ok<xsl:if test="off">` + group + valueOf("abs(.)") + `</xsl:if>`), "ok"},
+		{within("other", group), "4.98"},
+		{within("div", group), "content: not xsl:for-each-group"},
+		{within("div", valueOf("abs(.)")), "content: function"},
+		{within("div", `<xsl:if test="exists(a)"/>`), "content: function"},
+		{within("div", `<xsl:for-each select="/|."><xsl:sort select="abs(.)"/></xsl:for-each>`), "content: function"},
+		{within("div", `<xsl:number value="abs(.)"/>`), "content: function"},
+		{within("div", `<a b="{abs(.)}"/>`), "content: function"},
+		{within("div", `<xsl:apply-templates select="reverse(*)"/>`), "content: function"},
+		{within("div", `<xsl:copy-of select="1"/><xsl:attribute name="a" select="."/>`), "content: in xsl:attribute"},
+		{within("div", `<xsl:for-each select="."><xsl:sort collation="c"/></xsl:for-each>`), "content: collation"},
+	} {
+		config, warned := install(t, c[0]), false
+		config.Program = "xsltproc"
+		s, err := NewStylesheet(t.Context(), config, "main.xsl", Options{Warn: func(error) { warned = true }})
+		if err != nil {
+			expect(t, "refused: "+err.Error(), c[1])
+		} else if expect(t, outcome(t, s, order), c[1]); !warned {
+			t.Errorf("no warning for %s", c[0])
+		}
+	}
+}
