@@ -31,6 +31,8 @@ func TestDefaultsOfJavaClasses(t *testing.T) {
 		{"no interval", "", quiet("<unit>MINUTES</unit>"), []string{"min-age: 10m"}},
 		{"glob of 3.8", ftp, filtered("*.xml"), []string{"url: ftp://host:21", "tls: false", "filter: '*.xml'", "1 of 1"}},
 		{"glob or pattern", ftp, filtered("order*.xml"), []string{"as a glob up to", "0 of 1"}},
+		{"glob and pattern", ftp, filtered("order*.*"), []string{"as a glob up to", "1 of 1"}},
+		{"term of the node", "", folderConsumer + headers("^term$"), []string{"the metadata term has", "1 of 1"}},
 		{"explicit TLS", strings.Replace(ftp, "ftp-", "ftp-ssl-", 1), filtered(".*"), []string{"url: ftp://host:21", "not tls: false", "1 of 1"}},
 		{"term by name", "", anyKey + headers("^term$"), []string{"sets the metadata term", "0 of 1"}},
 		{"term by pattern", "", anyKey + headers(".*"), []string{"is not passed on", "1 of 1"}},

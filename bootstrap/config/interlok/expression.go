@@ -175,9 +175,16 @@ var engineKeys = []string{"message-id", "term", "possible-duplicate"}
 
 // checkEngineKeys reports where a component that sends or handles a message would read one of engineKeys.
 func checkEngineKeys(s *scope, component *element) {
+	reads := func(e *element, key string) {
+		if takesAnyKey(s) {
+			refuseEngineKey(e, key)
+		} else if slices.Contains(engineKeys, key) {
+			e.differs("the metadata %s has the value that Understudy sets, even if the message came with another", key)
+		}
+	}
 	component.walk(func(e *element) {
 		if strings.HasSuffix(e.name, "metadata-key") || e.name == "code-key" || e.parent.kind() == "metadata-destination" {
-			refuseEngineKey(e, e.value)
+			reads(e, e.value)
 		}
 		for _, key := range engineKeys {
 			selects := e.kind() == "no-op-metadata-filter" || e.kind() == "regex-metadata-filter" && !e.has("include-pattern") ||
@@ -186,7 +193,7 @@ func checkEngineKeys(s *scope, component *element) {
 				selects, _ = regexp.MatchString(e.value, key) // the filter reports an invalid pattern
 			}
 			if selects && strings.Contains(e.value, key) {
-				refuseEngineKey(e, key)
+				reads(e, key)
 			} else if selects && takesAnyKey(s) {
 				e.differs("a field or parameter named term, message-id or possible-duplicate is not passed on; store such names with a prefix")
 			}

@@ -121,7 +121,7 @@ func isOldGlob(consumer, filter *element) bool {
 	switch {
 	case err != nil:
 		filter.differs(ambiguous+"it is a glob here", text)
-	case repeatedLetter.MatchString(text):
+	case repeatedLetter.MatchString(text) && !strings.Contains(text, ".*"): // ORDER*.* finds its files either way
 		filter.gap(ambiguous+"set org.apache.oro.io.GlobFilenameFilter or org.apache.commons.io.filefilter.RegexFileFilter", text)
 	default:
 		filter.differs(ambiguous+"it is a regular expression here", text)
