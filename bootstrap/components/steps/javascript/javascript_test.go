@@ -28,6 +28,8 @@ func TestScripts(t *testing.T) {
 		{`throw ""`, "Tür map[] script: ", time.Minute},
 		{`message.setContent(new Date("2026-06-10").toLocaleString("en-GB", {timeZone: "Europe/London"}))`, "10/06/2026, 01:00:00 map", time.Minute},
 		{`new Date().toLocaleDateString("ja-JP")`, "locale ja-JP is not supported", time.Minute},
+		{`message.setContent("ñ".toLocaleUpperCase("es-ES"))`, "Ñ map", time.Minute},
+		{`"i".toLocaleUpperCase("tr")`, "not supported", time.Minute},
 		{`1.5.toLocaleString("de")`, "not supported", time.Minute},
 		{`message.setContent("a".localeCompare("B", "en"))`, "-1 map", time.Minute},
 		{`JSON.parse("[".repeat(1e6))`, "exceeded its max-memory", time.Minute},

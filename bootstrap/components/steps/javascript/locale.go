@@ -16,8 +16,11 @@ var dateLayouts = map[string][2]string{
 	"de": {"2.1.2006", "15:04:05"}, "de-DE": {"2.1.2006", "15:04:05"},
 }
 
-// defaultRules matches languages that sort and change case by Unicode's default rules.
+// defaultRules matches languages that sort by Unicode's default rules.
 var defaultRules = regexp.MustCompile(`^(?:(?:en|de|it|nl|pt)(?:-[A-Z]{2})?|fr|fr-FR)$`)
+
+// specialCase matches the languages that have their own rules for upper and lower case.
+var specialCase = regexp.MustCompile(`(?i)^(?:az|el|hy|lt|tr)\b`)
 
 // localized computes the result of a method for a locale and options, or returns nil if the built-in method is right.
 type localized func(this, locale, options goja.Value) (any, error)
@@ -47,8 +50,8 @@ func applyLocales(vm *goja.Runtime) error {
 		replace("Date", "toLocaleTimeString", 0, localDate(func(_, clock string) string { return clock })),
 		replace("Date", "toLocaleString", 0, localDate(func(date, clock string) string { return date + ", " + clock })),
 		replace("String", "localeCompare", 1, localText),
-		replace("String", "toLocaleLowerCase", 0, localText),
-		replace("String", "toLocaleUpperCase", 0, localText),
+		replace("String", "toLocaleLowerCase", 0, localCase),
+		replace("String", "toLocaleUpperCase", 0, localCase),
 		replace("Number", "toLocaleString", 0, noLocale),
 		replace("BigInt", "toLocaleString", 0, noLocale),
 		replace("Array", "toLocaleString", 0, noLocale))
@@ -79,6 +82,13 @@ func localDate(choose func(date, clock string) string) localized {
 func localText(_, locale, options goja.Value) (any, error) {
 	if !isMissing(options) || !defaultRules.MatchString(locale.String()) {
 		return nil, errors.New("options, and languages other than en, de, fr, it, nl and pt, are not supported")
+	}
+	return nil, nil
+}
+
+func localCase(_, locale, _ goja.Value) (any, error) {
+	if specialCase.MatchString(locale.String()) {
+		return nil, fmt.Errorf("the locale %s is not supported", locale)
 	}
 	return nil, nil
 }
