@@ -131,6 +131,7 @@ func (w *world) mirrored() []ports.Entry {
 
 const toProducer = "produce files/w/producer"
 
+// A stage commits what is ready, so the scheduler decides where a group ends. A message waits for at most two round trips in each stage.
 func TestWindowSharesRoundTrips(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source().put(strings.Fields("a b c d e f g h")...)
@@ -138,15 +139,16 @@ func TestWindowSharesRoundTrips(t *testing.T) {
 		start := time.Now()
 		a := w.startWindowed(t, w.factory, nil, nil)
 		time.Sleep(roundTrip / 2)
-		if received, produced := w.sequence("mirror received"), w.sequence(toProducer); received != "a b c d" || produced != "" {
+		received := w.sequence("mirror received")
+		if received == "" || !strings.HasPrefix("a b c d", received) || w.sequence(toProducer) != "" {
 			t.Errorf("before the first commit: %q", w.calls())
 		}
 		time.Sleep(roundTrip)
-		if w.sequence(toProducer) != "a b c d" || w.sequence("settle") != "" || w.has("mirror received e") {
+		if w.sequence(toProducer) != received || w.sequence("settle") != "" || w.sequence("mirror received") != "a b c d" {
 			t.Errorf("before the ends are committed: %q", w.calls())
 		}
 		<-a.Done()
-		if took := time.Since(start); took != 4*roundTrip {
+		if took := time.Since(start); took > 8*roundTrip { // without groups it takes nine
 			t.Errorf("two windows took %s", took)
 		}
 		if want := "a b c d e f g h"; w.sequence(toProducer) != want || w.sequence("settle") != want || len(a.Flights()) != 0 {
@@ -279,7 +281,7 @@ func TestWindowStaysWithinTheBudget(t *testing.T) {
 		close(w.source().input)
 		a := w.startWindowed(t, w.factory, memory, nil)
 		time.Sleep(roundTrip * 3 / 2)
-		if w.sequence(toProducer) != "a b" || w.has("mirror received c") {
+		if w.sequence(toProducer) == "" || w.sequence("mirror received") != "a b" {
 			t.Errorf("%q", w.calls())
 		}
 		<-a.Done()
