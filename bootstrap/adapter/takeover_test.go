@@ -82,6 +82,35 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
+// A source that keeps the order delivers nothing behind a held message. The wait for it begins again when an operator has decided.
+func TestReplayDoesNotPassAHeldMessageThatBlocksItsSource(t *testing.T) {
+	for _, blocks := range []bool{true, false} {
+		scenario(t, func(t *testing.T, w *world) {
+			held, whileHeld, released, atLast := w.source().delivery("a"), "b", "b a", "b a"
+			if blocks {
+				held.Parked, whileHeld, released, atLast = func() {}, "", "a", "a b"
+			}
+			expectAfter := func(pause time.Duration, want string) {
+				t.Helper()
+				time.Sleep(pause)
+				if got := w.sequence(toProducer); got != want {
+					t.Errorf("blocks %t: produced %q, want %q", blocks, got, want)
+				}
+			}
+			w.source().redelivers = true
+			w.source().input <- held
+			a := w.start(t, workflowText(), entry("a", cluster.EntryHeld, "", "a"), entry("b", cluster.EntryReceived, "", "b"))
+			expectAfter(time.Hour+10*time.Second, whileHeld)
+			if _, err := a.Release(t.Context(), "a", time.Minute, "me"); err != nil {
+				t.Error(err)
+			}
+			expectAfter(29*time.Second, released)
+			expectAfter(2*time.Second, atLast)
+			stop(t, a)
+		})
+	}
+}
+
 // The source delivers what was in flight again, and the message goes on where the mirror has it.
 func TestTakeoverWithSource(t *testing.T) {
 	inFlight := entry("a", cluster.EntryReceived, "up", "A")

@@ -97,10 +97,12 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.PutBack:
 		t.putBack(e)
 	case flow.Park:
+		settle := t.source.takeSettle()
 		if t.delivery != nil && t.delivery.Parked != nil {
+			settle = l.resuming.countUntil(settle)
 			t.delivery.Parked()
 		}
-		table.Park(t.id, l.Workflow.Config.ID, t.source.takeSettle())
+		table.Park(t.id, l.Workflow.Config.ID, settle)
 	case flow.GiveBack:
 		t.source.giveBack(e.Err)
 	case flow.DiscardResponse:

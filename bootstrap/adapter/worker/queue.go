@@ -140,11 +140,20 @@ func (l *Loop) awaitSource(ctx context.Context) {
 	l.ReplayLater(l.giveUpWaiting(reason)...)
 }
 
-// resumptions tracks the resumed messages in the pipeline of an ordered workflow. While they wait, for example for their receiver, the
-// source cannot deliver the awaited messages behind them, and a replay of those would overtake them.
+// resumptions tracks the resumed messages in the pipeline of an ordered workflow, and the held ones that block their source. While they
+// wait, for a receiver or an operator, the source cannot deliver the awaited messages behind them, and a replay of those would overtake them.
 type resumptions struct {
 	active atomic.Int64
 	ended  atomic.Pointer[time.Time]
+}
+
+// countUntil counts a parked delivery until the returned function has settled it.
+func (r *resumptions) countUntil(settle inflight.Settle) inflight.Settle {
+	r.active.Add(1)
+	return func(ctx context.Context, failure error) error {
+		defer r.end()
+		return settle(ctx, failure)
+	}
 }
 
 func (r *resumptions) end() {
