@@ -16,7 +16,7 @@ import (
 // There are no chains in a cluster. A replicated stream records the id of a message before it checks this condition, so it would not
 // accept the second attempt; and any stream there can become replicated.
 func (p *publisher) chain(ctx context.Context, previous outgoing, parts []outgoing) (confirmed int) {
-	if len(parts) == 0 || !p.remembers.Load() {
+	if !p.config.Groups || len(parts) == 0 || !p.remembers.Load() {
 		return 0
 	}
 	stream, err := p.bind(ctx)

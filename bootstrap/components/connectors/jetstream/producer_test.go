@@ -39,8 +39,10 @@ func TestProduce(t *testing.T) {
 		t.Fatal(err)
 	}
 	part[0].MetaSetMut("list", []any{"x", "y"})
+	trace := component.TraceContext{Parent: "00-5d1c0a7be2f94c3688aa01b2c3d4e5f6-00c1d2e3f4a5b6c7-01", State: "a=b"}
+	part[0].MetaSetMut("traceparent", "00-5d1c0a7be2f94c3688aa01b2c3d4e5f6-1111111111111111-01")
 	for range 2 { // the second is a repeat
-		if err := p.Produce(within(t), one); err != nil {
+		if err := p.Produce(ports.WithTrace(within(t), trace), one); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,7 +56,7 @@ func TestProduce(t *testing.T) {
 	}
 	want := map[string]string{
 		"Nats-Msg-Id": "id-1", "Understudy-Message-Id": "id-1", "Understudy-Term": "7:a", "Understudy-Possible-Duplicate": "true",
-		"fs_name": "a.txt", "kind": "x", "Nats-Expected-Stream": "DONE", "list": "x y",
+		"fs_name": "a.txt", "kind": "x", "Nats-Expected-Stream": "DONE", "list": "x y", "traceparent": trace.Parent, "tracestate": trace.State,
 		"padded": "Hex bolt", "bad%20name": "v", "lines": "a%0D%0Ab%3A%20c", "Understudy-Encoded": "bad%20name,lines",
 	}
 	for key, values := range got.Header {
@@ -89,6 +91,9 @@ func TestPartsAreNoRepeats(t *testing.T) {
 		ids = append(ids, msg.Header.Get(natsjs.MsgIDHeader))
 		if msg.Header.Get("error-step") != "" {
 			t.Error("metadata became a header, and none was to")
+		}
+		if previous := msg.Header.Get(natsjs.ExpectedLastMsgIDHeader); previous != "" {
+			t.Errorf("a part was chained to %s without the option groups", previous)
 		}
 	}
 	if got := strings.Join(ids, " "); got != "id-1 id-1!/2 id-1!error" {
@@ -412,7 +417,7 @@ func TestChainedPartsDoNotOvertake(t *testing.T) {
 	b := newBroker(t)
 	b.client(natsjs.StreamConfig{Name: "DONE", MaxBytes: 8192, Discard: natsjs.DiscardNew})
 	var log logBuffer
-	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "timeout: 1s")
+	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "timeout: 1s", "groups: true")
 	open(t, p)
 	var parts service.MessageBatch
 	for _, text := range []string{"1", "2", "3", "4", strings.Repeat("5", 8000), "6", "7"} {
