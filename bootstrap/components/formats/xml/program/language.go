@@ -53,6 +53,7 @@ type feature struct{ kind, namespace, name string }
 // languageCheck finds what is neither XSLT 1.0 nor an extension of the installed xsltproc.
 type languageCheck struct {
 	Options
+	modules []*module
 	// used has the features in the order of their first use, and users the elements that use each.
 	used    []feature
 	users   map[feature][]user
@@ -67,7 +68,7 @@ type user struct {
 }
 
 func (s *Stylesheet) checkLanguage(ctx context.Context, modules []*module) error {
-	c := &languageCheck{Options: s.options, users: map[feature][]user{}, defined: map[feature]bool{}}
+	c := &languageCheck{Options: s.options, modules: modules, users: map[feature][]user{}, defined: map[feature]bool{}}
 	for _, m := range modules {
 		for n := range m.elements() {
 			if err := c.element(m, n); err != nil {
@@ -101,15 +102,58 @@ func (s *Stylesheet) checkLanguage(ctx context.Context, modules []*module) error
 func (c *languageCheck) lacks(u user) error {
 	m, n := u.module, u.element
 	err := m.unsupported(n, u.what)
-	for slices.Contains([]string{"with-param", "sort", "when", "otherwise"}, m.instruction(n)) {
+	for slices.Contains([]string{"with-param", "sort", "when", "otherwise"}, m.instruction(n)) && !m.isLaterBranch(n) {
 		n = m.Parent(n)
 	}
-	if c.Warn == nil || n == dom.Root || !m.mayBeSkipped(n) || m.instruction(n) == "param" {
+	switch {
+	case c.Warn == nil || n == dom.Root:
+		return err
+	case m.mayBeSkipped(n) && m.instruction(n) != "param":
+		m.barred[n] = err
+	case !c.isUnused(u):
 		return err
 	}
 	c.Warn(err)
-	m.barred[n] = err
 	return nil
+}
+
+// isLaterBranch reports whether an element is an xsl:when that follows another one.
+func (m *module) isLaterBranch(n dom.Node) bool {
+	return m.instruction(n) == "when" &&
+		slices.ContainsFunc(slices.Collect(m.Children(m.Parent(n))), func(other dom.Node) bool { return other < n && m.instruction(other) == "when" })
+}
+
+// references has, for each kind of declaration, the pattern of an "element attribute=value" that may refer to the name %s.
+var references = map[string]string{
+	"variable":      `\$(?:\S+:)?%s(?:[^\w.-]|$)`,
+	"param":         `\$(?:\S+:)?%s(?:[^\w.-]|$)`,
+	"key":           `key\s*\(\s*(?:[^'"\s]|['"](?:\S+:)?%s['"])`,
+	"attribute-set": `(?s)use-attribute-sets=.*%s`,
+	"template":      `(?s)^call-template name=.*%s`,
+}
+
+// isUnused reports whether an element belongs to a top-level declaration that nothing refers to.
+func (c *languageCheck) isUnused(u user) bool {
+	m, n := u.module, u.element
+	for m.Parent(n) != dom.Root && !m.isStylesheet(m.Parent(n)) {
+		n = m.Parent(n)
+	}
+	kind, name := m.instruction(n), dom.Name{Qualified: strings.TrimSpace(m.attribute(n, "name"))}
+	fails := (kind == "variable" || kind == "param") && strings.HasPrefix(u.what, "the function ") // xsltproc evaluates unused ones too
+	if references[kind] == "" || fails || kind == "template" && m.attribute(n, "match") != "" {
+		return false
+	}
+	reference := regexp.MustCompile(fmt.Sprintf(references[kind], regexp.QuoteMeta(name.Local())))
+	for _, other := range c.modules {
+		for element := range other.elements() {
+			for a := range other.Attributes(element) {
+				if reference.MatchString(other.instruction(element) + " " + other.Name(a).Local() + "=" + other.Value(a)) {
+					return false
+				}
+			}
+		}
+	}
+	return true
 }
 
 // mayBeSkipped reports whether an element is within a condition, or within a template that not every document reaches.

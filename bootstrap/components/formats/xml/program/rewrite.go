@@ -33,7 +33,11 @@ func rewrite(modules []*module, halfEven bool) *rewritten {
 		edits[i] = m.Edit()
 		for n := range m.elements() {
 			if reason := m.barred[n]; reason != nil {
-				edits[i].Wrap(n, fmt.Sprintf(`<message xmlns="%s" terminate="yes">%s</message>`, xslNamespace, dom.AppendEscaped(nil, reason.Error())), "")
+				stop := fmt.Sprintf(`<message xmlns="%s" terminate="yes">%s</message>`, xslNamespace, dom.AppendEscaped(nil, reason.Error()))
+				if m.instruction(n) == "when" {
+					stop = fmt.Sprintf(`<when xmlns="%s" test="true()">%s</when>`, xslNamespace, stop)
+				}
+				edits[i].Wrap(n, stop, "")
 				needed = true
 			}
 			needed = m.correctNumbers(edits[i], n, halfEven) || needed
