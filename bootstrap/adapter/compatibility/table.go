@@ -62,6 +62,8 @@ var table = []Default{
 	{V04, Producer, "fs", "track-offsets", "true", is("if-exists", "append")},
 	{V04, Producer, "file", "track_offsets", "true", nil},
 	{V04, Service, "xslt", "strict", "true", nil},
+	{V04, Service, "javascript", "strict", "true", nil},
+	{V04, Method, "ts_parse_pattern", "other_zone", "fail", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
 }
 

@@ -29,8 +29,12 @@ func valueServices() map[string]service {
 		"map-metadata-service":     mapValue,
 		"metadata-hashing-service": changeValues(func(_ *scope, e *element) string { return digest(e, "SHA1") }),
 		"reformat-date-service": changeValues(func(s *scope, e *element) string {
-			return readDateFormat(s, e, e.child("source-format-builder"), e.text("source-date-format", defaultDatePattern)).parse +
-				readDateFormat(s, e, e.child("destination-format-builder"), e.text("destination-date-format", defaultDatePattern)).format
+			from := readDateFormat(s, e, e.child("source-format-builder"), e.text("source-date-format", defaultDatePattern))
+			to := readDateFormat(s, e, e.child("destination-format-builder"), e.text("destination-date-format", defaultDatePattern))
+			if s.imported && from.localZone != "" && from.localZone == to.localZone { // the result does not depend on the instant
+				return from.parseLocal + to.format
+			}
+			return from.parse + to.format
 		}),
 	}
 }
@@ -125,7 +129,11 @@ func checkReplaceAll(at *element, pattern *regexp.Regexp) {
 const defaultDatePattern = "yyyy-MM-dd'T'HH:mm:ssZ"
 
 // dateFormat has the Bloblang methods that read and write a time.
-type dateFormat struct{ parse, format string }
+type dateFormat struct {
+	parse, format string
+	// localZone is the zone of a pattern without an offset. parseLocal ignores another zone at the end of the text.
+	localZone, parseLocal string
+}
 
 // readDateFormat translates the date-format-builder e, which may be absent, of the service owner.
 func readDateFormat(s *scope, owner, e *element, fallback string) dateFormat {
@@ -135,9 +143,9 @@ func readDateFormat(s *scope, owner, e *element, fallback string) dateFormat {
 	source, zone, language := e.text("format", fallback), cmp.Or(strings.TrimSpace(e.text("timezone", "")), s.system.zone()), e.text("language-tag", "")
 	switch source {
 	case "SECONDS_SINCE_EPOCH":
-		return dateFormat{".number().floor()", ".ts_unix_milli().(ms -> ms / 1000).round().string()"}
+		return dateFormat{parse: ".number().floor()", format: ".ts_unix_milli().(ms -> ms / 1000).round().string()"}
 	case "MILLISECONDS_SINCE_EPOCH": // the addition keeps the float from falling below its millisecond
-		return dateFormat{wholeNumber + `.(ms -> ms / 1000 + 0.0004)`, ".ts_unix_milli().string()"}
+		return dateFormat{parse: wholeNumber + `.(ms -> ms / 1000 + 0.0004)`, format: ".ts_unix_milli().string()"}
 	}
 	if placeholder.MatchString(source + zone + language) {
 		owner.gap("a date format that comes from the message is not supported")
@@ -166,8 +174,15 @@ func readDateFormat(s *scope, owner, e *element, fallback string) dateFormat {
 	}
 	if british {
 		arguments += ", " + quote(language)
+	} else {
+		language = "en"
 	}
-	return dateFormat{".ts_parse_pattern(" + arguments + ")", ".ts_format_pattern(" + arguments + ")"}
+	f := dateFormat{parse: ".ts_parse_pattern(" + arguments + ")", format: ".ts_format_pattern(" + arguments + ")"}
+	if !pattern.HasOffset() {
+		f.localZone = cmp.Or(zone, "Local")
+		f.parseLocal = ".ts_parse_pattern(" + quote(source) + ", " + quote(f.localZone) + ", " + quote(language) + `, "ignore")`
+	}
+	return f
 }
 
 // westernDigits matches languages that write dates in the digits 0 to 9 and the Gregorian calendar.

@@ -1,36 +1,56 @@
 package methods
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/datepattern"
 )
 
 func dateMethods() map[string]method {
-	define := func(build func(datepattern.Pattern, *time.Location) bloblang.Method) method {
-		return method{
-			params(bloblang.NewStringParam("pattern"), bloblang.NewStringParam("zone").Default("Local"), bloblang.NewStringParam("language").Default("en")),
-			func(args *bloblang.ParsedParams) (bloblang.Method, error) {
-				text, name, err := stringArguments(args, "pattern", "zone")
-				pattern, patternErr := datepattern.Compile(text)
-				language, languageErr := args.GetString("language")
-				if languageErr == nil {
-					pattern, languageErr = pattern.In(language)
-				}
-				zone, zoneErr := datepattern.Zone(name)
-				return build(pattern, zone), errors.Join(err, patternErr, languageErr, zoneErr)
-			},
-		}
-	}
+	pattern, zone := bloblang.NewStringParam("pattern"), bloblang.NewStringParam("zone").Default("Local")
+	language := bloblang.NewStringParam("language").Default("en")
 	return map[string]method{
-		"ts_format_pattern": define(func(pattern datepattern.Pattern, zone *time.Location) bloblang.Method {
-			return bloblang.TimestampMethod(func(t time.Time) (any, error) { return pattern.Format(t.In(zone)), nil })
-		}),
-		"ts_parse_pattern": define(func(pattern datepattern.Pattern, zone *time.Location) bloblang.Method {
-			return bloblang.StringMethod(func(text string) (any, error) { return pattern.Parse(text, time.Now().In(zone)) })
-		}),
+		"ts_format_pattern": {params(pattern, zone, language), formatByPattern},
+		"ts_parse_pattern":  {params(pattern, zone, language, bloblang.NewStringParam("other_zone").Default("")), parseByPattern},
 	}
+}
+
+func patternArguments(args *bloblang.ParsedParams) (datepattern.Pattern, *time.Location, error) {
+	text, name, err := stringArguments(args, "pattern", "zone")
+	pattern, patternErr := datepattern.Compile(text)
+	language, languageErr := args.GetString("language")
+	if languageErr == nil {
+		pattern, languageErr = pattern.In(language)
+	}
+	zone, zoneErr := datepattern.Zone(name)
+	return pattern, zone, errors.Join(err, patternErr, languageErr, zoneErr)
+}
+
+func formatByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
+	pattern, zone, err := patternArguments(args)
+	return bloblang.TimestampMethod(func(t time.Time) (any, error) { return pattern.Format(t.In(zone)), nil }), err
+}
+
+func parseByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
+	pattern, zone, patternErr := patternArguments(args)
+	choice, choiceErr := args.GetString("other_zone")
+	if choice != "" && choice != "fail" && choice != "ignore" {
+		choiceErr = fmt.Errorf("other_zone is %q, but must be fail or ignore", choice)
+	}
+	return bloblang.StringMethod(func(text string) (any, error) {
+		t, err := pattern.Parse(text, time.Now().In(zone))
+		if !errors.Is(err, datepattern.ErrOtherZone) {
+			return t, err
+		}
+		if cmp.Or(choice, compatibility.Argument("ts_parse_pattern", "other_zone", "ignore")) == "ignore" {
+			return t, nil
+		}
+		return nil, fmt.Errorf(`%w, or set other_zone: "ignore"`, err)
+	}), errors.Join(patternErr, choiceErr)
 }

@@ -1,6 +1,7 @@
 package datepattern
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -11,6 +12,12 @@ import (
 
 // firstYear is the first year that is Gregorian in every implementation. It also catches a year of two digits where four are expected.
 const firstYear = 1583
+
+// abbreviations matches the usual names of zones, but not words such as POST or NET.
+const abbreviations = `GMT|MES?Z|MSK|[CEMW]ES?T|(?:[ACEHIMNP]|A[CEKW]|NZ)[DS]T|(?:[BGJKS]|SA|BR|CL)ST|[CEW]AT|(?:AR|BR|CL|HK|IC|MY|NP|PH|PK|SG|TR)T`
+
+// ErrOtherZone means that a text ends with a zone that would change the instant. Parse returns it with the time in the assumed zone.
+var ErrOtherZone = errors.New("add X or Z for an offset")
 
 var (
 	generalZone = regexp.MustCompile(`^(?:([-+])([01]\d|2[0-3])([0-5]\d)|(?:GMT|UTC)(?: ?([-+])(2[0-3]|[01]?\d)(?::?([0-5]\d))?)?)`)
@@ -23,7 +30,7 @@ var (
 	moreOffset = regexp.MustCompile(`^(?::| ?[-+−] ?)?\d`)
 	// unread matches what follows the last field: further digits of the time, AM or PM, and an offset or the name of a zone.
 	unread = regexp.MustCompile(`^[\d:.,]*\s*(?i:([ap])\.?m\b\.?)?[\s(\[]*` +
-		`(?:(?:GMT|UTC)? ?([-+])(1[0-4]|0?\d)(?::?([034][05]))?\b|(Z|UTC?|MES?Z|MSK|[A-Z]{2,4}T|[A-Z][a-z]+/[A-Z][\w/-]+)\b)?`)
+		`(?:(?:GMT|UTC)? ?([-+])(1[0-4]|0?\d)(?::?([034][05]))?\b|(Z|UTC?|` + abbreviations + `|[A-Z][a-z]+/[A-Z][\w/-]+)\b)?`)
 )
 
 // reading is the state of one Parse.
@@ -64,26 +71,33 @@ func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
 	if p.has("ZX") && p[len(p)-1:].has("ZX") && moreOffset.MatchString(r.rest) {
 		return time.Time{}, fmt.Errorf("%.60q does not match the date pattern at %.20q", text, r.rest)
 	}
-	if p.has("HkKh") && contradicts(r.rest, t, p.has("ZX")) {
-		return time.Time{}, fmt.Errorf("%.60q ends with %.30q, which the date pattern does not read; add X or Z for an offset, or a for AM and PM", text, r.rest)
+	if !p.has("HkKh") {
+		return t, nil
+	}
+	groups := unread.FindStringSubmatch(r.rest)
+	if half := groups[1]; half != "" && strings.EqualFold(half, "p") != (t.Hour() >= 12) {
+		return time.Time{}, fmt.Errorf("%.60q ends with %.30q, which the date pattern does not read; add a for AM and PM", text, r.rest)
+	}
+	if !p.HasOffset() && isOtherZone(groups, t) {
+		return t, fmt.Errorf("%.60q ends with %.30q, which the date pattern does not read; %w", text, r.rest, ErrOtherZone)
 	}
 	return t, nil
 }
+
+// HasOffset reports whether the pattern reads or writes an offset.
+func (p Pattern) HasOffset() bool { return p.has("ZX") }
 
 // has reports whether the pattern has one of some letters.
 func (p Pattern) has(letters string) bool {
 	return slices.ContainsFunc(p, func(f field) bool { return strings.IndexByte(letters, f.letter) >= 0 })
 }
 
-// contradicts reports whether the text after a time names another half of the day or, unless an offset was read, another zone.
-func contradicts(rest string, t time.Time, hasOffset bool) bool {
-	groups := unread.FindStringSubmatch(rest)
-	half, sign, name := groups[1], groups[2], groups[5]
+// isOtherZone reports whether the groups of unread name another zone than that of t.
+func isOtherZone(groups []string, t time.Time) bool {
+	sign, name := groups[2], groups[5]
 	abbreviation, offset := t.Zone()
 	switch {
-	case half != "" && strings.EqualFold(half, "p") != (t.Hour() >= 12):
-		return true
-	case hasOffset:
+	case sign == "-" && offsetSeconds(sign, groups[3], groups[4]) < -12*60*60: // no zone has it, so it ends a range such as 12:00-14:00
 		return false
 	case sign != "" || name == "Z" || name == "UT" || name == "UTC" || name == "GMT":
 		return offset != offsetSeconds(sign, groups[3], groups[4])

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
@@ -33,6 +34,7 @@ func Components() []component.Definition {
 			{Name: "timeout", Type: component.TypeDuration, Default: "10s", Doc: "The time for one part."},
 			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "The memory for one part."},
 			{Name: "interlok", Type: component.TypeBool, Default: "false", Doc: "Run a script that was [written for Interlok](../adapter-xml.md#scripts)."},
+			{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Throw if a method cannot apply a locale or its options."},
 		},
 	}, newService)}
 }
@@ -41,6 +43,8 @@ type service struct {
 	code     []byte
 	limits   limits
 	interlok bool
+	strict   bool
+	warning  sync.Once
 	log      *slog.Logger
 	workers  *workers
 }
@@ -59,7 +63,7 @@ func newService(options *component.Config, env component.Env) (*service, error) 
 	}
 	s := &service{
 		code: []byte(code), limits: limits{options.Duration("timeout"), options.Size("max-memory")}, interlok: options.Bool("interlok"),
-		log: env.Logger, workers: component.Shared(env.Process, newWorkers),
+		strict: options.Bool("strict"), log: env.Logger, workers: component.Shared(env.Process, newWorkers),
 	}
 	if s.limits.Timeout <= 0 || s.limits.MaxMemory <= 0 {
 		return nil, errors.New("timeout and max-memory must be positive")
@@ -120,6 +124,9 @@ func (s *service) run(ctx context.Context, part *component.Message) error {
 	if err := errors.Join(err, invalid); err != nil {
 		return classify(err)
 	}
+	if result.Ignored != "" {
+		s.warning.Do(func() { s.log.WarnContext(ctx, result.Ignored) })
+	}
 	for key, value := range result.Metadata {
 		if delete(part.Metadata, key); value != nil {
 			part.Metadata[key] = *value
@@ -132,7 +139,10 @@ func (s *service) run(ctx context.Context, part *component.Message) error {
 }
 
 func (s *service) request(ctx context.Context, part *component.Message) request {
-	r := request{limits: s.limits, Interlok: s.interlok, LogLevel: slog.LevelDebug, ID: []byte(part.ID), Index: part.Index, Metadata: map[string][]byte{}}
+	r := request{
+		limits: s.limits, Interlok: s.interlok, Strict: s.strict, LogLevel: slog.LevelDebug,
+		ID: []byte(part.ID), Index: part.Index, Metadata: map[string][]byte{},
+	}
 	for r.LogLevel <= slog.LevelError && !s.log.Enabled(ctx, r.LogLevel) {
 		r.LogLevel++
 	}

@@ -40,7 +40,7 @@ func TestScripts(t *testing.T) {
 		{`var all = []; for (;;) all.push("x".repeat(1e6))`, "exceeded its max-memory", time.Minute},
 		{`for (;;) try { for (;;); } catch (e) {}`, "exceeded its timeout", time.Millisecond},
 	} {
-		s := &service{code: []byte(c.code), limits: limits{c.timeout, limit}, log: slog.New(slog.DiscardHandler), workers: shared}
+		s := &service{code: []byte(c.code), limits: limits{c.timeout, limit}, strict: true, log: slog.New(slog.DiscardHandler), workers: shared}
 		parts, err := s.Process(t.Context(), []*component.Message{component.NewMessage([]byte("Tür")), component.NewMessage([]byte("Tür"))})
 		if err != nil {
 			t.Fatal(err)

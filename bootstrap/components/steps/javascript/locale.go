@@ -25,8 +25,9 @@ var specialCase = regexp.MustCompile(`(?i)^(?:az|el|hy|lt|tr)\b`)
 // localized computes the result of a method for a locale and options, or returns nil if the built-in method is right.
 type localized func(this, locale, options goja.Value) (any, error)
 
-// applyLocales replaces the methods that take a locale and options, which goja ignores, by ones that apply them or throw.
-func applyLocales(vm *goja.Runtime) error {
+// applyLocales replaces the methods that take a locale and options, which goja ignores, by ones that apply them.
+// Where they cannot, they throw or, if warn is not nil, call it and return the result of the built-in method.
+func applyLocales(vm *goja.Runtime, warn func(string)) error {
 	replace := func(class, name string, localeIndex int, compute localized) error {
 		prototype := vm.Get(class).ToObject(vm).Get("prototype").ToObject(vm)
 		builtIn, _ := prototype.Get(name).Export().(func(goja.FunctionCall) goja.Value)
@@ -36,7 +37,9 @@ func applyLocales(vm *goja.Runtime) error {
 				return builtIn(call)
 			}
 			result, err := compute(call.This, locale, options)
-			if err != nil {
+			if err != nil && warn != nil {
+				warn(fmt.Sprintf("script: %s ignores its locale and options, so its result may be wrong: %v", name, err))
+			} else if err != nil {
 				panic(vm.NewTypeError("%s: %v", name, err)) // goja throws it in the script
 			}
 			if result == nil {

@@ -27,7 +27,7 @@ func Compile(code string) (*goja.Program, error) {
 type scripts map[string]*goja.Program
 
 // run uses a new runtime, so that nothing passes from one message to another.
-func (s scripts) run(code string, part *component.Message, interlok bool, log map[string]any) (err error) {
+func (s scripts) run(code string, part *component.Message, interlok bool, log map[string]any, warn func(string)) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("panicked: %v", r)
@@ -51,7 +51,7 @@ func (s scripts) run(code string, part *component.Message, interlok bool, log ma
 	} else {
 		message = messageObject(part, func(key string) string { return key })
 	}
-	if err := errors.Join(err, applyLocales(vm), vm.Set("message", message), vm.Set("log", log)); err != nil {
+	if err := errors.Join(err, applyLocales(vm, warn), vm.Set("message", message), vm.Set("log", log)); err != nil {
 		return err
 	}
 	err = s.evaluate(vm, code)

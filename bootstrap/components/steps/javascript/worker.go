@@ -3,6 +3,7 @@ package javascript
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"log/slog"
 	"os"
@@ -31,6 +32,7 @@ const (
 type request struct {
 	limits
 	Interlok bool
+	Strict   bool
 	LogLevel slog.Level
 	ID       []byte
 	Index    int
@@ -42,7 +44,9 @@ type reply struct {
 	// Next is child.More for a line of the log.
 	Next     child.Next
 	LogLevel slog.Level
-	Failure  string
+	// Ignored is the warning about the first locale that was not applied.
+	Ignored string
+	Failure string
 	// Metadata has the changes; nil removes a key.
 	Metadata map[string]*string
 }
@@ -100,9 +104,13 @@ func (w *worker) answer(r request, code string, content []byte) {
 	}
 	log := logObject(r.LogLevel, func(level slog.Level, line string) { w.send(reply{Next: child.More, LogLevel: level}, []byte(line)) })
 	result, done, before := reply{Next: child.Ready}, make(chan struct{}), heapSize()
+	var warn func(string)
+	if !r.Strict {
+		warn = func(text string) { result.Ignored = cmp.Or(result.Ignored, text) }
+	}
 	go func() {
 		defer close(done)
-		if err := w.scripts.run(code, part, r.Interlok, log); err != nil {
+		if err := w.scripts.run(code, part, r.Interlok, log, warn); err != nil {
 			result.Failure = "script: " + err.Error()
 		}
 	}()

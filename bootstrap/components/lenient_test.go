@@ -1,0 +1,51 @@
+package components_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components"
+)
+
+func TestDoubtfulZonesAndLocalesFailOnlyOnRequest(t *testing.T) {
+	date := func(pattern, otherZone string) string {
+		return fmt.Sprintf(`mapping: root = content().string().ts_parse_pattern(%q, "UTC", "en", %q).ts_format_pattern("HHmm", "UTC")`, pattern, otherZone)
+	}
+	const script = `javascript: {code: 'message.setContent("a".localeCompare("b", "es") +
+  new Date(2026, 0, 2, 3).toLocaleTimeString("fr"))'`
+	log := new(logBuffer)
+	made := factory(t, components.Options{Logger: log.logger()})
+	for _, c := range []struct{ step, input, want string }{
+		{date("HH:mm", ""), "12:00+02:00", "[1200]"},
+		{date("HH:mm", ""), "02:00 PM", "does not read"},
+		{date("HH:mm Z", ""), "12:00 GMT+2", "[1000]"},
+		{date("HH:mm Z", ""), "12:00 GMT+0200", "[1000]"},
+		{date("HH:mm", "fail"), "12:00-14:00", "[1200]"},
+		{date("HH:mm", "fail"), "12:00 POST", "[1200]"},
+		{date("HH:mm", "fail"), "12:00-05:00", "does not read"},
+		{date("HH:mm", "fail"), "12:00 CEST", "does not read"},
+		{script + "}", "x", "[-103:00:00]"},
+		{script + ", strict: true}", "x", "not supported"},
+	} {
+		step := processor(t, made, c.step)
+		for range 2 {
+			if got := fmt.Sprint(outcomes(t, step, c.input)); !strings.Contains(got, c.want) {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		}
+	}
+	if strings.Count(log.String(), "ignores its locale") != 1 {
+		t.Errorf("want one warning, got %s", log.String())
+	}
+}
+
+func TestTranslatedDatesIgnoreZonesOnlyIfLocal(t *testing.T) {
+	for to, want := range map[string]bool{"HHmm": true, "HHmmZ": false, "SECONDS_SINCE_EPOCH": false} {
+		text, gaps := translatedServices(t, tag("reformat-date-service", tag("metadata-key-regexp", "v"),
+			tag("source-date-format", "HH:mm"), tag("destination-date-format", to)))
+		if gaps != "" || strings.Contains(text, "ignore") != want {
+			t.Errorf("%s: %s%s", to, text, gaps)
+		}
+	}
+}
