@@ -217,8 +217,14 @@ func (p *provider) redeem(ctx context.Context, code, verifier, groupsClaim strin
 	if id.Nonce != derive("nonce", verifier) || id.Subject == "" {
 		return nil, errors.New("the ID token belongs to another login, or has no subject")
 	}
-	if err := id.Claims(&user); err != nil || user[groupsClaim] != nil || p.UserInfoEndpoint() == "" {
-		return user, err
+	if err := id.Claims(&user); err != nil {
+		return nil, err
+	}
+	if !user.issuedTo(p.config.ClientID) {
+		return nil, fmt.Errorf("the ID token was not issued to the client %q: azp is %q, and aud is %q", p.config.ClientID, user.texts("azp"), id.Audience)
+	}
+	if user[groupsClaim] != nil || p.UserInfoEndpoint() == "" {
+		return user, nil
 	}
 	info, err := p.UserInfo(ctx, oauth2.StaticTokenSource(token))
 	if err != nil {
@@ -232,6 +238,16 @@ func (p *provider) redeem(ctx context.Context, code, verifier, groupsClaim strin
 }
 
 type claims map[string]json.RawMessage
+
+// issuedTo reports whether a client is the authorized party of an ID token or, if that names none, its only audience. The library checks
+// only that the client is among the audiences.
+func (c claims) issuedTo(client string) bool {
+	parties := c.texts("azp")
+	if len(parties) == 0 {
+		parties = c.texts("aud")
+	}
+	return slices.Equal(parties, []string{client})
+}
 
 // texts returns a claim that is a string or a list of strings, and nil for any other.
 func (c claims) texts(name string) (list []string) {
