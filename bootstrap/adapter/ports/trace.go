@@ -3,6 +3,7 @@ package ports
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -11,6 +12,9 @@ import (
 
 // maxTraceState is twice the length that the standard asks every system to pass on.
 const maxTraceState = 1024
+
+// longTraceEntry is the length above which the standard removes an entry of a tracestate before the others.
+const longTraceEntry = 128
 
 // TraceInMetadata returns the valid trace context among headers that have become metadata.
 func TraceInMetadata(meta func(key string) string) component.TraceContext {
@@ -26,10 +30,32 @@ func ValidTrace(c component.TraceContext) component.TraceContext {
 	if c.Parent == "" || profiler.ParseTraceParent(c.Parent).ID == 0 {
 		return component.TraceContext{}
 	}
-	if len(c.State) > maxTraceState || strings.ContainsFunc(c.State, func(r rune) bool { return r < ' ' || r > '~' }) {
+	c.State = shortenTraceState(strings.ReplaceAll(c.State, "\t", " ")) // both are legal around an entry
+	if strings.ContainsFunc(c.State, func(r rune) bool { return r < ' ' || r > '~' }) {
 		c.State = ""
 	}
 	return c
+}
+
+// shortenTraceState removes whole entries from the end, the long ones first, until the rest fits.
+func shortenTraceState(state string) string {
+	if len(state) <= maxTraceState {
+		return state
+	}
+	entries, size := strings.Split(state, ","), -1 // the first entry has no comma
+	for i, entry := range entries {
+		if entries[i] = strings.Trim(entry, " "); entries[i] != "" {
+			size += len(entries[i]) + 1
+		}
+	}
+	for _, longest := range []int{longTraceEntry, 0} {
+		for i, entry := range slices.Backward(entries) {
+			if size > maxTraceState && len(entry) > longest {
+				entries[i], size = "", size-len(entry)-1
+			}
+		}
+	}
+	return strings.Join(slices.DeleteFunc(entries, func(entry string) bool { return entry == "" }), ",")
 }
 
 type traceKey struct{}
