@@ -259,7 +259,9 @@ func TestDiskSurvivesTheCluster(t *testing.T) {
 // it is back all goes on. A master that is stopped meanwhile does not wait for what cannot be finished.
 func TestAloneWaits(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, cluster.Options{Nodes: 2, Properties: map[string]string{"cachesync.alone": "wait"}})
+	dir := t.TempDir()
+	inGroups := strings.Replace(cluster.Adapter(dir, cluster.AdapterOptions{}), "adapter:", "adapter:\n  compatibility: \"0.4\"", 1)
+	c := newCluster(t, cluster.Options{Nodes: 2, Dir: dir, Adapter: inGroups, Properties: map[string]string{"cachesync.alone": "wait"}})
 	master := up(t, c)
 	want := feed(t, c, "before", 20)
 	drained(t, c)

@@ -61,6 +61,8 @@ type Gate struct {
 	lastTick    atomic.Int64
 	confirmFrom atomic.Int64
 	stalls      atomic.Uint64
+	// calls counts the calls of guarded services and producers that have not returned.
+	calls atomic.Int64
 	// wakeup makes Watch recompute its timer. Its capacity is 1.
 	wakeup chan struct{}
 

@@ -18,6 +18,9 @@ func (g *Gate) Guard(factory ports.Factory, fenced func(by contract.Term)) ports
 	return guardedFactory{Factory: factory, gate: g, fenced: fenced}
 }
 
+// HasCalls reports whether a guarded service or producer is working on a message.
+func (g *Gate) HasCalls() bool { return g.calls.Load() > 0 }
+
 type guardedFactory struct {
 	ports.Factory
 	gate   *Gate
@@ -55,6 +58,8 @@ type guardedService struct {
 
 // Process ends the pass if a receiver of the service has recorded a newer term.
 func (s *guardedService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
+	s.factory.gate.calls.Add(1)
+	defer s.factory.gate.calls.Add(-1)
 	pass := s.factory.gate.current()
 	batches, err := s.Service.Process(ctx, batch)
 	if pass != nil && errors.Is(err, component.ErrFenced) {
@@ -102,6 +107,8 @@ type guardedProducer struct {
 
 // Produce is cancelled with the lease. A cancelled write may still have reached the receiver.
 func (p *guardedProducer) Produce(ctx context.Context, batch ports.Batch) error {
+	p.factory.gate.calls.Add(1)
+	defer p.factory.gate.calls.Add(-1)
 	pass := p.factory.gate.current()
 	if pass == nil {
 		return p.Producer.Produce(ctx, batch)
@@ -133,6 +140,8 @@ func (p *guardedProducer) Grouping() ports.Grouping { return ports.GroupingOf(p.
 
 // ProduceGroup is cancelled with the lease, too. It repeats nothing: the engine produces the messages of a failed group again.
 func (p *guardedProducer) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	p.factory.gate.calls.Add(1)
+	defer p.factory.gate.calls.Add(-1)
 	producer, pass := p.Producer.(ports.GroupProducer), p.factory.gate.current()
 	if pass == nil {
 		return producer.ProduceGroup(ctx, group)

@@ -380,5 +380,7 @@ func (m *masterTerm) standsStill() bool {
 	for _, w := range m.workload.Status().Workflows {
 		carried += w.InFlight
 	}
-	return carried > 0 && m.sealed.waiting.Load() >= int64(carried)
+	// The messages of a group share one commit, and others are queued behind it.
+	waiting := m.sealed.waiting.Load()
+	return carried > 0 && waiting > 0 && (waiting >= int64(carried) || !m.gate.HasCalls())
 }
