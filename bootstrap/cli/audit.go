@@ -20,7 +20,7 @@ func newAuditCommand(dataDir func() (string, error)) *cobra.Command {
 		since, until string
 	)
 	cmd := &cobra.Command{
-		Use: "audit [TEXT]", Short: "list who changed what", Args: argsAtMost(1),
+		Use: "audit [TEXT]", Short: "list who changed what", Args: atMostOneArg(),
 		Long: "Lists the changes that were made by command or over HTTP on any node, the newest first. TEXT is a part of a user's name or of a\n" +
 			"command, the id of a message, or the value of one of its business keys.",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

@@ -24,7 +24,7 @@ func newHandoverCommand(dataDir func() (string, error)) *cobra.Command {
 			"The exit code is also 1 if a node other than the named one becomes master.\n\n" +
 			"With failover.preempt=true the role returns to a node of higher priority after failover.preempt.delay. To prevent that,\n" +
 			"run bootstrap pause after the handover, and bootstrap resume later.",
-		Args: argsAtMost(1),
+		Args: atMostOneArg(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &controlv1.HandoverRequest{TimeoutNanos: int64(timeout), Who: whoAmI()}
 			if len(args) > 0 {
@@ -81,9 +81,9 @@ func fine(nanos int64) string {
 	return fmt.Sprintf("%.1f ms", float64(nanos)/float64(time.Millisecond))
 }
 
-// argsAtMost and argsExactly wrap cobra's checks, so that they exit with the code for a wrong command line. Mutually exclusive flags do the
+// atMostOneArg and argsExactly wrap cobra's checks, so that they exit with the code for a wrong command line. Mutually exclusive flags do the
 // same.
-func argsAtMost(n int) cobra.PositionalArgs { return usageArgs(cobra.MaximumNArgs(n)) }
+func atMostOneArg() cobra.PositionalArgs { return usageArgs(cobra.MaximumNArgs(1)) }
 
 func argsExactly(n int) cobra.PositionalArgs { return usageArgs(cobra.ExactArgs(n)) }
 

@@ -15,7 +15,7 @@ import (
 func (p Process) newManualCommand() *cobra.Command {
 	pages := []string{"commands", "properties"}
 	return &cobra.Command{
-		Use: "manual [PAGE]", Short: "print a manual page, for man -l -", Args: argsAtMost(1), ValidArgs: pages,
+		Use: "manual [PAGE]", Short: "print a manual page, for man -l -", Args: atMostOneArg(), ValidArgs: pages,
 		Long: "There are two pages: commands and properties. Packages install them: man 1 understudy and man 5 understudy. Without a package:\n\n" +
 			"  bootstrap manual | man -l -\n" +
 			"  bootstrap manual properties | man -l -",

@@ -54,7 +54,7 @@ func newWorkflowListCommand(dataDir func() (string, error)) *cobra.Command {
 func newWorkflowMetricsCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
-		Use: "metrics [ID]", Short: "show messages per time slice, for workflows with metrics: in the adapter file", Args: argsAtMost(1),
+		Use: "metrics [ID]", Short: "show messages per time slice, for workflows with metrics: in the adapter file", Args: atMostOneArg(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := askWhenUp(cmd.Context(), dataDir)
 			if err != nil {

@@ -47,10 +47,10 @@ func deleteFinished(batch *pebble.Batch, generation uint64, numbers []uint64) {
 			run++
 		}
 		if run >= shortestRange {
-			_ = batch.DeleteRange(number(keyFinished, generation, numbers[0]), number(keyFinished, generation, numbers[run-1]+1), nil)
+			_ = batch.DeleteRange(finishedKey(generation, numbers[0]), finishedKey(generation, numbers[run-1]+1), nil)
 		} else {
 			for _, n := range numbers[:run] {
-				_ = batch.Delete(number(keyFinished, generation, n), nil)
+				_ = batch.Delete(finishedKey(generation, n), nil)
 			}
 		}
 		numbers = numbers[run:]

@@ -388,7 +388,7 @@ func (s *Store) putFinished(batch *pebble.Batch, generation, n uint64, f ledger.
 	if err != nil {
 		return err
 	}
-	return batch.Set(number(keyFinished, generation, n), value, nil)
+	return batch.Set(finishedKey(generation, n), value, nil)
 }
 
 // The kinds of keys.
@@ -406,8 +406,8 @@ func prefix(kind byte, generation uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, generation)
 }
 
-func number(kind byte, generation, n uint64) []byte {
-	return binary.BigEndian.AppendUint64(prefix(kind, generation), n)
+func finishedKey(generation, n uint64) []byte {
+	return binary.BigEndian.AppendUint64(prefix(keyFinished, generation), n)
 }
 
 // logger forwards Pebble's errors to the store's log.

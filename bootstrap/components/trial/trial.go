@@ -183,7 +183,7 @@ func (t *Trial) build(ctx context.Context, root ports.Spec) (err error) {
 		return err
 	}
 	for _, leaf := range s.Leaves() {
-		if t.steps[leaf.ID].service, err = t.factory.ProcessorsOf(leaf); err != nil {
+		if t.steps[leaf.ID].service, err = t.factory.ProcessorsOf(leaf); err != nil { //nolint:contextcheck // it lives until the trial is closed
 			return err
 		}
 	}

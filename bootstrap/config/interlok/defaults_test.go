@@ -56,7 +56,7 @@ func TestDefaultsOfJavaClasses(t *testing.T) {
 func TestValuesOfVariables(t *testing.T) {
 	t.Setenv("ACCOUNT", "4711")
 	for definitions, want := range map[string]string{
-		"v=a ": `"[a]"`, "v=${w}b\nw=a\t": `"[ab]"`, "v=${ACCOUNT}": `"[${ACCOUNT|escape}]"`, "v=${site}": `"[north]"`, "v=&#252;": `"[ü]"`,
+		"v=a \n": `"[a]"`, "v=${w}b\nw=a\t": `"[ab]"`, "v=${ACCOUNT}": `"[${ACCOUNT|escape}]"`, "v=${site}": `"[north]"`, "v=&#252;": `"[ü]"`,
 		"v=file://${user.dir}/in": `"[file:///./in]"`,
 		"v=${user.dir}":           `/interlok`, "v={password}PW:AA": "encoded password", "v=ü": "ISO-8859-1", "w=1": "there is no file local.properties",
 	} {

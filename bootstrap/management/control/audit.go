@@ -25,7 +25,7 @@ import (
 
 // Every command that changes something calls audit, on the node that makes the change and before it does so.
 
-// AuditFolder, in the data folder, has the audit trail.
+// AuditFolder has the audit trail. It is in the data folder.
 const AuditFolder = "audit"
 
 // keysTimeout is how long a change waits for the history to supply the business keys of its message.

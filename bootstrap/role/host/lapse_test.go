@@ -303,7 +303,7 @@ func TestGuardedProduceReleasesItsContext(t *testing.T) {
 func (fakeProducer) Grouping() ports.Grouping { return ports.TakesGroups }
 
 func (p fakeProducer) ProduceGroup(_ context.Context, g ports.Group) []error {
-	return []error{nil, p.produce(g.Writes[1].Context)}
+	return []error{nil, p.produce(g.Writes[1].Context)} //nolint:contextcheck // each write has its own
 }
 
 func TestGuardedGroupEndsWithTheLease(t *testing.T) {

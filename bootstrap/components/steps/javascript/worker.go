@@ -146,8 +146,8 @@ func changes(before map[string][]byte, after map[string]any) map[string]*string 
 
 func (w *worker) send(r reply, more ...[]byte) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	if header, err := json.Marshal(r); err != nil || append(child.Frame{header}, more...).Send(w.replies) != nil {
 		os.Exit(1)
 	}
+	w.mu.Unlock()
 }

@@ -89,7 +89,8 @@ func (r *expressionReader) read() (x expression) {
 			x.numeric = token == "(" && inner.numeric
 		default:
 			x.numeric = token != "." && strings.IndexAny(token, "$.0123456789") == 0
-			operand = !strings.Contains("/|@:=!<>", token)
+			const operators = "/|@:=!<>"
+			operand = !strings.Contains(operators, token)
 		}
 		x.source, afterOperand = x.source+written, operand
 	}
