@@ -32,10 +32,13 @@ func TestStopWhileTheMirrorWaits(t *testing.T) {
 				s := leading(t, fitPeer)
 				s.mirror.state <- contract.MirrorState{Leading: true, Waiting: test.waits}
 				s.mirror.silent.Store(true)
-				s.workload.carried.Store(1)
+				s.workload.carried.Store(2) // they share a commit
 				if test.others > 0 {
-					s.workload.carried.Store(2)
-					time.AfterFunc(test.others, func() { s.workload.carried.Store(1) })
+					producer, _ := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(context.Context) error {
+						time.Sleep(test.others)
+						return nil
+					}}}).Producer(ports.Spec{})
+					go func() { _ = producer.Produce(t.Context(), fakeBatch{}) }()
 				}
 				if test.enough > 0 {
 					time.AfterFunc(test.enough, func() { s.mirror.state <- contract.MirrorState{Leading: true} })

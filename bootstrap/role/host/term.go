@@ -382,5 +382,5 @@ func (m *masterTerm) standsStill() bool {
 	}
 	// The messages of a group share one commit, and others are queued behind it.
 	waiting := m.sealed.waiting.Load()
-	return carried > 0 && waiting > 0 && (waiting >= int64(carried) || !m.gate.HasCalls())
+	return waiting > 0 && (waiting >= int64(carried) || !m.gate.HasCalls()) && len(m.tally.unfinished()) > 0
 }
