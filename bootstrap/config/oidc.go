@@ -8,7 +8,7 @@ import (
 
 const (
 	oidcPrefix = "management.oidc."
-	issuerKey  = oidcPrefix + "issuer"
+	issuerKey  = "management.oidc.issuer"
 )
 
 // OIDC holds the properties management.oidc.*, with absolute paths. The zero value means that there is no login by OpenID Connect.
@@ -26,7 +26,7 @@ func (l *loader) oidc() {
 		return
 	}
 	list := func(key string) (items []string) {
-		for item := range strings.SplitSeq(l.value(oidcPrefix+key), ",") {
+		for item := range strings.SplitSeq(l.value(key), ",") {
 			if item = strings.TrimSpace(item); item != "" {
 				items = append(items, item)
 			}
@@ -34,12 +34,12 @@ func (l *loader) oidc() {
 		return items
 	}
 	o := OIDC{
-		Issuer: l.value(issuerKey), ClientID: l.value(oidcPrefix + "client.id"), URL: l.value(oidcPrefix + "url"),
-		SecretFile: l.readable(oidcPrefix+"client.secret.file", "", ""), CAFile: l.readable(oidcPrefix+"ca.file", "", ""),
-		Scopes: list("scopes"), GroupsClaim: l.value(oidcPrefix + "groups.claim"),
-		Viewers: list("viewers"), Operators: list("operators"), Administrators: list("administrators"),
+		Issuer: l.value(issuerKey), ClientID: l.value("management.oidc.client.id"), URL: l.value("management.oidc.url"),
+		SecretFile: l.readable("management.oidc.client.secret.file", "", ""), CAFile: l.readable("management.oidc.ca.file", "", ""),
+		Scopes: list("management.oidc.scopes"), GroupsClaim: l.value("management.oidc.groups.claim"),
+		Viewers: list("management.oidc.viewers"), Operators: list("management.oidc.operators"), Administrators: list("management.oidc.administrators"),
 	}
-	for _, key := range []string{issuerKey, oidcPrefix + "url"} {
+	for _, key := range []string{issuerKey, "management.oidc.url"} {
 		if s, given := l.given(key); given && !isConfidentialURL(l.value(key)) {
 			l.faultIn(s, key, "want a URL that begins with https://, or with http:// for a loopback address")
 		}
