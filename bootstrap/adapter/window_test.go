@@ -140,7 +140,8 @@ func TestWindowSharesRoundTrips(t *testing.T) {
 		a := w.startWindowed(t, w.factory, nil, nil)
 		time.Sleep(roundTrip / 2)
 		received := w.sequence("mirror received")
-		if received == "" || !strings.HasPrefix("a b c d", received) || w.sequence(toProducer) != "" {
+		const window = "a b c d"
+		if received == "" || !strings.HasPrefix(window, received) || w.sequence(toProducer) != "" {
 			t.Errorf("before the first commit: %q", w.calls())
 		}
 		time.Sleep(roundTrip)
