@@ -110,7 +110,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 			return nil
 		})
 	}
-	first := leader(t, c)
+	first := promotedNode(t, c)
 	var fresh, stale *cluster.Node
 	for _, node := range c.Nodes {
 		if node != first {
@@ -128,7 +128,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 
 	before := promotedCopies(c)
 	first.Kill()
-	if next := leader(t, c); next != fresh {
+	if next := promotedNode(t, c); next != fresh {
 		t.Fatalf("%s was promoted, and %s has more", next.ID, fresh.ID)
 	}
 	eventually(t, "the new master books an order", copies[fresh].book)
@@ -161,7 +161,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 		})
 	}
 	start(fresh)
-	if next := leader(t, c); next != fresh {
+	if next := promotedNode(t, c); next != fresh {
 		t.Fatalf("%s was promoted after the restart, and %s has more", next.ID, fresh.ID)
 	}
 	has(fresh, "3")
@@ -172,7 +172,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 		_, err := first.Command(t.Context(), "accept-loss")
 		return err
 	})
-	has(leader(t, c), "2")
+	has(promotedNode(t, c), "2")
 }
 
 // promotedCopies counts the terms in which a program was promoted. A node that resigns in favour of a fresher copy reports no promotion.
@@ -185,4 +185,18 @@ func promotedCopies(c *cluster.Cluster) (count int) {
 		}
 	}
 	return count
+}
+
+// promotedNode waits for a master whose program is promoted. One that is only elected may still resign in favour of a fresher copy.
+func promotedNode(t *testing.T, c *cluster.Cluster) (master *cluster.Node) {
+	t.Helper()
+	eventually(t, "a program is promoted", func() error {
+		master = leader(t, c)
+		status, err := master.Status(t.Context())
+		if err == nil && status.GetPhase() != "running" {
+			err = fmt.Errorf("%s is %s", master.ID, status.GetPhase())
+		}
+		return err
+	})
+	return master
 }

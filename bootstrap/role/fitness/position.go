@@ -98,22 +98,31 @@ func (t *Tracker) Learn(now time.Duration, peers []Peer) {
 			latest.End = max(latest.End, c.Latest.End)
 		}
 	}
+	// The last measurement may have come before the reports that explain it. It counts if the previous master had stopped by then.
+	if t.own.Ready && t.own.Round >= latest.ID {
+		t.join(t.own.Position)
+	}
 	if now >= t.nextAt {
 		t.due, t.next, t.nextAt = max(t.due, t.next), latest.End, now+CatchUp
 	}
 }
 
-// Measured records a position. A standby's copy joins the latest timeline if it cannot have diverged from it, or evidently replicates.
+// Measured records a position.
 func (t *Tracker) Measured(round, position uint64) {
 	c, latest := &t.own, &t.own.Latest
 	if position != c.Position {
 		t.movedIn = latest.ID
 	}
-	if c.Standby && (t.replicates(position) || c.On == latest.Parent && position <= latest.Base) {
-		c.On = latest.ID
-	}
+	t.join(position)
 	c.Position, c.Ready, c.Round, t.started = position, true, round, true
 	latest.End = max(latest.End, c.share(*latest))
+}
+
+// join puts a standby's copy on the latest timeline if, at a position, it cannot have diverged from it or evidently replicates.
+func (t *Tracker) join(position uint64) {
+	if c := &t.own; c.Standby && (t.replicates(position) || c.On == c.Latest.Parent && position <= c.Latest.Base) {
+		c.On = c.Latest.ID
+	}
 }
 
 // replicates reports whether a new position shows that the copy follows the latest master. A mere advance does not, because a former master

@@ -234,3 +234,30 @@ func TestAcceptLoss(t *testing.T) {
 		t.Error("the acceptance has outlasted another master")
 	}
 }
+
+// TestSimulateYoungTimeline crashes a master soon after its promotion. The nodes measure in any order, so a replica may have advanced before
+// it learns of the timeline, and may be ahead of all that the master has reported.
+func TestSimulateYoungTimeline(t *testing.T) {
+	for seed := range uint64(2000) {
+		random, c := rand.New(rand.NewPCG(seed, 3)), newReplicas(true, 100)
+		master, a, b := c.nodes[0], c.nodes[1], c.nodes[2]
+		c.term, c.master = 1, master
+		c.measure()
+		master.Promote(c.term)
+		for range random.IntN(20) {
+			switch n := c.nodes[random.IntN(3)]; {
+			case random.IntN(3) == 0:
+				n.Learn(c.now, c.peers(n))
+				n.Measured(c.term, n.position)
+			case n == master:
+				n.position++
+			default:
+				n.position = master.position
+			}
+		}
+		c.crash(master)
+		if reason := c.elect(a); reason != "" || c.master.position != max(a.position, b.position) {
+			t.Fatalf("seed %d: the copies are at %d and %d; master %+v, reason %q", seed, a.position, b.position, c.master, reason)
+		}
+	}
+}
