@@ -130,7 +130,7 @@ run: dist ## one node to play with: drop a file into dist/in, see dist/out; make
 
 .PHONY: picture
 picture: dist ## take the README's screenshot of the web page again; needs Chromium
-	test/e2e/screenshot $(DIST) docs/web-page.png
+	test/e2e/screenshot $(DIST) docs/operate/web-page.png
 
 .PHONY: test
 test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real nodes on loopback

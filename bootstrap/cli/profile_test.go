@@ -34,11 +34,11 @@ func TestProfileTextMatchesTheManual(t *testing.T) {
 	if err := printProfiles(&text, &controlv1.ProfileResponse{Workflows: []*controlv1.WorkflowProfile{orders}}); err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("../../docs/commands.md")
+	manual, err := os.ReadFile("../../docs/reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(manual), "```text\n"+text.String()+"```") {
-		t.Errorf("the example in docs/commands.md differs from the output:\n%s", &text)
+		t.Errorf("the example in docs/reference/commands.md differs from the output:\n%s", &text)
 	}
 }

@@ -32,6 +32,6 @@ func TestChangelogBeginsWithNextVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if first := regexp.MustCompile(`(?m)^## (\S+)`).FindSubmatch(changelog); first == nil || string(first[1]) != nextVersion {
-		t.Errorf("the first section of CHANGELOG.md is %q, want %s; see docs/releasing.md", first, nextVersion)
+		t.Errorf("the first section of CHANGELOG.md is %q, want %s; see docs/internals/releasing.md", first, nextVersion)
 	}
 }

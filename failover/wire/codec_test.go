@@ -85,7 +85,7 @@ func TestSealedDatagrams(t *testing.T) {
 	}
 }
 
-// TestRotation: while a key is replaced as docs/security.md says, nodes that are one step apart hear each other, and with a step
+// TestRotation: while a key is replaced as docs/operate/security.md says, nodes that are one step apart hear each other, and with a step
 // left out they do not.
 func TestRotation(t *testing.T) {
 	t.Parallel()

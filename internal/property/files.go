@@ -20,10 +20,10 @@ const beginTables = "<!-- The tables below are written by: go generate ./interna
 func Files() []File {
 	return []File{
 		{Path: "bootstrap/example/bootstrap.properties", Text: func(string) (string, error) { return Example(), nil }},
-		{Path: "docs/configuration.md", Text: func(old string) (string, error) {
+		{Path: "docs/reference/configuration.md", Text: func(old string) (string, error) {
 			text, _, found := strings.Cut(old, beginTables)
 			if !found {
-				return "", errors.New("docs/configuration.md: the line is missing that the tables begin with; restore it from internal/property/files.go")
+				return "", errors.New("docs/reference/configuration.md: the line is missing that the tables begin with; restore it from internal/property/files.go")
 			}
 			return text + beginTables + Manual(), nil
 		}},

@@ -12,7 +12,7 @@ func Example() string {
 #
 # Each property can be given on the command line instead, -Dkey=value, and that wins. Relative paths start at the folder
 # in which bootstrap is started. A comment needs a line of its own, and quotes are part of a value. Properties with a # in
-# front show their default. docs/configuration.md has them as tables, and explains how this file is read.
+# front show their default. docs/reference/configuration.md has them as tables, and explains how this file is read.
 `)
 	for _, s := range Sections() {
 		title := "# --- " + s.Title + " "

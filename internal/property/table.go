@@ -76,7 +76,7 @@ func nodeSection() Section {
 			{
 				Key: "management.hosts", Type: Text, Users: []string{Host}, rule: checkHosts,
 				Help: "Further host names under which the page and its JSON are served, separated by commas; *.example.com allows a domain.",
-				Note: "Set it when the address is on a network: [requests for other names](security.md#host-names) are then refused. The probes answer every name.",
+				Note: "Set it when the address is on a network: [requests for other names](../operate/security.md#host-names) are then refused. The probes answer every name.",
 			},
 			{
 				Key: "management.token.file", Type: Path, Users: []string{Host},
@@ -99,7 +99,7 @@ func nodeSection() Section {
 func programSection() Section {
 	return Section{
 		Title: "A program",
-		Text: "The [program](program.md) works on the master and nowhere else. It has to stay in the foreground. Set `adapter.config` to run workflows " +
+		Text: "The [program](../start/program.md) works on the master and nowhere else. It has to stay in the foreground. Set `adapter.config` to run workflows " +
 			"beside it, or else `cluster.name`. `workload.env.NAME=value` sets an environment variable of the program, one a line. " +
 			"`bootstrap [options] bootstrap.properties -- PROGRAM ARGUMENTS` names the program on the command line.",
 		Properties: []Property{
@@ -140,7 +140,7 @@ func programSection() Section {
 			},
 			{
 				Key: "workload.promote", Type: Command, Users: []string{Host},
-				Help: "The action that makes a [warm program](program.md#warm-standby) work: a command, a URL or the name of a signal.",
+				Help: "The action that makes a [warm program](../start/program.md#warm-standby) work: a command, a URL or the name of a signal.",
 				Note: "With it the program runs on every node, and `workload.demote` and `workload.ready` are required. A URL gets a POST, unless a method precedes it.",
 			},
 			{
@@ -202,13 +202,13 @@ func pluginSection() Section {
 			{
 				Key: "profiler.plugin.factory", Old: []string{"com.adaptris.profiler.plugin.factory", "PLUGIN_FACTORY_CLASS"}, Type: Plugins, Users: []string{Host},
 				Help: "The plugins that the aspects report to, by their file names in `lib.dir`, separated by commas.",
-				Note: "`failover` is the plugin that makes a node wait until it is promoted; [`nats`](nats.md) does it with NATS servers, [`etcd`](etcd.md) with those of etcd. Without one of them the node starts at once, alone. The example configuration " +
+				Note: "`failover` is the plugin that makes a node wait until it is promoted; [`nats`](../start/nats.md) does it with NATS servers, [`etcd`](../start/etcd.md) with those of etcd. Without one of them the node starts at once, alone. The example configuration " +
 					"sets this property in `profiler.properties`, beside `bootstrap.properties`.",
 			},
 			{
 				Key: "plugin.components", Type: Plugins, Users: []string{Host},
 				Help: "The plugins that provide consumers, services or producers, by their file names in `lib.dir`, separated by commas.",
-				Note: "See [Custom components](custom-components.md).",
+				Note: "See [Custom components](../build/custom-components.md).",
 			},
 			{
 				Key: "lib.dir", Type: Path, Default: "lib", Users: []string{Host},
@@ -272,7 +272,7 @@ func healthSection() Section {
 			},
 			{
 				Key: "failover.floating.address", Type: Text, Users: []string{Host},
-				Help: "IPv4 or IPv6 addresses that [move with the master](floating-address.md), separated by commas; each is `ADDRESS[/LENGTH] [dev INTERFACE]`.",
+				Help: "IPv4 or IPv6 addresses that [move with the master](../operate/floating-address.md), separated by commas; each is `ADDRESS[/LENGTH] [dev INTERFACE]`.",
 				Note: "Linux only. The node needs CAP_NET_ADMIN and CAP_NET_RAW.",
 			},
 			{

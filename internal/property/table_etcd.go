@@ -3,7 +3,7 @@ package property
 func etcdSection() Section {
 	return Section{
 		Title: "Election on etcd",
-		Text: "With `profiler.plugin.factory=etcd` the role is a key on etcd servers ([how](etcd.md)). The `failover.*` properties apply as with NATS. " +
+		Text: "With `profiler.plugin.factory=etcd` the role is a key on etcd servers ([how](../start/etcd.md)). The `failover.*` properties apply as with NATS. " +
 			"The files are read again for each new connection.",
 		Properties: []Property{
 			{

@@ -3,7 +3,7 @@ package property
 func kubernetesSection() Section {
 	return Section{
 		Title: "Election in Kubernetes",
-		Text: "With `profiler.plugin.factory=kubernetes` the role is a Lease of Kubernetes ([how](kubernetes.md)). `failover.delay`, `failover.retries`, " +
+		Text: "With `profiler.plugin.factory=kubernetes` the role is a Lease of Kubernetes ([how](../start/kubernetes.md)). `failover.delay`, `failover.retries`, " +
 			"`failover.drift` and `failover.priority` mean the same there. In a pod nothing has to be set.",
 		Properties: []Property{
 			{

@@ -3,7 +3,7 @@ package property
 func natsSection() Section {
 	return Section{
 		Title: "Election on NATS",
-		Text: "With `profiler.plugin.factory=nats` the role is a key on NATS JetStream ([how](nats.md)). `failover.delay`, `failover.retries`, `failover.drift` and " +
+		Text: "With `profiler.plugin.factory=nats` the role is a key on NATS JetStream ([how](../start/nats.md)). `failover.delay`, `failover.retries`, `failover.drift` and " +
 			"`failover.priority` mean the same there. `failover.members`, `failover.witness` and `failover.preempt=true` are refused.",
 		Properties: []Property{
 			{
@@ -21,7 +21,7 @@ func natsSection() Section {
 			},
 			{
 				Key: "nats.mirror", Type: Bool, Default: "false", Shared: true, Users: []string{Host, NATS},
-				Help: "Whether the NATS servers keep the messages in flight, too ([how](nats.md#messages-in-flight-on-the-servers)), in place of the cachesync plugin.",
+				Help: "Whether the NATS servers keep the messages in flight, too ([how](../start/nats.md#messages-in-flight-on-the-servers)), in place of the cachesync plugin.",
 				Note: "Of the cachesync properties only `cachesync.dedupe.count` and `cachesync.dedupe.time` count then. Change it only while no message is in flight, on all nodes at one time: the two mirrors share no data.",
 			},
 			{

@@ -3,7 +3,7 @@ package property
 func verdictSection() Section {
 	return Section{
 		Title: "Verdict on health",
-		Text:  "[Health](health.md) explains the verdict. The limits of a workflow are in the adapter file.",
+		Text:  "[Health](../operate/health.md) explains the verdict. The limits of a workflow are in the adapter file.",
 		Properties: []Property{
 			{
 				Key: "health.disk.min.free", Type: Size, Min: "1MiB", Users: []string{Host},
@@ -21,7 +21,7 @@ func verdictSection() Section {
 func notifySection() Section {
 	return Section{
 		Title: "Notifications",
-		Text:  "Set the same on all nodes, including a witness. [Notifications](notifications.md) has examples. Only their owner may read the files with secrets.",
+		Text:  "Set the same on all nodes, including a witness. [Notifications](../operate/notifications.md) has examples. Only their owner may read the files with secrets.",
 		Properties: []Property{
 			{
 				Key: "notify.webhook.url.file", Type: Path, Users: []string{Host},

@@ -61,7 +61,7 @@ func TestFreshestRedisIsPromoted(t *testing.T) {
 	promotesFreshest(t, copies)
 }
 
-// walPosition is the query of docs/program.md.
+// walPosition is the query of docs/start/program.md.
 const walPosition = "select case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) " +
 	"else pg_current_wal_flush_lsn() end - '0/0'"
 

@@ -39,7 +39,7 @@ func TestApply(t *testing.T) {
 }
 
 func TestEachDefaultIsValidAndDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/compatibility.md")
+	page, err := os.ReadFile("../../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestEachDefaultIsValidAndDocumented(t *testing.T) {
 			t.Errorf("%s %s: it is not YAML (%v), or applies at the wrong levels", d.Types, setting, err)
 		}
 		if !strings.Contains(string(page), "`"+setting+"`") {
-			t.Errorf("docs/compatibility.md lacks `%s` of %s", setting, d.Types)
+			t.Errorf("docs/reference/compatibility.md lacks `%s` of %s", setting, d.Types)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type Default struct {
 	When func(options *yaml.Node) bool
 }
 
-// table has all defaults that depend on the level. docs/compatibility.md explains each row. The rows of a released level never change.
+// table has all defaults that depend on the level. docs/reference/compatibility.md explains each row. The rows of a released level never change.
 var table = []Default{
 	// The results of 0.1.0 and 0.2.0.
 	{V02, Service, "csv", "if-ambiguous", "guess", nil},

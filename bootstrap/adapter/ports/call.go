@@ -9,7 +9,7 @@ import (
 )
 
 // FormatVersion is the version of the data that another node may have to read: ids, keys, file names, the content of the mirror. Each node
-// announces the newest version that it supports, and writes only what all nodes support; see docs/compatibility.md.
+// announces the newest version that it supports, and writes only what all nodes support; see docs/reference/compatibility.md.
 type FormatVersion = component.Format
 
 // Call is everything that the engine offers a component during one call. It backs component.Host. It travels in the context of the call,

@@ -136,7 +136,7 @@ func ConsumerOptions(poll string) []component.Option {
 		// The default leaves room for the metadata: the mirror takes messages of up to 64 MiB in total.
 		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "Larger files are reported and left in place; unless this is set, a workflow that only " +
 			"[moves files](files.md#move-files-of-any-size) streams them. With `records` it limits a record, and with `stream` nothing. " +
-			"With a mirror at most `63MiB` works; see [limits](../limits.md)."},
+			"With a mirror at most `63MiB` works; see [limits](../reference/limits.md)."},
 		{Name: "stream", Type: component.TypeBool, Doc: "`true` [streams](files.md#move-files-of-any-size) every file, and `false` none. By default only large ones are streamed."},
 	}, records.Options(), []component.Option{
 		{Name: "batch", Type: component.TypeInt, Default: "1", Min: "1", Max: "10000", Doc: "How many records become the parts of one message."},

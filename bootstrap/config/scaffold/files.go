@@ -25,7 +25,7 @@ func properties(written Written, options Options) string {
 	if options.Lib != "" {
 		lib = "lib.dir=" + options.Lib + "\n"
 	}
-	return fmt.Sprintf(`# Every property: docs/configuration.md of Understudy. bootstrap -configcheck reports errors.
+	return fmt.Sprintf(`# Every property: docs/reference/configuration.md of Understudy. bootstrap -configcheck reports errors.
 
 # Another name on each machine.
 node.id=%s
@@ -95,7 +95,7 @@ profiler.plugin.factory=failover
 `
 
 func adapter(state string) string {
-	return `# What the master does. docs/workflows.md of Understudy has every setting.
+	return `# What the master does. docs/build/workflows.md of Understudy has every setting.
 adapter:
   id: example
   compatibility: "` + string(compatibility.Newest) + `"   # the release whose defaults apply

@@ -65,7 +65,7 @@ func checkCapabilities() error {
 		return os.NewSyscallError("capget", err)
 	}
 	const needed = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW
-	const dropIn = `under systemd, install floating-address.conf as docs/floating-address.md describes`
+	const dropIn = `under systemd, install floating-address.conf as docs/operate/floating-address.md describes`
 	if sets[0].Effective&needed != needed {
 		return errors.New("the node needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW to assign and announce an address; " + dropIn)
 	}

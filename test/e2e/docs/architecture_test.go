@@ -13,9 +13,9 @@ func TestArchitectureNamesExistingTests(t *testing.T) {
 	if err != nil {
 		t.Skip("this is no git checkout: ", err)
 	}
-	for _, name := range regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(read(t, "docs/architecture.md").text, -1) {
+	for _, name := range regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(read(t, "docs/internals/architecture.md").text, -1) {
 		if !strings.Contains(string(declared), "func "+name[1]+"(") {
-			t.Errorf("docs/architecture.md names %s, which does not exist", name[1])
+			t.Errorf("docs/internals/architecture.md names %s, which does not exist", name[1])
 		}
 	}
 }

@@ -55,8 +55,8 @@ func TestExamples(t *testing.T) {
 	if err := s.Stop(within(t)); err != nil {
 		t.Error(err)
 	}
-	s.checkHelp(t, read(t, "docs/commands.md").text)
-	s.checkSettings(t, read(t, "docs/workflows.md").text)
+	s.checkHelp(t, read(t, "docs/reference/commands.md").text)
+	s.checkSettings(t, read(t, "docs/build/workflows.md").text)
 }
 
 // runner returns the function that runs or checks an example, or nil if there is none.

@@ -35,7 +35,7 @@ func TestMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := concatenation.ReplaceAllString(source.String(), "")
-	for _, cell := range firstCell.FindAllStringSubmatch(read(t, "docs/troubleshooting.md").text, -1) {
+	for _, cell := range firstCell.FindAllStringSubmatch(read(t, "docs/operate/troubleshooting.md").text, -1) {
 		for _, message := range code.FindAllStringSubmatch(cell[1], -1) {
 			for part := range strings.SplitSeq(message[1], "…") {
 				if part = strings.TrimSpace(part); !strings.Contains(said, part) {
@@ -57,7 +57,7 @@ var property = regexp.MustCompile("`((?:failover|cachesync|workload|hooks|manage
 
 // TestProperties: each property that a page speaks of is one that the program has.
 func TestProperties(t *testing.T) {
-	all := read(t, "docs/configuration.md").text
+	all := read(t, "docs/reference/configuration.md").text
 	for _, page := range manual(t) {
 		for _, found := range property.FindAllStringSubmatch(page.prose(), -1) {
 			if !strings.Contains(all, "`"+found[1]+"`") {
@@ -71,7 +71,7 @@ var measured = regexp.MustCompile("go test (?:-count=1 -v )?(?:-run TestFaults )
 
 // TestBenchmarks: the commands of the page with figures run something.
 func TestBenchmarks(t *testing.T) {
-	commands := measured.FindAllStringSubmatch(read(t, "docs/performance.md").text, -1)
+	commands := measured.FindAllStringSubmatch(read(t, "docs/reference/performance.md").text, -1)
 	if len(commands) < 15 {
 		t.Errorf("%d commands", len(commands))
 	}
@@ -90,7 +90,7 @@ func TestBenchmarks(t *testing.T) {
 			found = found || err == nil && function.Match(text)
 		}
 		if !found {
-			t.Errorf("docs/performance.md: there is no %s %q in %s", kind, name, command[1])
+			t.Errorf("docs/reference/performance.md: there is no %s %q in %s", kind, name, command[1])
 		}
 	}
 }

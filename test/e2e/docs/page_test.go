@@ -31,7 +31,7 @@ var fence = regexp.MustCompile("^( *)```(\\w*) *(\\S*)")
 // manual returns the pages except the tutorial, the one that sets up the cluster first.
 func manual(t *testing.T) []page {
 	t.Helper()
-	pages := []page{read(t, "docs/getting-started.md"), read(t, "README.md")}
+	pages := []page{read(t, "docs/start/getting-started.md"), read(t, "README.md")}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
 		files, err := filepath.Glob(filepath.Join(root, filepath.FromSlash(pattern)))
 		if err != nil || len(files) == 0 {

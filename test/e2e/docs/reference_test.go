@@ -27,7 +27,7 @@ func (s *stage) checkSettings(t *testing.T, page string) {
 	for _, list := range lists {
 		for name := range strings.SplitSeq(list[1], ", ") {
 			if !strings.Contains(page, "`"+name) {
-				t.Errorf("docs/workflows.md: the setting %s is missing", name)
+				t.Errorf("docs/build/workflows.md: the setting %s is missing", name)
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (s *stage) checkHelp(t *testing.T, page string) {
 			t.Fatal(err, help)
 		}
 		if !strings.Contains(page, name) {
-			t.Errorf("docs/commands.md: bootstrap %s is missing", name)
+			t.Errorf("docs/reference/commands.md: bootstrap %s is missing", name)
 		}
 		if below := subcommands.FindStringSubmatch(help); below != nil {
 			for line := range strings.Lines(below[1]) {
@@ -63,7 +63,7 @@ func (s *stage) checkHelp(t *testing.T, page string) {
 		}
 		for _, flag := range flag.FindAllString(help, -1) {
 			if flag != "--help" && flag != "--output" && !strings.Contains(page, flag) {
-				t.Errorf("docs/commands.md: %s of bootstrap %s is missing", flag, name)
+				t.Errorf("docs/reference/commands.md: %s of bootstrap %s is missing", flag, name)
 			}
 		}
 	}

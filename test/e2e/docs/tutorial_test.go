@@ -15,7 +15,7 @@ import (
 )
 
 // tutorialPage is not run like the other pages, because it sets up its own cluster.
-const tutorialPage = "docs/tutorial.md"
+const tutorialPage = "docs/start/tutorial.md"
 
 var (
 	// query matches the commands that change nothing. They are repeated until they print what the page shows.

@@ -120,7 +120,7 @@ func (p payments) prints(node *cluster.Node, want string, args ...string) {
 
 // byManual returns the arguments of the last example of a command in the manual, for another file.
 func byManual(t testing.TB, command, file string) []string {
-	page, err := os.ReadFile("../../../docs/backup.md")
+	page, err := os.ReadFile("../../../docs/operate/backup.md")
 	found := regexp.MustCompile(`\$ bin/bootstrap (`+command+`.*) orders\.backup`).FindAllSubmatch(page, -1)
 	if len(found) == 0 {
 		t.Fatalf("the manual has no %s: %v", command, err)

@@ -64,7 +64,7 @@ var producerSpec = component.Spec{
 		{Name: "property-types", Type: component.TypeMap, Doc: "The [types](#types) of properties, such as `{amount: double}`."},
 		{
 			Name: "trace-context", Type: component.TypeBool, Default: "false",
-			Doc: "Sends the [trace context](../monitoring.md#traces) as properties. They differ between attempts, so an `amqp` consumer up to 0.3.0 no longer recognises a repeat.",
+			Doc: "Sends the [trace context](../operate/monitoring.md#traces) as properties. They differ between attempts, so an `amqp` consumer up to 0.3.0 no longer recognises a repeat.",
 		},
 		{Name: "correlation-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSCorrelationID`; by default `amqp_correlation_id`. An empty result leaves a header out."},
 		{Name: "reply-to", Type: component.TypeTemplate, NotNull: true, Doc: "The queue in `JMSReplyTo`; by default `amqp_reply_to`."},

@@ -70,7 +70,7 @@ var producerSpec = component.Spec{
 		{Name: "duplicate-window", Type: component.TypeDuration, Default: "2m", Doc: "The least duplicate window of the stream; a stream with less is refused. Make it longer " +
 			"than the cluster may ever be without a master. With `0s` it is not relied on, and possible duplicates are marked."},
 		{Name: "fence", Type: component.TypeString, Doc: "A subject of the stream that records the newest term. The server then refuses what an older master " +
-			"publishes, however late ([fencing](../fencing.md#nats))."},
+			"publishes, however late ([fencing](../build/fencing.md#nats))."},
 		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for one produce, including the wait for a connection."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. Names that begin with `Nats-` or `Understudy-` never do."},
 		{Name: "padded-headers", Type: component.TypeString, Default: "trim", Choices: []string{"trim", "encode"}, Doc: "What happens to a text with white space at its ends, which a header cannot carry."},

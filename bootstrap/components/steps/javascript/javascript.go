@@ -33,7 +33,7 @@ func Components() []component.Definition {
 			{Name: "file", Type: component.TypeFile, Doc: "A file with the script, instead of `code`."},
 			{Name: "timeout", Type: component.TypeDuration, Default: "10s", Doc: "The time for one part."},
 			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "The memory for one part."},
-			{Name: "interlok", Type: component.TypeBool, Default: "false", Doc: "Run a script that was [written for Interlok](../adapter-xml.md#scripts)."},
+			{Name: "interlok", Type: component.TypeBool, Default: "false", Doc: "Run a script that was [written for Interlok](../migrate/adapter-xml.md#scripts)."},
 			{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Throw if a method cannot apply a locale or its options."},
 		},
 	}, newService)}

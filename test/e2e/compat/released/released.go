@@ -17,7 +17,7 @@ type Release struct {
 	Format uint32
 }
 
-// All returns the releases, oldest first. docs/compatibility.md has the same table for users.
+// All returns the releases, oldest first. docs/reference/compatibility.md has the same table for users.
 func All() []Release {
 	return []Release{
 		{"0.1.0", "b8ea75bf8c367af025f69ba9dd944ed220dc192a", 1},

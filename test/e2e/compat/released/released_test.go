@@ -23,7 +23,7 @@ func TestBuilds(t *testing.T) {
 
 // TestTable checks that the manual names the same releases and commits as this package.
 func TestTable(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/compatibility.md")
+	page, err := os.ReadFile("../../../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,6 +35,6 @@ func TestTable(t *testing.T) {
 		return code.Version == manual.Version && strings.HasPrefix(code.Commit, manual.Commit)
 	}
 	if !slices.EqualFunc(released.All(), documented, same) {
-		t.Errorf("docs/compatibility.md lists the releases %v, but released.All returns %v", documented, released.All())
+		t.Errorf("docs/reference/compatibility.md lists the releases %v, but released.All returns %v", documented, released.All())
 	}
 }

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: understudy/audit/v1/audit.proto
 
-// The audit trail: the changes that people have made. docs/access.md is the user's view.
+// The audit trail: the changes that people have made. docs/operate/access.md is the user's view.
 
 package auditv1
 

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: understudy/history/v1/history.proto
 
-// The history of messages, as operators query it. docs/history.md lists the kinds of events and the outcomes.
+// The history of messages, as operators query it. docs/operate/history.md lists the kinds of events and the outcomes.
 
 package historyv1
 

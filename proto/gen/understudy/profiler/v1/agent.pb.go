@@ -273,7 +273,7 @@ func (x *PropertiesResponse) GetProperties() []*Property {
 	return nil
 }
 
-// Property is a row of the table of properties. docs/plugins.md says what the types are.
+// Property is a row of the table of properties. docs/internals/plugins.md says what the types are.
 type Property struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key has at least one dot; by custom its first word is the agent's name.
