@@ -38,8 +38,9 @@ func Example() string {
 // exampleWidth is the length of a line of the example.
 const exampleWidth = 118
 
-// comment writes a text as comment lines. Markdown code spans become quoted or plain text.
+// comment writes a text as comment lines. Markdown code spans become plain text, and links start at the root of the project.
 func comment(b *strings.Builder, text string) {
+	text = strings.ReplaceAll(text, "](../", "](docs/")
 	line := "#"
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, "`", "")) {
 		if len(line)+1+len(word) > exampleWidth {

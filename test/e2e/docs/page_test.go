@@ -1,9 +1,11 @@
 package docs_test
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -28,23 +30,25 @@ type block struct {
 // fence begins an example; in a list it is indented.
 var fence = regexp.MustCompile("^( *)```(\\w*) *(\\S*)")
 
-// manual returns the pages except the tutorial, the one that sets up the cluster first.
+// manual returns the pages except the tutorial, in the order in which their examples run on one cluster: the page that sets it up,
+// the others by their file names, and the components last.
 func manual(t *testing.T) []page {
 	t.Helper()
-	pages := []page{read(t, "docs/start/getting-started.md"), read(t, "README.md")}
-	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
-		files, err := filepath.Glob(filepath.Join(root, filepath.FromSlash(pattern)))
-		if err != nil || len(files) == 0 {
-			t.Fatal("no pages: ", pattern, err)
-		}
-		for _, file := range files {
-			name, _ := filepath.Rel(root, file)
-			if name = filepath.ToSlash(name); name != pages[0].name && name != tutorialPage {
-				pages = append(pages, read(t, name))
-			}
+	names, err := fs.Glob(os.DirFS(root), "docs/*/*.md")
+	if err != nil || len(names) == 0 {
+		t.Fatal("no pages: ", err)
+	}
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(filepath.Base(a), filepath.Base(b)) })
+	pages := []page{read(t, "docs/start/getting-started.md"), read(t, "README.md"), read(t, "docs/README.md")}
+	var components []page
+	for _, name := range names {
+		if strings.HasPrefix(name, "docs/components/") {
+			components = append(components, read(t, name))
+		} else if name != pages[0].name && name != tutorialPage {
+			pages = append(pages, read(t, name))
 		}
 	}
-	return pages
+	return append(pages, components...)
 }
 
 func read(t *testing.T, name string) page {
