@@ -58,6 +58,8 @@ func TestValuesKeepTheirOldMeaning(t *testing.T) {
 	for text, want := range map[string]string{
 		"output: {fs: {name: a, if-exists: fail}}":                    "fs if-exists: wait",
 		"output: {fs: {name: a, if-exists: replace}}":                 "",
+		"input: {file: {codec: '${CODEC}'}}":                          "file scanner: {csv: {line_breaks: lf}}",
+		"input: {http_client: {stream: {codec: csv}}}":                "http_client stream.scanner: {csv: {line_breaks: lf}}, http_client gzip_only: true",
 		"input: {http_server: {path: /a/*}}":                          "http_server path: /a/{star:[*]}",
 		"input: {file: {scanner: {csv: {custom_delimiter: '; '}}}}":   "csv custom_delimiter: ;, csv line_breaks: lf",
 		"input: {file: {scanner: {csv: {custom_delimiter: '${D}'}}}}": "csv line_breaks: lf",

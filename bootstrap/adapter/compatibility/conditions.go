@@ -26,6 +26,21 @@ func contains(option, text string) func(*yaml.Node) bool {
 	}
 }
 
+// mayContain is contains, but also accepts a value with a variable.
+func mayContain(option, text string) func(*yaml.Node) bool {
+	return func(options *yaml.Node) bool {
+		return contains(option, text)(options) || contains(option, "${")(options)
+	}
+}
+
+// below applies a condition to the options inside an option.
+func below(option string, condition func(*yaml.Node) bool) func(*yaml.Node) bool {
+	return func(options *yaml.Node) bool {
+		inner := valueOf(options, option)
+		return inner != nil && condition(inner)
+	}
+}
+
 func both(first, second func(*yaml.Node) bool) func(*yaml.Node) bool {
 	return func(options *yaml.Node) bool { return first(options) && second(options) }
 }

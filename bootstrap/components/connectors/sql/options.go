@@ -34,7 +34,8 @@ var connectionOptions = []component.Option{
 	{Name: "times", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "local"},
 		Doc: "`local` reads `timestamptz` in the node's zone, and leaves the offset of a text for a column without a zone to the server."},
 	{Name: "special-values", Type: component.TypeString, Default: "sql", Choices: []string{"sql", "go"},
-		Doc: "`go` reads an infinite float as `+Inf` or `-Inf`, the zero date as `0001-01-01`, and a `DECIMAL` that `ZEROFILL` pads as text."},
+		Doc: "`go` reads an infinite float as `+Inf` or `-Inf`, the zero date as `0001-01-01`, and a `DECIMAL` that `ZEROFILL` pads as text. " +
+			"It writes a large float to a text column of PostgreSQL as `1e+06`."},
 }
 
 var writerOptions = []component.Option{

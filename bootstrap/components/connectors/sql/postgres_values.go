@@ -97,7 +97,9 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 			continue
 		}
 		typ := &postgresType{}
-		if dependsOnType(value) {
+		_, isFloat := value.(float64)
+		goFloat := isFloat && s.style.goSpecials
+		if dependsOnType(value) || goFloat {
 			if typ, err = s.parameterType(ctx, text, i); err != nil {
 				return nil, nil, err
 			}
@@ -108,6 +110,9 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 		}
 		if typ.oid == pgtype.ByteaOID && s.style.binaryAsText || typ.oid == pgtype.TimestampOID && s.style.localTimes {
 			typ = &postgresType{} // the server interprets the text
+		}
+		if goFloat && (typ.oid == pgtype.TextOID || typ.oid == pgtype.VarcharOID || typ.oid == pgtype.BPCharOID) {
+			value = fmt.Sprint(value)
 		}
 		written, err := typ.text(value)
 		if err != nil {

@@ -79,3 +79,11 @@ write-hex:
         statement: select encode($1::bytea, 'hex') as a
         values: [content().string()]
         result: row
+write-floats:
+  input: '1000000'
+  services:
+    - sql:
+        url: $DATABASE
+        statement: select $1::text as a, $2::varchar as b, $3::numeric::text as c
+        values: [this.float64(), 1 / this, this.float64()]
+        result: row

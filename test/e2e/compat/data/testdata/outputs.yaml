@@ -67,6 +67,7 @@ csv-no-number: {fails: true, input: "name,qty\nBolt,2\nNut,many\n", services: [c
 csv-method: {input: "name,qty\n Bolt,2\n", services: [mapping: root = content().parse_csv()]}
 csv-method-crlf: {input: &crlf "id,note\r\n1,\"a\r\nb\"\r\n", services: [mapping: root = content().parse_csv()]}
 csv-unarchived-crlf: {input: *crlf, services: [unarchive: {format: csv}]}
+csv-format-from-variable: {input: *crlf, services: [unarchive: {format: '${UNSET_FORMAT:csv}'}]}
 csv-unarchived: {input: "name,qty\nBolt,2\nNut,3\n", services: [unarchive: {format: csv}]}
 csv-written: {since: 0.3.0, input: '[{"name": "a,b", "id": 1.50, "note": null}, {"name": "=1"}]', services: [format_csv: {}]}
 
