@@ -8,16 +8,23 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
-func TestDoubtfulZonesAndLocalesFailOnlyOnRequest(t *testing.T) {
+func TestDoubtfulZonesAndLocales(t *testing.T) {
 	date := func(pattern, otherZone string) string {
 		return fmt.Sprintf(`mapping: root = content().string().ts_parse_pattern(%q, "UTC", "en", %q).ts_format_pattern("HHmm", "UTC")`, pattern, otherZone)
 	}
+	const local = `mapping: root = content().string().ts_parse_pattern("HH:mm")`
 	const script = `javascript: {code: 'message.setContent("a".localeCompare("b", "es") +
   new Date(2026, 0, 2, 3).toLocaleTimeString("fr"))'`
 	log := new(logBuffer)
 	made := factory(t, components.Options{Logger: log.logger()})
 	for _, c := range []struct{ step, input, want string }{
-		{date("HH:mm", ""), "12:00+02:00", "[1200]"},
+		{date("HH:mm", ""), "12:00+02:00", "[1000]"},
+		{date("HH:mm", ""), "12:00 IST", "does not read"},
+		{date("HH:mm", "ignore"), "12:00+02:00", "[1200]"},
+		{local + `.ts_format_pattern("HHmm")`, "12:00+13:30", "[1200]"},
+		{local + `.ts_format("1504")`, "12:00+13:30", "[1200]"},
+		{local + `.ts_format_pattern("HHmm", "UTC")`, "12:00+13:30", "[2230]"},
+		{local + `.ts_unix()`, "12:00+13:30", "[-5400]"},
 		{date("HH:mm", ""), "02:00 PM", "does not read"},
 		{date("HH:mm Z", ""), "12:00 GMT+2", "[1000]"},
 		{date("HH:mm Z", ""), "12:00 GMT+0200", "[1000]"},
@@ -41,7 +48,7 @@ func TestDoubtfulZonesAndLocalesFailOnlyOnRequest(t *testing.T) {
 }
 
 func TestTranslatedDatesIgnoreZonesOnlyIfLocal(t *testing.T) {
-	for to, want := range map[string]bool{"HHmm": true, "HHmmZ": false, "SECONDS_SINCE_EPOCH": false} {
+	for to, want := range map[string]bool{"HHmm": true, "HHmmZ": false, "HHmm'Z'": false, "SECONDS_SINCE_EPOCH": false} {
 		text, gaps := translatedServices(t, tag("reformat-date-service", tag("metadata-key-regexp", "v"),
 			tag("source-date-format", "HH:mm"), tag("destination-date-format", to)))
 		if gaps != "" || strings.Contains(text, "ignore") != want {

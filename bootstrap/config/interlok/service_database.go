@@ -134,8 +134,8 @@ func statementParameters(s *scope, e *element) (values []string) {
 			timestamp: "",
 		})
 		if parameter.kind() == timestamp {
-			conversion = readDateFormat(s, parameter, nil, parameter.required("date-format").ownText()).parse +
-				readDateFormat(s, parameter, nil, "yyyy-MM-dd HH:mm:ss.SSS").format // like the drivers, it sends the local time
+			conversion = readDateFormat(s, parameter, nil, parameter.required("date-format").ownText()).
+				convert(parameter, readDateFormat(s, parameter, nil, "yyyy-MM-dd HH:mm:ss.SSS")) // like the drivers, it sends the local time
 		}
 		parameter.ignore("name", "parameter-logger")
 		parameter.only("query-class", "java.lang.String")

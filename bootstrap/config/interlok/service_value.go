@@ -31,10 +31,7 @@ func valueServices() map[string]service {
 		"reformat-date-service": changeValues(func(s *scope, e *element) string {
 			from := readDateFormat(s, e, e.child("source-format-builder"), e.text("source-date-format", defaultDatePattern))
 			to := readDateFormat(s, e, e.child("destination-format-builder"), e.text("destination-date-format", defaultDatePattern))
-			if s.imported && from.localZone != "" && from.localZone == to.localZone { // the result does not depend on the instant
-				return from.parseLocal + to.format
-			}
-			return from.parse + to.format
+			return from.convert(e, to)
 		}),
 	}
 }
@@ -131,8 +128,20 @@ const defaultDatePattern = "yyyy-MM-dd'T'HH:mm:ssZ"
 // dateFormat has the Bloblang methods that read and write a time.
 type dateFormat struct {
 	parse, format string
-	// localZone is the zone of a pattern without an offset. parseLocal ignores another zone at the end of the text.
+	// localZone is the zone of a pattern without one. parseLocal ignores another zone after the time; it is "" if none can follow.
 	localZone, parseLocal string
+}
+
+// convert returns the methods with which the service e rewrites a time in another format.
+func (f dateFormat) convert(e *element, to dateFormat) string {
+	switch {
+	case f.parseLocal == "":
+	case f.localZone == to.localZone: // the result does not depend on the instant
+		return f.parseLocal + to.format
+	default:
+		e.differs("a zone after the time, which the pattern does not read, is applied or fails the message; Interlok ignores it")
+	}
+	return f.parse + to.format
 }
 
 // readDateFormat translates the date-format-builder e, which may be absent, of the service owner.
@@ -178,9 +187,11 @@ func readDateFormat(s *scope, owner, e *element, fallback string) dateFormat {
 		language = "en"
 	}
 	f := dateFormat{parse: ".ts_parse_pattern(" + arguments + ")", format: ".ts_format_pattern(" + arguments + ")"}
-	if !pattern.HasOffset() {
+	if pattern.HasTime() && !pattern.HasZone() {
+		f.parseLocal = ".ts_parse_pattern(" + quote(source) + ", " + quote(cmp.Or(zone, "Local")) + ", " + quote(language) + `, "ignore")`
+	}
+	if !pattern.HasZone() {
 		f.localZone = cmp.Or(zone, "Local")
-		f.parseLocal = ".ts_parse_pattern(" + quote(source) + ", " + quote(f.localZone) + ", " + quote(language) + `, "ignore")`
 	}
 	return f
 }

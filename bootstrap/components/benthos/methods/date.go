@@ -34,22 +34,26 @@ func patternArguments(args *bloblang.ParsedParams) (datepattern.Pattern, *time.L
 
 func formatByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	pattern, zone, err := patternArguments(args)
-	return bloblang.TimestampMethod(func(t time.Time) (any, error) { return pattern.Format(t.In(zone)), nil }), err
+	return bloblang.TimestampMethod(func(t time.Time) (any, error) { return pattern.FormatIn(t, zone), nil }), err
 }
 
 func parseByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	pattern, zone, patternErr := patternArguments(args)
 	choice, choiceErr := args.GetString("other_zone")
-	if choice != "" && choice != "fail" && choice != "ignore" {
-		choiceErr = fmt.Errorf("other_zone is %q, but must be fail or ignore", choice)
+	if choice != "" && choice != "apply" && choice != "fail" && choice != "ignore" {
+		choiceErr = fmt.Errorf("other_zone is %q, but must be apply, fail or ignore", choice)
 	}
 	return bloblang.StringMethod(func(text string) (any, error) {
 		t, err := pattern.Parse(text, time.Now().In(zone))
-		if !errors.Is(err, datepattern.ErrOtherZone) {
+		other, is := errors.AsType[*datepattern.OtherZoneError](err)
+		if !is {
 			return t, err
 		}
-		if cmp.Or(choice, compatibility.Argument("ts_parse_pattern", "other_zone", "ignore")) == "ignore" {
+		switch action := cmp.Or(choice, compatibility.Argument("ts_parse_pattern", "other_zone", "apply")); {
+		case action == "ignore":
 			return t, nil
+		case action == "apply" && !other.Instant.IsZero():
+			return other.Instant, nil
 		}
 		return nil, fmt.Errorf(`%w, or set other_zone: "ignore"`, err)
 	}), errors.Join(patternErr, choiceErr)

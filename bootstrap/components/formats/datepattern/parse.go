@@ -1,7 +1,6 @@
 package datepattern
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -13,12 +12,6 @@ import (
 // firstYear is the first year that is Gregorian in every implementation. It also catches a year of two digits where four are expected.
 const firstYear = 1583
 
-// abbreviations matches the usual names of zones, but not words such as POST or NET.
-const abbreviations = `GMT|MES?Z|MSK|[CEMW]ES?T|(?:[ACEHIMNP]|A[CEKW]|NZ)[DS]T|(?:[BGJKS]|SA|BR|CL)ST|[CEW]AT|(?:AR|BR|CL|HK|IC|MY|NP|PH|PK|SG|TR)T`
-
-// ErrOtherZone means that a text ends with a zone that would change the instant. Parse returns it with the time in the assumed zone.
-var ErrOtherZone = errors.New("add X or Z for an offset")
-
 var (
 	generalZone = regexp.MustCompile(`^(?:([-+])([01]\d|2[0-3])([0-5]\d)|(?:GMT|UTC)(?: ?([-+])(2[0-3]|[01]?\d)(?::?([0-5]\d))?)?)`)
 	isoZones    = [3]*regexp.Regexp{
@@ -28,9 +21,6 @@ var (
 	}
 	// moreOffset matches the rest of an offset that was read only in part.
 	moreOffset = regexp.MustCompile(`^(?::| ?[-+−] ?)?\d`)
-	// unread matches what follows the last field: further digits of the time, AM or PM, and an offset or the name of a zone.
-	unread = regexp.MustCompile(`^[\d:.,]*\s*(?i:([ap])\.?m\b\.?)?[\s(\[]*` +
-		`(?:(?:GMT|UTC)? ?([-+])(1[0-4]|0?\d)(?::?([034][05]))?\b|(Z|UTC?|` + abbreviations + `|[A-Z][a-z]+/[A-Z][\w/-]+)\b)?`)
 )
 
 // reading is the state of one Parse.
@@ -42,7 +32,7 @@ type reading struct {
 	shortYear bool
 }
 
-// Parse reads a time from the start of a text, and ignores what follows unless that would change the time.
+// Parse reads a time from the start of a text, and ignores what follows unless that would change the time; see OtherZoneError.
 // now gives the zone of a text without an offset, and the century of a year with two digits.
 // Missing fields are those of 1 January 1970, 00:00.
 func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
@@ -71,42 +61,15 @@ func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
 	if p.has("ZX") && p[len(p)-1:].has("ZX") && moreOffset.MatchString(r.rest) {
 		return time.Time{}, fmt.Errorf("%.60q does not match the date pattern at %.20q", text, r.rest)
 	}
-	if !p.has("HkKh") {
+	if !p.HasTime() {
 		return t, nil
 	}
-	groups := unread.FindStringSubmatch(r.rest)
-	if half := groups[1]; half != "" && strings.EqualFold(half, "p") != (t.Hour() >= 12) {
-		return time.Time{}, fmt.Errorf("%.60q ends with %.30q, which the date pattern does not read; add a for AM and PM", text, r.rest)
-	}
-	if !p.HasOffset() && isOtherZone(groups, t) {
-		return t, fmt.Errorf("%.60q ends with %.30q, which the date pattern does not read; %w", text, r.rest, ErrOtherZone)
-	}
-	return t, nil
+	return p.checkRest(t, text, r.rest)
 }
-
-// HasOffset reports whether the pattern reads or writes an offset.
-func (p Pattern) HasOffset() bool { return p.has("ZX") }
 
 // has reports whether the pattern has one of some letters.
 func (p Pattern) has(letters string) bool {
 	return slices.ContainsFunc(p, func(f field) bool { return strings.IndexByte(letters, f.letter) >= 0 })
-}
-
-// isOtherZone reports whether the groups of unread name another zone than that of t.
-func isOtherZone(groups []string, t time.Time) bool {
-	sign, name := groups[2], groups[5]
-	abbreviation, offset := t.Zone()
-	switch {
-	case sign == "-" && offsetSeconds(sign, groups[3], groups[4]) < -12*60*60: // no zone has it, so it ends a range such as 12:00-14:00
-		return false
-	case sign != "" || name == "Z" || name == "UT" || name == "UTC" || name == "GMT":
-		return offset != offsetSeconds(sign, groups[3], groups[4])
-	}
-	if zone, err := time.LoadLocation(name); err == nil && strings.Contains(name, "/") {
-		_, named := t.In(zone).Zone()
-		return named != offset
-	}
-	return name != "" && strings.NewReplacer("MEZ", "CET", "MESZ", "CEST").Replace(name) != abbreviation
 }
 
 // read consumes one field. A number directly before another one has exactly the width of its field.
@@ -168,7 +131,7 @@ func (r *reading) name(letter byte, first int, names ...string) bool {
 	return false
 }
 
-// time combines the fields. Of a local time that occurs twice, it returns the later one.
+// time combines the fields.
 func (r *reading) time() time.Time {
 	value := func(letter byte, fallback int) int {
 		if v, found := r.values[letter]; found {
@@ -181,12 +144,16 @@ func (r *reading) time() time.Time {
 	if yearDay, found := r.values['D']; found {
 		month, day = 1, yearDay
 	}
-	t := time.Date(value('y', 1970), time.Month(month), day, hour, value('m', 0), value('s', 0), value('S', 0)*int(time.Millisecond), r.zone)
+	return later(time.Date(value('y', 1970), time.Month(month), day, hour, value('m', 0), value('s', 0), value('S', 0)*int(time.Millisecond), r.zone))
+}
+
+// later returns the second occurrence of a local time that occurs twice.
+func later(t time.Time) time.Time {
 	if _, end := t.ZoneBounds(); !end.IsZero() {
 		_, before := t.Zone()
 		_, after := end.Zone()
-		if later := t.Add(time.Duration(before-after) * time.Second); after < before && !later.Before(end) {
-			return later
+		if second := t.Add(time.Duration(before-after) * time.Second); after < before && !second.Before(end) {
+			return second
 		}
 	}
 	return t

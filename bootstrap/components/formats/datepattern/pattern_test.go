@@ -1,6 +1,7 @@
 package datepattern_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 	_ "time/tzdata"
@@ -31,6 +32,30 @@ func TestParseAndFormat(t *testing.T) {
 		}
 		if got := output.Format(parsed); err == nil && got != c[2] || err != nil && c[2] != "error" {
 			t.Errorf("%q: got %s, %v", c, got, err)
+		}
+	}
+}
+
+func TestZoneAfterThePattern(t *testing.T) {
+	pattern, _ := datepattern.Compile("yyyy-MM-dd HH:mm")
+	for want, rests := range map[string][]string{
+		"09:00":     {"", "Z", ":00.5 UTC", "-14:00", "-1", " POST", " In/Out"},
+		"07:00":     {"+02:00", ":00+02", " +0200", " GMT+2", " CEST", " cest", " Uhr MESZ", "\u00a0(Europe/Berlin)", " Etc/GMT-2"},
+		"14:00":     {":00-05:00", ":00.123−05:00", " -0500", " UTC-5", " EST", " US/Central"},
+		"ambiguous": {"-11:00", ":00-11:00:00", "+1", " IST", " CST", " UTC + 2", " CET+1", " GMT+5.5", "+02:17"},
+	} {
+		for _, rest := range rests {
+			parsed, err := pattern.Parse("2026-06-10 09:00"+rest, time.Unix(0, 0).UTC())
+			if other, is := errors.AsType[*datepattern.OtherZoneError](err); is {
+				parsed, err = other.Instant, nil
+			}
+			got := parsed.UTC().Format("15:04")
+			if parsed.IsZero() {
+				got = "ambiguous"
+			}
+			if got != want || err != nil {
+				t.Errorf("%q: got %s, %v; want %s", rest, got, err, want)
+			}
 		}
 	}
 }
