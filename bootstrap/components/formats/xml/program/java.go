@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 )
 
-// workerClass is committed, so that the build needs no Java and a node needs no compiler.
+// workerClass is committed, so that the build needs no Java and a node needs no compiler. Generate it with JDK 17.
 //
 //go:generate javac --release 8 -g:none SaxonWorker.java
 //go:embed SaxonWorker.class
