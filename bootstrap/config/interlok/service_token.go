@@ -29,6 +29,30 @@ func getToken(s *scope, e *element) []step {
 	writer, builder := e.child("access-token-writer"), e.required("access-token-builder")
 	choose(writer, "token writer", map[string]bool{"oauth-access-token-to-metadata": true})
 	key := writer.text("token-key", e.text("token-key", "Authorization"))
+	grant := formLogin
+	if builder.kind() == "google-cloud-access-token-builder" {
+		grant = googleLogin
+	}
+	if login := grant(s, builder); login != nil {
+		s.flow.token = &token{at: e, key: key, login: login}
+		e.differs("the token is not metadata: each request that sends it fetches one, and keeps it until it expires or is refused")
+	}
+	return nil
+}
+
+func googleLogin(s *scope, builder *element) *object {
+	e := builder.required("credentials")
+	inactive(e, "key-file-credentials")
+	e.required("scope")
+	var scopes []string
+	for _, c := range e.each("scope") {
+		scopes = append(scopes, strings.TrimSpace(c.ownRef()))
+	}
+	return fields("enabled", true, "service_account_file", fixedPath(s, e.required("json-key-file")), "scopes", scopes)
+}
+
+// formLogin returns the login for a builder that posts a form, or nil after a gap.
+func formLogin(_ *scope, builder *element) *object {
 	translate, found := choose(builder, "token builder", map[string]func(*element) (url string, form *object){
 		"oauth-access-token-via-form": formGrant,
 		"salesforce-access-token":     salesforceGrant, "azure-client-secret-access-token": azureGrant,
@@ -48,10 +72,8 @@ func getToken(s *scope, e *element) []step {
 			others.set(name, form.values[i:i+1])
 		}
 	}
-	s.flow.token = &token{at: e, key: key, login: login.set("endpoint_params", others)}
-	e.differs("the token is not metadata: each request that sends it fetches one, and keeps it until it expires or is refused; " +
-		"the client's secret is tried as basic authentication, and then in the form")
-	return nil
+	builder.differs("the client's secret is tried as basic authentication, and then in the form")
+	return login.set("endpoint_params", others)
 }
 
 func salesforceGrant(e *element) (string, *object) {

@@ -89,7 +89,7 @@ func readConfig(options *component.Config, env component.Env) config {
 	if !options.Bool("escape_url") {
 		c.address.trustValues()
 	}
-	if _, err := parseURL(c.oauth2.tokenURL); c.oauth2.enabled && err != nil {
+	if _, err := parseURL(c.oauth2.tokenURL); c.oauth2.enabled && err != nil && (c.oauth2.accountFile == "" || c.oauth2.tokenURL != "") {
 		options.Errorf("oauth2", "token_url: want the address that gives out tokens, such as https://login.example.com/token")
 	}
 	if text := options.String("proxy_url"); text != "" {

@@ -16,10 +16,11 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// oauth2Config is the login by client credentials, or by a refresh token that endpoint_params has.
+// oauth2Config is the login by client credentials, by the key of a service account, or by a refresh token that endpoint_params has.
 type oauth2Config struct {
 	enabled               bool
 	key, secret, tokenURL string
+	accountFile           string
 	scopes                []string
 	params                map[string][]string
 }
@@ -28,6 +29,7 @@ func readOAuth2(options *component.Config) oauth2Config {
 	c := oauth2Config{
 		enabled: options.Bool("enabled"), key: options.String("client_key"), secret: options.String("client_secret"),
 		tokenURL: options.String("token_url"), scopes: options.Strings("scopes"), params: map[string][]string{},
+		accountFile: options.Path("service_account_file"),
 	}
 	params := options.Any("endpoint_params")
 	valid := params.Shape == component.ShapeMapping || params.Shape == component.ShapeNull
@@ -39,6 +41,13 @@ func readOAuth2(options *component.Config) oauth2Config {
 	}
 	if !valid {
 		options.Errorf("endpoint_params", "want a list of texts for each name, such as {audience: [shop]}")
+	}
+	if c.enabled && c.accountFile != "" {
+		if _, err := c.serviceAccount(); err != nil {
+			options.Errorf("service_account_file", "%v", err)
+		} else if len(c.scopes) == 0 || c.key+c.secret != "" || len(c.params) > 0 {
+			options.Errorf("service_account_file", "needs scopes, and no client_key, client_secret or endpoint_params")
+		}
 	}
 	return c
 }
@@ -55,7 +64,7 @@ type grant struct {
 	mu sync.Mutex
 	// access is nil before the first request, and after a receiver has refused it. Guarded by mu, as is store.
 	access *oauth2.Token
-	// store is nil for a login by client credentials.
+	// store is nil for a login without a refresh token.
 	store *tokenStore
 }
 
@@ -67,7 +76,7 @@ type tokens struct {
 	holds  *holds
 	log    *slog.Logger
 	// One of these two is used. Each remembers the style of authentication that the server accepts.
-	byCredentials *clientcredentials.Config
+	byCredentials func(context.Context) (*oauth2.Token, error)
 	byRefresh     *oauth2.Config
 }
 
@@ -77,12 +86,16 @@ func newTokens(c *config, transport http.RoundTripper, shared *Shared, log *slog
 	if !login.enabled {
 		return nil
 	}
+	byCredentials := (&clientcredentials.Config{
+		ClientID: login.key, ClientSecret: login.secret, TokenURL: login.tokenURL, Scopes: login.scopes, EndpointParams: login.params,
+	}).Token
+	if login.accountFile != "" {
+		byCredentials = login.accountToken
+	}
 	return &tokens{
 		grant: shared.grantOf(login), holds: &shared.holds, log: log,
-		client: &http.Client{Transport: &holdingTransport{next: transport, holds: &shared.holds, limit: c.maxPause}, Timeout: c.timeout},
-		byCredentials: &clientcredentials.Config{
-			ClientID: login.key, ClientSecret: login.secret, TokenURL: login.tokenURL, Scopes: login.scopes, EndpointParams: login.params,
-		},
+		client:        &http.Client{Transport: &holdingTransport{next: transport, holds: &shared.holds, limit: c.maxPause}, Timeout: c.timeout},
+		byCredentials: byCredentials,
 		byRefresh: &oauth2.Config{
 			ClientID: login.key, ClientSecret: login.secret, Scopes: login.scopes, Endpoint: oauth2.Endpoint{TokenURL: login.tokenURL},
 		},
@@ -111,7 +124,7 @@ func (t *tokens) login(request *http.Request) (err error) {
 func (t *tokens) fetch(ctx context.Context) (*oauth2.Token, error) {
 	ctx = context.WithValue(context.WithoutCancel(ctx), oauth2.HTTPClient, t.client)
 	if t.store == nil {
-		token, err := t.byCredentials.Token(ctx)
+		token, err := t.byCredentials(ctx)
 		return token, t.explain(err, "")
 	}
 	refresh, err := t.store.load()

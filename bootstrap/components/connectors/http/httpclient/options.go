@@ -69,9 +69,10 @@ func securityOptions() []component.Option {
 	return []component.Option{
 		secretOption("bearer_token", "A bearer token to send with each request."),
 		toggledOption("basic_auth", "Basic authentication.", textOption("username", "The user."), secretOption("password", "The password.")),
-		toggledOption("oauth2", "Login with client credentials or a refresh token.",
+		toggledOption("oauth2", "Login with client credentials, a service account or a refresh token.",
 			textOption("client_key", "The id of the client."), secretOption("client_secret", "The secret of the client."),
 			textOption("token_url", "The address that issues tokens."),
+			file("service_account_file", "The JSON key of a Google service account, in place of client_key, client_secret and token_url."),
 			component.Option{Name: "scopes", Type: component.TypeStrings, Doc: "The scopes to request."},
 			component.Option{Name: "endpoint_params", Type: component.TypeAny, Doc: "More parameters for token_url, each with a list of values."}),
 		toggledOption("oauth", "Login with OAuth 1.",
