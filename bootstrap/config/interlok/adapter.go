@@ -91,6 +91,9 @@ func (a *adapter) channel(e *element) *channel {
 	}
 	if !c.starts {
 		e.differs("auto-start is false, so the channel does not run; it is a comment in the imported file")
+		if e.id() == "" {
+			e.differs("Interlok starts this channel nevertheless, because it has no unique-id; remove auto-start to run it here")
+		}
 	}
 	for _, name := range []string{"consume-connection", "produce-connection", "message-error-handler"} {
 		a.parts[e.child(name)] = true

@@ -57,16 +57,26 @@ func noConsumer() consumer {
 	return consumer{config: config}
 }
 
+const fileBackedFactory = "file-backed-message-factory"
+
+// fileBacked reports whether Interlok keeps the messages of a component in files.
+func fileBacked(component *element) bool {
+	factory := component.child("message-factory")
+	return factory.kind() == fileBackedFactory || factory == nil && component.kind() == "large-fs-consumer"
+}
+
 // messageFactory reads how a component makes its messages, and returns their declared encoding, or "".
 func messageFactory(component *element) string {
 	e := component.child("message-factory")
 	switch e.kind() {
 	case "", "default-message-factory":
-	case "file-backed-message-factory":
-		e.ignore("temp-directory", "create-temp-dir", "default-buffer-size", "max-memory-size-bytes", "extended-logging")
-		e.differs("messages are kept in memory, so the limits of the node apply")
+	case fileBackedFactory:
+		e.ignore("temp-directory", "create-temp-dir", "default-buffer-size", "max-memory-size-bytes", "extended-logging", "use-nio")
 	default:
 		e.unsupported("this message factory is not supported")
+	}
+	if fileBacked(component) {
+		component.differs("messages are kept in memory, so the limits of the node apply")
 	}
 	e.only("default-char-encoding", "UTF-8")
 	return e.text("default-char-encoding", "")

@@ -15,10 +15,12 @@ type element struct {
 	attributes map[string]string
 	// content is the text, with a marker for each variable that stays a reference; value is the text with their values.
 	content, value string
-	children       []*element
-	parent         *element
-	file           string
-	line           int
+	// sections are the parts of the text as it was written.
+	sections []section
+	children []*element
+	parent   *element
+	file     string
+	line     int
 	// comments are the XML comments before the element and at its end. described means that the adapter file has a place for them.
 	comments  []string
 	described bool
@@ -29,6 +31,12 @@ type element struct {
 	// closed means that nothing below this element is reported as unread.
 	closed   bool
 	findings []Finding
+}
+
+// section is a run of text, or a CDATA section.
+type section struct {
+	text  string
+	cdata bool
 }
 
 // kind returns the name of the component: the class attribute, or else the element's name.
@@ -279,6 +287,12 @@ func alias(class string) string {
 		return class
 	}
 	var name strings.Builder
+	switch { // these have the same names as classes that behave differently
+	case strings.Contains(class, ".http.apache") && strings.HasSuffix(class, ".HttpRequestService"):
+		name.WriteString("apache-")
+	case strings.Contains(class, ".aws2."):
+		name.WriteString("aws2-")
+	}
 	for i, r := range class[strings.LastIndex(class, ".")+1:] {
 		if i > 0 && r >= 'A' && r <= 'Z' {
 			name.WriteByte('-')

@@ -52,6 +52,12 @@ func producerRequest(s *scope, e *element) *object {
 	if e.kind() == okHTTP && !anyStatus {
 		e.differs("a status other than 2xx fails the message; Interlok ignores it, as ignore-server-response-code does here")
 	}
+	if e.kind() == okHTTP {
+		e.differs("content keeps its bytes in both directions; OkHttp converts it as text, and adds charset=utf-8 to a Content-Type without one")
+		if login := e.child("authenticator"); !follows || login != nil && login.kind() != "http-no-authentication" {
+			e.differs("authenticator and allow-redirect apply; Interlok ignores them for this producer")
+		}
+	}
 	return config.setIf(anyStatus, "any_status", true).setIf(!follows, "follow_redirects", false).
 		setIf(!follows && !anyStatus, "drop_on", []any{300, 301, 302, 303, 304, 305, 307, 308}) // a service would take these for answers
 }
@@ -155,12 +161,19 @@ func call(s *scope, e *element, config *object) []step {
 		names := spellings(s, prefix)
 		if apache {
 			handler.differs("the values of a repeated header are joined by tabs; Interlok keeps the last")
+		} else if e.kind() == okHTTP {
+			handler.differs("headers are stored under names such as Location; OkHttp writes them in lower case")
 		}
 		config.set("response_headers", fields("enabled", true, "prefix", prefix, "separator", handler.text("metadata-separator", "\t")).setIf(len(names) > 0, "spellings", names))
 	default:
 		handler.unsupported("this handler is not supported")
 	}
 	lines := []string{"meta adphttpresponse = @http_status_code.string()", "meta http_status_code = deleted()"}
+	if e.kind() == okHTTP {
+		if lines = lines[1:]; s.mentions("adphttpresponse") {
+			e.differs("as in Interlok, this producer does not set the metadata adphttpresponse")
+		}
+	}
 	if !s.mentions("content-type") { // the workflow's own metadata of that name must stay
 		config.set("extract_headers", fields("include_patterns", []string{"^content-type$"}))
 		lines = append(lines, "meta "+charsetKey+" = "+charsetIn(`@"content-type"`)+".catch(@"+charsetKey+" | deleted())", `meta "content-type" = deleted()`)

@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"net/textproto"
 	"regexp"
@@ -283,7 +284,7 @@ func addHeaders(s *scope, e *element, headers, config *object, option string) {
 	case "", "no-headers":
 	case "configured-headers":
 		for _, p := range e.distinctPairs("headers") {
-			headers.set(p.key, literal(p.value))
+			addHeader(headers, p)
 		}
 	case "metadata-headers":
 		if slices.Contains(config.keys, option) {
@@ -296,8 +297,27 @@ func addHeaders(s *scope, e *element, headers, config *object, option string) {
 		for _, provider := range append(e.child("providers").all(), e.all("providers")...) {
 			addHeaders(s, provider, headers, config, option)
 		}
+		if config.get(option) != nil {
+			e.differs("a header that is both configured and in the metadata is sent once; Interlok sends both values")
+		}
 	default:
 		e.unsupported("this header provider is not supported")
+	}
+}
+
+// addHeader adds a configured header. Interlok sends a line for each value of a name, which in HTTP equals one line with a list.
+func addHeader(headers *object, p pair) {
+	i := slices.IndexFunc(headers.keys, func(name string) bool { return strings.EqualFold(name, p.key) })
+	switch name := strings.ToLower(p.key); {
+	case i < 0, name == "content-type":
+		headers.set(p.key, literal(p.value))
+	case headers.values[i] == literal(p.value):
+		p.at.differs("the header %s is sent once; Interlok repeats it", p.key)
+	case name == "set-cookie", name == "cookie", name == "authorization":
+		p.at.gap("the header %s can have only one value here", p.key)
+	default:
+		headers.values[i] = fmt.Sprint(headers.values[i], ", ", literal(p.value))
+		p.at.differs("the values of the header %s are sent in one line, separated by commas", p.key)
 	}
 }
 

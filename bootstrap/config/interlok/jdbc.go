@@ -23,20 +23,25 @@ func sqlConnection(s *scope, connection *element) *object {
 	// The connector has its own pool, checks its connections, and runs each message in a transaction.
 	e.ignore("driver-imp", "auto-commit", "debug-mode", "always-validate-connection", "test-statement", "connection-attempts",
 		"connection-retry-interval", "connection-error-handler", "connection-acquire-wait", "minimum-pool-size", "acquire-increment",
-		"idle-connection-test-period", "max-idle-time", "connection-pool-properties")
+		"idle-connection-test-period", "max-idle-time")
+	connections := poolLimit(e)
 	at, user, password := e.required("connect-url"), e.ref("username", ""), secret(e.child("password"))
 	match := jdbcURL.FindStringSubmatch(strings.TrimSpace(at.ownText()))
 	if match == nil {
 		at.gap("this database is not supported; supported: jdbc:postgresql://, jdbc:mysql:// and jdbc:mariadb://")
-		e.ignore("connection-properties", "maximum-pool-size")
+		e.ignore("connection-properties")
 		return fields("url", "")
 	}
 	parameters, err := url.ParseQuery(match[3])
 	if err != nil {
 		at.gap("the parameters of the URL are not percent-encoded correctly")
 	}
-	for _, p := range e.pairs("connection-properties") {
-		parameters.Set(p.key, printable(s.resolve(p.value)))
+	for _, p := range e.distinctPairs("connection-properties") {
+		value := printable(s.resolve(p.value))
+		if parameters.Has(p.key) && parameters.Get(p.key) != value {
+			p.at.gap("the URL has another value for %s, and drivers differ in which they use; remove one", p.key)
+		}
+		parameters.Set(p.key, value)
 	}
 	scheme := "mysql"
 	if match[1] == "postgresql" {
@@ -48,7 +53,23 @@ func sqlConnection(s *scope, connection *element) *object {
 		login = strings.TrimSuffix(urlEncoded(user)+":"+urlEncoded(password), ":") + "@"
 	}
 	config := fields("url", scheme+"://"+login+match[2]+sqlParameters(at, scheme, parameters))
-	return config.setIf(e.has("maximum-pool-size"), "connections", e.integer("maximum-pool-size", 0))
+	return config.setIf(connections > 0, "connections", connections)
+}
+
+// poolLimit reads the settings of a pool, and returns its size, or 0 for the default.
+func poolLimit(e *element) int {
+	size := e.integer("maximum-pool-size", 0)
+	for _, p := range e.distinctPairs("connection-pool-properties") {
+		switch strings.ToLower(p.key) {
+		case "maxpoolsize":
+			size = p.at.integer("value", 0)
+		case "jdbcurl", "user", "password", "overridedefaultuser", "overridedefaultpassword", "connectioncustomizerclassname":
+			p.at.gap("the pool's property %s changes the database, the login or the session, and is not supported", p.key)
+		default:
+			p.at.differs("the pool's property %s has no effect", p.key)
+		}
+	}
+	return size
 }
 
 func urlEncoded(text string) string {

@@ -29,13 +29,17 @@ var errTooLarge = fmt.Errorf("the configuration has more than %d MiB", maxSize>>
 
 // preprocessor does what Interlok's pre-processors do: it resolves includes and variables.
 type preprocessor struct {
-	// dir is the folder of adapter.xml.
-	dir      string
-	options  Options
-	system   system
-	includes bool
+	// file is adapter.xml, and dir its folder.
+	file, dir string
+	options   Options
+	system    system
+	includes  bool
 	// passes are the pre-processors that replace variables, in their order.
 	passes []pass
+	// afterIncludes is the number of passes, at the end, that follow xinclude. In Interlok only these see included files, and they see no CDATA.
+	afterIncludes int
+	// inCDATA is set while a pass works on a CDATA section.
+	inCDATA bool
 	// strict makes an undefined variable a gap.
 	strict bool
 	// pattern matches a variable of the files, and environment one of the environment if that pre-processor is enabled.
@@ -55,7 +59,7 @@ type preprocessor struct {
 }
 
 func newPreprocessor(file string, options Options) (*preprocessor, error) {
-	p := &preprocessor{dir: filepath.Dir(file), options: options, variables: spec.Variables{}}
+	p := &preprocessor{file: file, dir: filepath.Dir(file), options: options, variables: spec.Variables{}}
 	p.system = system{values: spec.SystemProperties{}, applied: map[string]bool{}}
 	maps.Copy(p.system.values, options.Properties)
 	maps.Copy(p.system.values, options.System)
@@ -88,6 +92,7 @@ func (p *preprocessor) enable() (files []string, err error) {
 		return files, nil
 	}
 	for _, name := range strings.FieldsFunc(properties["preProcessors"], func(r rune) bool { return r == ':' || r == ' ' }) {
+		before := len(p.passes)
 		switch name {
 		case "xinclude":
 			p.includes = true
@@ -110,6 +115,9 @@ func (p *preprocessor) enable() (files []string, err error) {
 		default:
 			err = errors.Join(err, fmt.Errorf("preProcessors: %s is not supported; supported: variableSubstitution, xinclude, "+
 				"environmentVariables, systemProperties", name))
+		}
+		if p.includes {
+			p.afterIncludes += len(p.passes) - before
 		}
 	}
 	return files, err
@@ -203,7 +211,7 @@ func (p *preprocessor) document(file string) (*element, error) {
 
 func (p *preprocessor) process(e *element, depth int) {
 	for name, value := range e.attributes {
-		_, value = p.substitute(e, value)
+		_, value = p.substitute(e, section{text: value})
 		e.attributes[name] = printable(value)
 	}
 	for i := 0; i < len(e.children) && p.size <= maxSize; i++ {
@@ -228,7 +236,13 @@ func (p *preprocessor) process(e *element, depth int) {
 	} else if e.name == "comments" {
 		e.comments = append(e.comments, e.content)
 	}
-	e.content, e.value = p.substitute(e, e.content)
+	var contents, values strings.Builder
+	for _, part := range e.sections {
+		content, value := p.substitute(e, part)
+		contents.WriteString(content)
+		values.WriteString(value)
+	}
+	e.content, e.value = contents.String(), values.String()
 }
 
 // include reads the document that an xi:include names. It must be in the folder of adapter.xml, also after links are followed.
@@ -245,7 +259,8 @@ func (p *preprocessor) include(e *element, depth int) (*element, error) {
 	case depth > maxDepth:
 		return nil, fmt.Errorf("%s is nested more than %d deep; check that it does not include itself", href, maxDepth)
 	}
-	if beside := filepath.Join(filepath.Dir(e.file), path); !filepath.IsAbs(path) && exists(beside) {
+	// Interlok resolves the includes of adapter.xml itself from the working directory.
+	if beside := filepath.Join(filepath.Dir(e.file), path); e.file != p.file && !filepath.IsAbs(path) && exists(beside) {
 		path = beside
 	} else {
 		path = p.locate(path)

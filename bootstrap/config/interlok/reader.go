@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/internal/textfile"
@@ -21,12 +22,21 @@ func parseXML(file string, text []byte) (*element, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	decoder := xml.NewDecoder(bytes.NewReader(text))
-	decoder.CharsetReader = textfile.XMLCharset
+	decoder.CharsetReader = func(declared string, input io.Reader) (io.Reader, error) { // keeps text in step with the decoder's offsets
+		converted, err := textfile.XMLCharset(declared, input)
+		if err != nil {
+			return nil, err
+		}
+		rest, err := io.ReadAll(converted)
+		text = slices.Concat(text[:decoder.InputOffset()], rest)
+		return bytes.NewReader(rest), err
+	}
 	document := &element{}
-	current, texts := document, [][]byte{nil}
+	current, depth := document, 1
 	var comments []string
 	for {
 		line, _ := decoder.InputPos()
+		start := decoder.InputOffset()
 		token, err := decoder.Token()
 		if errors.Is(err, io.EOF) {
 			break
@@ -39,20 +49,23 @@ func parseXML(file string, text []byte) (*element, error) {
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
-			if len(texts) > maxDepth {
+			if depth > maxDepth {
 				return nil, fmt.Errorf("%s:%d: elements are nested more than %d deep", file, line, maxDepth)
 			}
 			e := newElement(t, file, line)
 			e.comments, comments = comments, nil
 			e.parent, current.children = current, append(current.children, e)
-			current, texts = e, append(texts, nil)
+			current, depth = e, depth+1
 		case xml.EndElement:
-			current.content = string(texts[len(texts)-1])
-			current.value = current.content
+			var written strings.Builder
+			for _, part := range current.sections {
+				written.WriteString(part.text)
+			}
+			current.content, current.value = written.String(), written.String()
 			current.comments, comments = append(current.comments, comments...), nil
-			current, texts = current.parent, texts[:len(texts)-1]
+			current, depth = current.parent, depth-1
 		case xml.CharData:
-			texts[len(texts)-1] = append(texts[len(texts)-1], t...)
+			current.sections = append(current.sections, section{string(t), bytes.HasPrefix(text[start:], []byte("<![CDATA["))})
 		case xml.Comment:
 			comments = append(comments, string(t))
 		case xml.Directive:

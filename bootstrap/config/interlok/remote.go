@@ -141,6 +141,12 @@ func s3Service(s *scope, e *element) []step {
 	if filter := operation.child("user-metadata-filter"); filter != nil {
 		inactive(filter, "remove-all-metadata-filter")
 	}
+	if s.charset != "" || s.charsetVaries {
+		operation.differs("objects have no Content-Encoding; Interlok stores the charset of the message there")
+	}
+	if generation != "" && connection.has("custom-endpoint") {
+		connection.differs("custom-endpoint applies; Interlok's aws2 connection ignores it, and uploads to Amazon S3")
+	}
 	return withID(e, producer{kind: "s3", config: config}.steps(s))
 }
 

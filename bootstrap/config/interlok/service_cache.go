@@ -58,7 +58,14 @@ func cacheOf(s *scope, e *element) (name string, limits *object) {
 			instance.gap("max-entries and expiration must be above 0")
 		}
 		name, limits = connection.id(), fields("idle", idle, "max-entries", entries)
-	default: // the provider of a JSR 107 cache is whichever is on the class path, and may be a server
+	case "basic-jsr107-cache":
+		const property, inMemory = "javax.cache.spi.CachingProvider", "org.jsr107.ri.spi.RICachingProvider"
+		if s.system.apply(property) != inMemory {
+			instance.gap("the provider on the class path may be shared or persistent; if it is cache-ri-impl, set sysprop.%s=%s", property, inMemory)
+		}
+		instance.ignore("shutdown-cache-manager-on-close")
+		name, limits = "jsr107-"+instance.required("cache-name").ownText(), fields()
+	default:
 		instance.unsupported("this cache is not supported, because it may be shared or persistent; supported: default-ehcache and expiring-map-cache")
 		return "", fields()
 	}
@@ -66,7 +73,7 @@ func cacheOf(s *scope, e *element) (name string, limits *object) {
 	definition := "cache\n" + name
 	if first := s.claimed[definition]; first == nil {
 		s.claimed[definition] = instance
-	} else if first != instance && (first.kind() != "default-ehcache" || instance.kind() != first.kind() || !sameOptions(ehcacheLimits(first), limits)) {
+	} else if first != instance && (first.kind() == "expiring-map-cache" || instance.kind() != first.kind() || !sameOptions(ehcacheLimits(first), limits)) {
 		instance.gap("the cache on line %d has the same name, but other settings", first.line)
 	}
 	return name, limits

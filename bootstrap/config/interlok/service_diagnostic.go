@@ -24,17 +24,20 @@ func logStep(e *element, text string) []step {
 	return []step{{kind: "log", config: fields("level", strings.Replace(e.text("log-level", "DEBUG"), "FATAL", "ERROR", 1), "message", text)}}
 }
 
-func logMessage(_ *scope, e *element) []step {
+func logMessage(s *scope, e *element) []step {
 	format := e.child("logging-format")
 	payload, _ := choose(format, "log format", map[string]bool{
 		"message-logging-with-payload": true, "message-logging-full": true, "message-logging-default": false, "message-logging-minimal": false,
 	})
+	if format.kind() == "message-logging-full" {
+		format.differs("the events of the message are not logged; bootstrap history show has them")
+	}
 	e.only("include-events", "false")
 	text := literal(e.ref("log-prefix", "")) + "message of " + interpolate("content().length()") + " bytes"
 	if format.kind() != "message-logging-minimal" && format.boolean("include-metadata", true) {
 		text += ", metadata " + interpolate("metadata()")
 	}
-	if e.boolean("include-payload", payload || format == nil) {
+	if e.boolean("include-payload", payload || format == nil) && !fileBacked(s.consumer) { // Interlok logs only the name of such a file
 		text += ", content " + interpolate("content()")
 	}
 	return logStep(e, text)

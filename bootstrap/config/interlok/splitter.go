@@ -12,9 +12,13 @@ const xmlDeclaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 // splitter returns Bloblang for the list of the pieces of a document, and the lines of a mapping that sets the metadata of each piece.
 func splitter(s *scope, e *element, document string) (pieces string, prepare []string) {
 	e.ignore("copy-object-metadata", "buffer-size")
+	items := func() string {
+		e.differs("a piece keeps its order of keys, and the JSON must be valid; Interlok reorders the keys, writes / as \\/, and accepts missing quotes")
+		return document + ".json_items()"
+	}
 	translate, found := choose(e, "splitter", map[string]func() string{
 		"no-op-splitter":      func() string { return "[" + document + "]" },
-		"json-array-splitter": func() string { return document + ".json_items()" },
+		"json-array-splitter": items,
 		"large-json-array-splitter": func() string {
 			e.differs("an item that is not an object is a piece too; Interlok drops it and all later items")
 			return arrayItems(document)
@@ -25,7 +29,7 @@ func splitter(s *scope, e *element, document string) (pieces string, prepare []s
 			}
 			document += ".json_path(" + jsonPath(e.required("json-path")) + ")"
 			if !e.has("message-splitter") {
-				return document + ".json_items()"
+				return items()
 			}
 			inner, prepare = splitter(s, e.child("message-splitter"), document)
 			return inner

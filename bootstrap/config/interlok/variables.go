@@ -71,10 +71,14 @@ func (p *preprocessor) expand() error {
 }
 
 // substitute returns a text with references, and with the values of the variables. One without a value is a reference in both.
-func (p *preprocessor) substitute(e *element, text string) (content, value string) {
-	content = text
-	for _, a := range p.passes {
-		content = a.replace(e, content)
+func (p *preprocessor) substitute(e *element, part section) (content, value string) {
+	content = part.text
+	for i, a := range p.passes {
+		before, early := content, i < len(p.passes)-p.afterIncludes
+		p.inCDATA = part.cdata && early
+		if content = a.replace(e, content); content != before && early && e.file != p.file && p.options.Properties != nil {
+			e.differs("variables in an included file are replaced; Interlok does that only for the pre-processors after xinclude")
+		}
 	}
 	if p.environment != nil { // the node may have variables that this process lacks
 		content = pass{p.environment, func(_ *element, name string) (string, bool) {
@@ -108,23 +112,31 @@ func (p *preprocessor) fromFile(e *element, name string) (string, bool) {
 		e.differs("the variable %s is read as UTF-8; Interlok reads its file as ISO-8859-1", name)
 	}
 	switch {
-	case refuseValue(e, name, value):
+	case p.refuseValue(e, name, value):
 		return "", true
 	case fileName.MatchString(name) && value == p.variables[name] && !interpreted.MatchString(value) && !p.pattern.MatchString(value):
 		return reference(name), true
 	}
-	// Interlok replaces variables before it parses the XML. Within a value, it needs no pre-processor for the other sources.
-	value = entity.ReplaceAllStringFunc(value, html.UnescapeString)
+	// Within a value, Interlok needs no pre-processor for the other sources.
+	value = p.parsed(value)
 	for _, a := range p.systemPasses(p.pattern) {
 		value = a.replace(e, value)
 	}
 	return pass{p.pattern, p.fromEnvironment}.replace(e, value), true
 }
 
+// parsed returns a value as the XML parser reads it: Interlok replaces variables before it parses the file.
+func (p *preprocessor) parsed(value string) string {
+	if p.inCDATA {
+		return value
+	}
+	return entity.ReplaceAllStringFunc(value, html.UnescapeString)
+}
+
 // refuseValue records a gap for a value that Interlok would decode or parse, and reports whether it did.
-func refuseValue(e *element, name, value string) bool {
+func (p *preprocessor) refuseValue(e *element, name, value string) bool {
 	switch {
-	case markup.MatchString(value), strings.Contains(value, marker):
+	case markup.MatchString(value) && !p.inCDATA, strings.Contains(value, "]]>"), strings.Contains(value, marker):
 		e.gap("the variable %s contains XML elements or a NUL; write its value into the adapter file", name)
 	case encoded.MatchString(value):
 		e.gap("the variable %s is an encoded password, which cannot be read; define it as ${NAME}, and set that environment variable", name)
@@ -134,8 +146,11 @@ func refuseValue(e *element, name, value string) bool {
 	return true
 }
 
-func (p *preprocessor) fromEnvironment(_ *element, name string) (string, bool) {
+func (p *preprocessor) fromEnvironment(e *element, name string) (string, bool) {
 	value, found := os.LookupEnv(name)
+	if p.parsed(value) != value {
+		e.differs("the environment variable %s is used as it is; Interlok decodes the XML entities in it", name)
+	}
 	if _, inFile := p.variables[name]; inFile || !environmentName.MatchString(name) { // a reference would not reach the environment
 		return value, found
 	}
@@ -145,7 +160,7 @@ func (p *preprocessor) fromEnvironment(_ *element, name string) (string, bool) {
 // fromSystem returns a reference to a property if the node can resolve one, and otherwise the value.
 func (p *preprocessor) fromSystem(e *element, name string) (string, bool) {
 	value, found := p.system.values.Lookup(name)
-	if !found || refuseValue(e, name, value) {
+	if !found || p.refuseValue(e, name, value) {
 		return "", found
 	}
 	p.system.applied[name] = true
@@ -153,7 +168,7 @@ func (p *preprocessor) fromSystem(e *element, name string) (string, bool) {
 		e.differs("user.dir is the folder in which the import runs, %s", value)
 	}
 	if !p.options.forNode || value == "" || !fileName.MatchString(name) || interpreted.MatchString(value) {
-		return value, true
+		return p.parsed(value), true
 	}
 	if !slices.Contains(p.files, spec.SystemFile) {
 		p.files = append(p.files, spec.SystemFile)

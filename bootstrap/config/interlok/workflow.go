@@ -156,9 +156,12 @@ func interceptorTable() map[string]func(e *element, settings *object) {
 			e.differs("log lines have the ids of the workflow and the message, and no other context")
 		},
 		"message-metrics-interceptor": func(e *element, settings *object) {
-			settings.set("metrics", fields(
-				"slice", max(e.duration("timeslice-duration", 10*time.Second), time.Second),
-				"slices", min(max(e.integer("timeslice-history-count", 100), 1), 10_000)))
+			const maxSlices = 10_000
+			length, count := e.duration("timeslice-duration", 10*time.Second), e.integer("timeslice-history-count", 100)
+			if length < time.Second || count > maxSlices || settings.get("metrics") != nil {
+				e.differs("only a workflow's last interceptor of this kind counts, with at most %d slices of at least a second", maxSlices)
+			}
+			settings.set("metrics", fields("slice", max(length, time.Second), "slices", min(max(count, 1), maxSlices)))
 		},
 		"throttling-interceptor": func(e *element, settings *object) {
 			e.ignore("cache-name")
