@@ -52,7 +52,11 @@ func TestOptionsOfHTTPTimersAndHandlers(t *testing.T) {
 }
 
 func TestStylesheetInstructions(t *testing.T) {
+	const imports = `<transform xmlns="http://www.w3.org/1999/XSL/Transform"><import href="a.xsl"/><sort case-order="upper-first"/></transform>`
+	utf16 := "\xff\xfe" + strings.Join(strings.Split(imports, ""), "\x00") + "\x00"
 	for instruction, want := range map[string]string{
+		`&nbsp;<sort lang="de"/>`:                            "0 of 1",
+		`<import href="utf16.xsl"/>`:                         "uses case-order",
 		`<sort lang="de"/>`:                                  "uses lang in xsl:sort",
 		`<value-of select="a" separator=","/>`:               "uses separator",
 		"<value-of select=\"upper-case('\xfc')\"/>":          "calls upper-case",
@@ -60,7 +64,7 @@ func TestStylesheetInstructions(t *testing.T) {
 		`<output omit-xml-declaration="yes"/>`:               "trim_suffix",
 		`<output omit-xml-declaration="yes" method="text"/>`: "not trim_suffix",
 	} {
-		folder := filepath.Dir(configFolder(t, "a.xsl", `<?xml version="1.0" encoding="ISO-8859-1"?>
+		folder := filepath.Dir(configFolder(t, "utf16.xsl", utf16, "a.xsl", `<?xml version="1.0" encoding="ISO-8859-1"?>
 			<stylesheet xmlns="http://www.w3.org/1999/XSL/Transform" version="1.0">`+instruction+`</stylesheet>`))
 		workflow := folderConsumer + `<service-collection class="xml-transform-service"><url>file:///` + strings.TrimPrefix(filepath.ToSlash(folder), "/") +
 			`/a.xsl</url></service-collection>`

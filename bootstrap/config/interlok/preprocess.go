@@ -153,7 +153,7 @@ func (p *preprocessor) relative(path string) (string, error) {
 func (p *preprocessor) addVariables(url string) error {
 	path, local := spec.LocalPath(url)
 	if !local || !strings.HasSuffix(path, ".properties") {
-		return fmt.Errorf("variables: %s is not a local file that ends in .properties", url)
+		return fmt.Errorf("variables: %q is not a local file that ends in .properties", url)
 	}
 	path = p.locate(path)
 	text, err := p.read(os.Open(path))
