@@ -12,7 +12,10 @@ import (
 )
 
 // scratch holds reusable buffers for one record at a time. Reuse is safe because a Pebble batch copies keys and values.
-type scratch struct{ key, value []byte }
+type scratch struct {
+	key, value []byte
+	message    clusterproto.EntryBuffer
+}
 
 // text returns the key made of kind, generation and text.
 func (s *scratch) text(kind byte, generation uint64, text string) []byte {
@@ -22,9 +25,8 @@ func (s *scratch) text(kind byte, generation uint64, text string) []byte {
 
 // entry encodes a message in flight without its payload, which has a record of its own.
 func (s *scratch) entry(e *cluster.Entry) ([]byte, error) {
-	bare := *e
-	bare.Payload = nil
-	m := clusterproto.FromEntry(&bare)
+	m := s.message.From(e)
+	m.Payload = nil
 	size := m.SizeVT()
 	s.value = slices.Grow(s.value[:0], size)[:size]
 	_, err := m.MarshalToSizedBufferVT(s.value)

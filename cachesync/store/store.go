@@ -108,8 +108,8 @@ func Open(options Options) (*Store, error) {
 		MemTableSize:       4 << 20, // small, so that log files are soon recycled, which makes fsync cheaper
 		CacheSize:          1 << 20, // the store is read only once, at startup
 		MaxOpenFiles:       100,
-		// Compact late. Compaction only saves space here, and most records are deleted before it is due.
-		L0CompactionThreshold: 12,
+		// Compact late. Compaction only saves space here, most records are deleted before it is due, and it rewrites the whole dedupe window.
+		L0CompactionThreshold: 24,
 		L0StopWritesThreshold: 48,
 	})
 	if pebble.IsCorruptionError(err) {
@@ -226,13 +226,17 @@ func (s *Store) Append(changes []ledger.Change) error {
 	}
 	batch := s.db.NewBatch()
 	defer batch.Close()
-	for i := 0; i < len(changes); i++ {
-		c := changes[i]
-		// Of consecutive states of one entry only the last is written.
-		for ; c.Entry != nil && i+1 < len(changes) && changes[i+1].Entry != nil && changes[i+1].MessageID == c.MessageID; i++ {
-			c.Entry, c.Payload = changes[i+1].Entry, c.Payload || changes[i+1].Payload
+	// Pebble inserts a key several times faster beside the previous one, so the keys of each kind are written together.
+	states := lastStates(changes)
+	for _, put := range [...]func(*pebble.Batch, uint64, state) error{s.putEntry, s.putPayload} {
+		for _, message := range states {
+			if err := put(batch, s.generation, message); err != nil {
+				return err
+			}
 		}
-		if err := s.change(batch, &c); err != nil {
+	}
+	for i := range changes {
+		if err := s.putEnd(batch, &changes[i]); err != nil {
 			return err
 		}
 	}
@@ -244,20 +248,32 @@ func (s *Store) Append(changes []ledger.Change) error {
 	return s.commit(batch, true)
 }
 
-func (s *Store) change(batch *pebble.Batch, c *ledger.Change) error {
-	switch {
-	case c.Seals != nil:
+// state is what a write records of one message. entry is nil if the message is no longer in flight.
+type state struct {
+	id         string
+	entry      *cluster.Entry
+	newPayload bool
+}
+
+// lastStates merges consecutive changes of one message.
+func lastStates(changes []ledger.Change) []state {
+	states := make([]state, 0, len(changes))
+	for i := range changes {
+		switch c, last := &changes[i], len(states)-1; {
+		case c.MessageID == "":
+		case last >= 0 && states[last].id == c.MessageID:
+			states[last] = state{c.MessageID, c.Entry, c.Payload || states[last].newPayload}
+		default:
+			states = append(states, state{c.MessageID, c.Entry, c.Payload})
+		}
+	}
+	return states
+}
+
+// putEnd records the end of a term or of a message, if the change is one.
+func (s *Store) putEnd(batch *pebble.Batch, c *ledger.Change) error {
+	if c.Seals != nil {
 		return putSeals(batch, *c.Seals)
-	case c.MessageID == "":
-		return nil
-	case c.Entry != nil:
-		return s.putEntry(batch, s.generation, c.Entry, c.Payload)
-	}
-	if err := batch.Delete(s.scratch.text(keyEntry, s.generation, c.MessageID), nil); err != nil {
-		return err
-	}
-	if err := batch.Delete(s.scratch.text(keyPayload, s.generation, c.MessageID), nil); err != nil {
-		return err
 	}
 	if !c.Finished {
 		return nil
@@ -283,7 +299,8 @@ func (s *Store) Replace(part *ledger.Chunk) error {
 	batch := s.db.NewBatch()
 	defer batch.Close()
 	for i := range part.Entries {
-		if err := s.putEntry(batch, next, &part.Entries[i], true); err != nil {
+		message := state{part.Entries[i].MessageID, &part.Entries[i], true}
+		if err := errors.Join(s.putEntry(batch, next, message), s.putPayload(batch, next, message)); err != nil {
 			return err
 		}
 	}
@@ -372,15 +389,26 @@ func putSeals(batch *pebble.Batch, seals ledger.Seals) error {
 	return batch.Set([]byte{keySeals}, value, nil)
 }
 
-func (s *Store) putEntry(batch *pebble.Batch, generation uint64, e *cluster.Entry, payload bool) error {
-	value, err := s.scratch.entry(e)
+func (s *Store) putEntry(batch *pebble.Batch, generation uint64, message state) error {
+	key := s.scratch.text(keyEntry, generation, message.id)
+	if message.entry == nil {
+		return batch.Delete(key, nil)
+	}
+	value, err := s.scratch.entry(message.entry)
 	if err != nil {
 		return err
 	}
-	if err := batch.Set(s.scratch.text(keyEntry, generation, e.MessageID), value, nil); err != nil || !payload {
-		return err
+	return batch.Set(key, value, nil)
+}
+
+func (s *Store) putPayload(batch *pebble.Batch, generation uint64, message state) error {
+	switch key := s.scratch.text(keyPayload, generation, message.id); {
+	case message.entry == nil:
+		return batch.Delete(key, nil)
+	case message.newPayload:
+		return batch.Set(key, message.entry.Payload, nil)
 	}
-	return batch.Set(s.scratch.text(keyPayload, generation, e.MessageID), e.Payload, nil)
+	return nil
 }
 
 func (s *Store) putFinished(batch *pebble.Batch, generation, n uint64, f ledger.Finished) error {
@@ -403,7 +431,7 @@ const (
 )
 
 func prefix(kind byte, generation uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{kind}, generation)
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 17), kind), generation)
 }
 
 func finishedKey(generation, n uint64) []byte {

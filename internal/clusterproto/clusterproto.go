@@ -83,16 +83,38 @@ func ToOp(m *mirrorv1.Op) cluster.Op {
 }
 
 // FromEntry makes a message.
-func FromEntry(e *cluster.Entry) *mirrorv1.Entry {
-	m := &mirrorv1.Entry{
+func FromEntry(e *cluster.Entry) *mirrorv1.Entry { return new(EntryBuffer).From(e) }
+
+// EntryBuffer is the memory for the message of one entry.
+type EntryBuffer struct {
+	entry             mirrorv1.Entry
+	position, arrival positionBuffer
+}
+
+type positionBuffer struct {
+	position clusterv1.Position
+	term     clusterv1.Term
+}
+
+func (b *positionBuffer) from(p cluster.Position) *clusterv1.Position {
+	b.term.Number, b.term.NodeId = p.Term.Number, p.Term.Node
+	if b.position.Term, b.position.Index = &b.term, p.Index; p.Term.IsZero() {
+		b.position.Term = nil
+	}
+	return &b.position
+}
+
+// From returns a message that is valid until the next call.
+func (b *EntryBuffer) From(e *cluster.Entry) *mirrorv1.Entry {
+	b.entry = mirrorv1.Entry{
 		MessageId: e.MessageID, WorkflowId: e.WorkflowID, State: mirrorv1.EntryState(e.State), StepId: e.Step, Payload: e.Payload,
-		ReceivedUnixMillis: FromTime(e.Received), ChangedUnixMillis: FromTime(e.Changed), Position: e.Position.Proto(), Reason: e.Reason,
+		ReceivedUnixMillis: FromTime(e.Received), ChangedUnixMillis: FromTime(e.Changed), Position: b.position.from(e.Position), Reason: e.Reason,
 		PossibleDuplicate: e.PossibleDuplicate, Released: e.Released, FinishedElsewhere: e.FinishedElsewhere, Receipt: e.Receipt,
 	}
 	if e.Arrival != (cluster.Position{}) {
-		m.Arrival = e.Arrival.Proto()
+		b.entry.Arrival = b.arrival.from(e.Arrival)
 	}
-	return m
+	return &b.entry
 }
 
 // ToEntry reads a message.
