@@ -37,10 +37,10 @@ type window struct {
 // queue has the ids of one workflow.
 type queue struct {
 	workflow string
-	// order[head:] lists the ids in the order they were added; an id that was finished again is listed again. Snapshots share the array, so
-	// it is only appended to or replaced, and never overwritten.
-	order []numbered
-	head  int
+	// blocks list the ids in the order they were added; an id that was finished again is listed again. No block is empty. Snapshots share
+	// their arrays, so an id is never overwritten.
+	blocks [][]numbered
+	length int
 	// reach is how long the id that left last was remembered, if it left for lack of room; otherwise 0.
 	reach time.Duration
 }
@@ -51,8 +51,25 @@ type numbered struct {
 	number uint64
 }
 
-func (q *queue) len() int          { return len(q.order) - q.head }
-func (q *queue) oldest() *numbered { return &q.order[q.head] }
+// blockIDs is the length from which a block is not enlarged. One array for all ids would have to be copied to free the oldest.
+const blockIDs = 512
+
+func (q *queue) len() int          { return q.length }
+func (q *queue) oldest() *numbered { return &q.blocks[0][0] }
+
+func (q *queue) push(id numbered) {
+	if n := len(q.blocks); n == 0 || len(q.blocks[n-1]) >= blockIDs {
+		q.blocks = append(q.blocks, make([]numbered, 0, min(q.length, blockIDs)))
+	}
+	last := &q.blocks[len(q.blocks)-1]
+	*last, q.length = append(*last, id), q.length+1
+}
+
+func (q *queue) pop() {
+	if q.blocks[0], q.length = q.blocks[0][1:], q.length-1; len(q.blocks[0]) == 0 {
+		q.blocks = slices.Delete(q.blocks, 0, 1)
+	}
+}
 
 func newWindow(limits Limits) window {
 	return window{limits: limits, ids: make(map[string]int64), receipts: make(map[string]string)}
@@ -98,7 +115,7 @@ func (w *window) add(f Finished) {
 	q := w.queueOf(f.WorkflowID)
 	f.WorkflowID, w.latest = q.workflow, q.workflow // all ids of a workflow share one string
 	w.added++
-	q.order = append(q.order, numbered{f, w.added})
+	q.push(numbered{f, w.added})
 	w.length, w.bytes, w.earliest = w.length+1, w.bytes+finishedSize(f), min(w.earliest, f.UnixMilli)
 	if full := w.overfull(q); full != nil {
 		full.reach = time.Duration(max(1, f.UnixMilli-full.oldest().UnixMilli)) * time.Millisecond
@@ -141,10 +158,8 @@ func (w *window) forgetOldest(q *queue) {
 		delete(w.receipts, oldest.MessageID)
 	}
 	w.length, w.bytes = w.length-1, w.bytes-finishedSize(oldest.Finished)
-	if q.head++; q.len() == 0 {
+	if q.pop(); q.len() == 0 {
 		w.queues = slices.DeleteFunc(w.queues, func(other *queue) bool { return other == q })
-	} else if q.head > q.len()/2 { // rarely enough that the amortised cost is constant
-		q.order, q.head = append(make([]numbered, 0, len(q.order)+1), q.order[q.head:]...), 0
 	}
 }
 
@@ -152,9 +167,9 @@ func (w *window) forgetOldest(q *queue) {
 type remembered [][]numbered
 
 func (w *window) remembered() remembered {
-	all := make(remembered, len(w.queues))
-	for i, q := range w.queues {
-		all[i] = q.order[q.head:]
+	var all remembered
+	for _, q := range w.queues {
+		all = append(all, q.blocks...)
 	}
 	return all
 }
