@@ -87,6 +87,11 @@ var importRules = []importRule{
 		why:      "it compares names, and knows no part",
 	},
 	{
+		packages: []string{"internal/grpcbuffers"},
+		third:    []string{"google.golang.org/grpc/..."},
+		why:      "it only configures gRPC",
+	},
+	{
 		packages: []string{"internal/..."},
 		ours:     []string{"internal/property"}, // its generator
 		third:    []string{"go.uber.org/goleak", "golang.org/x/sys/...", "golang.org/x/text/..."},
@@ -153,7 +158,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"plugins/cachesync/..."},
 		// The multicast sockets, and the place on the network, are the same as the election's; the two domain packages still do not know each other.
-		ours:     []string{"plugins/cachesync/mirror", "plugins/contract", "plugins/contract/keyring", "cachesync", "cachesync/...", "failover", "failover/multicast", "failover/tcp", "internal/property"},
+		ours:     []string{"plugins/cachesync/mirror", "plugins/contract", "plugins/contract/keyring", "cachesync", "cachesync/...", "failover", "failover/multicast", "failover/tcp", "internal/grpcbuffers", "internal/property"},
 		anyThird: true,
 		why:      "a plugin is its domain package, that package's adapters, and the contract",
 	},

@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 
+	_ "github.com/understudy-ha/understudy/internal/grpcbuffers" // also for the host, which links this package
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
