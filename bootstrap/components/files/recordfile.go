@@ -82,7 +82,8 @@ func (m *recordMessage) id() string {
 func (m *recordMessage) parts() []*component.Message {
 	parts := make([]*component.Message, len(m.records))
 	for i, record := range m.records {
-		metadata := maps.Clone(m.file.part.Metadata)
+		metadata := make(map[string]any, len(m.file.part.Metadata)+2+len(record.Metadata))
+		maps.Copy(metadata, m.file.part.Metadata)
 		metadata["fs_record"], metadata["fs_line"] = m.from+int64(i)+1, int64(record.Line)
 		for key, value := range record.Metadata {
 			metadata[key] = value

@@ -18,25 +18,24 @@ const detachAfter = 2 * time.Second
 
 var errHung = errors.New("the folder does not answer")
 
-// call is a function that runs in a dedicated goroutine. Its results may be read when done is closed.
+// call is a function that runs in another goroutine. Its results may be read when done is closed.
 type call struct {
+	do       func() (*component.Delivery, error)
 	done     chan struct{}
 	delivery *component.Delivery
 	err      error
 }
 
-func beginCall(f func() (*component.Delivery, error)) *call {
-	c := &call{done: make(chan struct{})}
-	go func() {
-		defer close(c.done)
-		defer func() {
-			if r := recover(); r != nil {
-				c.err = fmt.Errorf("the component panicked: %v", r)
-			}
-		}()
-		c.delivery, c.err = f()
+// beginCall is for a function that returns no delivery.
+func beginCall(do func() (*component.Delivery, error)) *call { return new(detacher).begin(do) }
+
+func (c *call) run() {
+	defer func() {
+		if r := recover(); r != nil {
+			c.err = fmt.Errorf("the component panicked: %v", r)
+		}
 	}()
-	return c
+	c.delivery, c.err = c.do()
 }
 
 // wait reports whether the call has returned in time.
@@ -58,6 +57,29 @@ func (c *call) wait(ctx context.Context) bool {
 type detacher struct {
 	// pending is a Receive that was left behind; nil if there is none.
 	pending atomic.Pointer[call]
+	// idle leads to the goroutine of the last call, if that waits for another one. Every call but a successful Receive ends the goroutine.
+	// A new goroutine for each record would cost more than reading the record.
+	idle atomic.Pointer[chan *call]
+}
+
+func (d *detacher) begin(do func() (*component.Delivery, error)) *call {
+	c := &call{do: do, done: make(chan struct{})}
+	if idle := d.idle.Swap(nil); idle != nil {
+		*idle <- c
+	} else {
+		go d.serve(c)
+	}
+	return c
+}
+
+func (d *detacher) serve(c *call) {
+	for next := new(make(chan *call, 1)); c != nil; c = <-*next {
+		c.run()
+		waits := c.delivery != nil && d.idle.CompareAndSwap(nil, next)
+		if close(c.done); !waits {
+			return
+		}
+	}
 }
 
 func (d *detacher) receive(ctx context.Context, from component.Consumer) (*component.Delivery, error) {
@@ -65,7 +87,7 @@ func (d *detacher) receive(ctx context.Context, from component.Consumer) (*compo
 		c := d.pending.Swap(nil)
 		resumed := c != nil
 		if !resumed {
-			c = beginCall(func() (*component.Delivery, error) { return from.Receive(ctx) })
+			c = d.begin(func() (*component.Delivery, error) { return from.Receive(ctx) })
 		}
 		if !c.wait(ctx) {
 			d.pending.Store(c)
@@ -80,11 +102,14 @@ func (d *detacher) receive(ctx context.Context, from component.Consumer) (*compo
 // close closes the consumer once a pending Receive has returned, in the background if necessary.
 func (d *detacher) close(ctx context.Context, consumer component.Consumer) error {
 	pending := d.pending.Swap(nil)
-	closing := beginCall(func() (*component.Delivery, error) {
+	closing := d.begin(func() (*component.Delivery, error) {
 		if pending != nil {
 			if <-pending.done; pending.delivery != nil && pending.delivery.Reservation != nil {
 				pending.delivery.Reservation.Release()
 			}
+		}
+		if idle := d.idle.Swap(nil); idle != nil { // that of the pending Receive
+			close(*idle)
 		}
 		return nil, consumer.Close(ctx)
 	})

@@ -138,8 +138,11 @@ func (in *Instance) export(m *service.Message, i int, metadata map[string]any) *
 	return part
 }
 
+// usualMetadata is room for the metadata of a consumer and the engine. Growing a map costs more than filling it.
+const usualMetadata = 14
+
 func metadataOf(m *service.Message) map[string]any {
-	metadata := map[string]any{}
+	metadata := make(map[string]any, usualMetadata)
 	_ = m.MetaWalkMut(func(key string, value any) error { // the walk ends with the first error, and there is none
 		metadata[key] = value
 		return nil

@@ -13,8 +13,8 @@ import (
 // would double its memory.
 const keptParts = 1024
 
-// envelopeRoom saves the copy of a large payload when its envelope is appended.
-const envelopeRoom = 2048
+// Room between these bounds saves the copy of a payload when its envelope is appended.
+const leastEnvelopeRoom, envelopeRoom = 256, 2048
 
 // Marshal gives the payload of a message.
 func (c Codec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
@@ -63,7 +63,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 		return nil, ports.ErrPayloadTooLarge
 	}
 
-	payload := make([]byte, 0, total+min(total, envelopeRoom))
+	payload := make([]byte, 0, total+min(max(total/4, leastEnvelopeRoom), envelopeRoom))
 	for _, batch := range all {
 		payload = appendLength(payload, fieldBatches, batch.size)
 		for _, message := range batch.messages {

@@ -71,9 +71,13 @@ func marshalMetadata(message *service.Message) ([]byte, error) {
 		all, size = append(all, meta), size+sizeOfBytes(meta.size())
 		return nil
 	})
-	slices.SortFunc(all, func(a, b encodedMeta) int { return strings.Compare(a.key, b.key) })
+	sorted := make([]*encodedMeta, 0, 16) // pointers are cheaper to move
+	for i := range all {
+		sorted = append(sorted, &all[i])
+	}
+	slices.SortFunc(sorted, func(a, b *encodedMeta) int { return strings.Compare(a.key, b.key) })
 	data := make([]byte, 0, size)
-	for _, meta := range all {
+	for _, meta := range sorted {
 		data = appendBytes(appendLength(data, partMeta, meta.size()), metaKey, meta.key)
 		data = appendBytes(appendNumber(data, metaKind, uint32(meta.kind)), metaValue, meta.value)
 	}
