@@ -29,9 +29,7 @@ func (c *LogContext) Enter() *LogScope {
 	if c == nil {
 		return nil
 	}
-	s := &LogScope{context: c, goroutine: goroutineID()}
-	c.scopes.Store(s.goroutine, s)
-	return s
+	return &LogScope{context: c}
 }
 
 // Attrs returns the ids of the message that the calling goroutine works on, none if it works on none.
@@ -63,8 +61,12 @@ type LogScope struct {
 
 // Set records the ids of the current message and its parent; both may be empty.
 func (s *LogScope) Set(message, parent string) {
-	if s != nil {
-		s.message, s.parent = message, parent
+	if s == nil {
+		return
+	}
+	if s.message, s.parent = message, parent; message != "" && s.goroutine == 0 { // not in Enter, because a takeover starts all workers at once
+		s.goroutine = goroutineID()
+		s.context.scopes.Store(s.goroutine, s)
 	}
 }
 
@@ -76,7 +78,7 @@ func (s *LogScope) Leave() {
 }
 
 // goroutineID reads the id of the calling goroutine from the first line of its stack, "goroutine 7 [running]:". It costs
-// about a microsecond, which is paid once by each worker, and by each log line.
+// some microseconds, which is paid once by each worker, and by each log line.
 func goroutineID() uint64 {
 	var line [64]byte
 	text := bytes.TrimPrefix(line[:runtime.Stack(line[:], false)], []byte("goroutine "))

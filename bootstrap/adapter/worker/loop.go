@@ -75,11 +75,9 @@ func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error 
 	defer cancel()
 	defer context.AfterFunc(l.ctx, func() { time.AfterFunc(l.term.Grace/4, cancel) })()
 	l.committing = committing
-	var admitter, workers, helpers sync.WaitGroup
+	var workers, helpers sync.WaitGroup
 	if l.pipeline = newPipeline(l); l.pipeline != nil {
 		l.queue.ready = make(chan *task, l.pipeline.window.largest)
-		admitter.Go(l.pipeline.admit)
-		helpers.Go(func() { l.withWorker(l.pipeline.finish) })
 	}
 	for range l.Workflow.Config.Pool + l.Workflow.Gathers {
 		workers.Go(func() { l.withWorker((*worker).serve) })
@@ -89,17 +87,12 @@ func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error 
 	helpers.Go(func() { watchConnections(watching, l.Workflow) })
 
 	endOfInput := (&feeder{loop: l, limiter: limiter}).run(replays)
-	if l.pipeline != nil {
-		close(l.pipeline.entered)
-		admitter.Wait()
-	}
+	l.pipeline.endAdmitting()
 	close(l.queue.fed)
 	l.slots.end(l.ctx)
 	workers.Wait()
-	if l.pipeline != nil {
-		close(l.pipeline.finishing)
-	}
 	unwatch()
+	l.pipeline.endFinishing()
 	helpers.Wait()
 	l.withWorker(func(w *worker) {
 		if endOfInput {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -31,6 +32,7 @@ type pipeline struct {
 	runsAhead bool
 	// entered leads to the first stage, queue.ready to the second and finishing to the last. Each has room for the whole window.
 	entered, finishing chan *task
+	admitter, finisher sync.WaitGroup
 }
 
 // newPipeline returns nil if the workflow commits each message alone.
@@ -49,8 +51,30 @@ func newPipeline(l *Loop) *pipeline {
 	default:
 		return nil
 	}
-	p.entered, p.finishing = make(chan *task, p.window.largest), make(chan *task, p.window.largest)
 	return p
+}
+
+// start starts the first and the last stage. That waits for the first message, because a takeover starts all workflows at once.
+func (p *pipeline) start() {
+	p.entered, p.finishing = make(chan *task, p.window.largest), make(chan *task, p.window.largest)
+	p.admitter.Go(p.admit)
+	p.finisher.Go(func() { p.loop.withWorker(p.finish) })
+}
+
+// endAdmitting waits for the first stage, after the feeder has ended.
+func (p *pipeline) endAdmitting() {
+	if p != nil && p.entered != nil {
+		close(p.entered)
+		p.admitter.Wait()
+	}
+}
+
+// endFinishing waits for the last stage, after the workers have ended.
+func (p *pipeline) endFinishing() {
+	if p != nil && p.finishing != nil {
+		close(p.finishing)
+		p.finisher.Wait()
+	}
 }
 
 // mayRunAhead reports whether a message may pass its steps before an earlier one has its outcome: no service has an effect, and a refused
@@ -103,6 +127,9 @@ func (p *pipeline) enter(ctx context.Context, t *task) bool {
 		return false
 	}
 	t.loadAhead() //nolint:contextcheck // ctx only bounds the wait for a place
+	if p.entered == nil {
+		p.start() //nolint:contextcheck // as above
+	}
 	p.entered <- t
 	return true
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // FitnessConfig configures the comparison of this node with the others.
@@ -37,6 +38,8 @@ const (
 	// fitnessInterval is the pause between two steps of the judge, and inquiryInterval that while it waits for answers.
 	fitnessInterval = time.Second
 	inquiryInterval = 200 * time.Millisecond
+	// probeSpacing spreads the probes of one step over at most fitnessInterval. Hundreds at once would each take a thread, and stall the work.
+	probeSpacing = 2 * time.Millisecond
 	// unfitDrain replaces stop.timeout on an unfit master, whose messages wait for something that does not come.
 	unfitDrain = 2 * time.Second
 )
@@ -124,9 +127,14 @@ func (p *Prober) run(ctx context.Context, n *Node) {
 		}
 		p.mu.Lock()
 		names, findings, move := p.judge.Step(view)
-		for _, name := range names {
+		for i, name := range names {
 			probe, timeout := p.probes[name], p.judge.TimeoutOf(name)
-			probing.Go(func() { p.probe(ctx, probe, timeout) })
+			delay := min(probeSpacing, fitnessInterval/time.Duration(len(names))) * time.Duration(i)
+			probing.Go(func() {
+				if i == 0 || wait.Sleep(ctx, delay) {
+					p.probe(ctx, probe, timeout)
+				}
+			})
 		}
 		faults := p.judge.Faults()
 		p.mu.Unlock()
