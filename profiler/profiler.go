@@ -98,6 +98,8 @@ type StepEvent struct {
 	Term string
 	// ParentID is the StepInstanceID of the step around a nested service or a branch, and else empty. Both steps have the same Order.
 	ParentID string
+	// Alias is the name that the profile has for a step of the workflow, if that is not its StepInstanceID.
+	Alias string
 	// Span is zero unless an agent has an Interest with Traces.
 	Span Span
 }

@@ -29,17 +29,8 @@ type StepTotals struct {
 	// Took is the sum of all durations, RecentAverage that of the last 100 divided by their number.
 	Took, RecentAverage time.Duration
 	Buckets             []StepBucket
-	// Nested is set for a service or a branch inside another step, whose totals include its time.
-	Nested bool
-}
-
-// TypeLabel returns the type for the status and the metrics. Nested steps have their own, so that a sum over all services or all producers
-// counts nothing twice.
-func (t StepTotals) TypeLabel() string {
-	if t.Nested {
-		return "nested-" + t.StepType.String()
-	}
-	return t.StepType.String()
+	// ParentID and Alias are those of its step events. The totals of the parent include the time of this step.
+	ParentID, Alias string
 }
 
 // StepBucket counts the steps that took no longer than Most.
@@ -87,6 +78,7 @@ func (t *totals) component(of *StepEvent) *component {
 		c = &component{key: key}
 		t.components[key] = c
 	}
+	c.parent, c.alias = of.ParentID, of.Alias
 	return c
 }
 
@@ -110,6 +102,8 @@ const lanes = 8
 // component is what is known of the steps of one component.
 type component struct {
 	key stepKey
+	// parent and alias may change in a reload. They are guarded by totals.mu.
+	parent, alias string
 	// lanes are allocated on first use. Each processor has its own, because contention for a cache line would cost more than all other work
 	// here.
 	lanes [lanes]atomic.Pointer[lane]
@@ -129,7 +123,7 @@ func (c *component) add(step *StepEvent, number uint32) {
 func (c *component) totals() StepTotals {
 	out := StepTotals{
 		StepName: c.key.name, StepInstanceID: c.key.id, WorkflowID: c.key.workflow, StepType: c.key.kind, Buckets: make([]StepBucket, len(bounds)),
-		Nested: c.key.nested,
+		ParentID: c.parent, Alias: c.alias,
 	}
 	var (
 		all    durations

@@ -142,16 +142,14 @@ func TestTotalsWithoutAllocation(t *testing.T) {
 	}
 }
 
-func TestTotalsKeepNestedStepsApart(t *testing.T) {
-	w, inner := adding(), took(time.Second, false)
-	inner.StepInstanceID, inner.ParentID = "stamp/credit", "stamp"
-	w.Steps(profiler.KindService, "a/c/w/stamp/credit", "mapping").Record(inner)
-	w.Steps(profiler.KindService, "a/c/w/stamp", "mapping").Record(took(2*time.Second, false))
-	sums := map[string]time.Duration{}
-	for _, step := range w.Totals() {
-		sums[step.TypeLabel()] += step.Took
+func TestInsideNeedsANestedInterest(t *testing.T) {
+	const outer, inner = "a/c/w/stamp", "a/c/w/stamp/credit"
+	if adding().Inside(profiler.KindService, outer, "try").Steps(profiler.KindService, inner, "http") != nil {
+		t.Error("an agent gets nested steps without having asked for them")
 	}
-	if sums["service"] != 2*time.Second || sums["nested-service"] != time.Second {
-		t.Errorf("sums by type: %v", sums)
+	w := profiler.NewWeaver(profiler.DefaultWeave(), []profiler.WovenAgent{{Interests: []profiler.Interest{{Kind: profiler.KindService, Totals: true, Nested: true}}}})
+	w.Inside(profiler.KindService, outer, "try").Steps(profiler.KindService, inner, "http").Record(profiler.StepEvent{ParentID: "stamp"})
+	if all := w.Totals(); len(all) != 1 || all[0].ParentID != "stamp" {
+		t.Errorf("totals: %+v", all)
 	}
 }

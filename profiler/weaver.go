@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
+	"slices"
 )
 
 // Interest is a kind of component that an agent wants to see.
@@ -20,6 +21,8 @@ type Interest struct {
 	// sampled of the messages that arrive without a trace.
 	Traces bool
 	Sample float64
+	// Nested extends the interest to the services and branches inside other components.
+	Nested bool
 }
 
 // WovenAgent is an agent as the weaver needs it.
@@ -65,6 +68,8 @@ type Weaver struct {
 	hooks  []Hook
 	sinks  []Sink
 	totals totals
+	// outer has the totals of a weaver from Inside, and is nil for any other.
+	outer *Weaver
 	// logContext is used if the weave has it.
 	logContext LogContext
 }
@@ -84,6 +89,20 @@ func NewWeaver(weave Weave, agents []WovenAgent) *Weaver {
 		}
 	}
 	return w
+}
+
+// Inside returns the weaver for the steps inside a component, which has only the interests with Nested. These steps are woven if the
+// component is, unless the weave excludes them.
+func (w *Weaver) Inside(kind Kind, path, typ string) *Weaver {
+	inner := &Weaver{agents: slices.Clone(w.agents), hooks: w.hooks, sinks: w.sinks, outer: cmp.Or(w.outer, w)}
+	if w.weave.Has(kind, path, typ) {
+		inner.weave = Weave{kinds: w.weave.kinds, excluded: w.weave.excluded}
+	}
+	for i := range inner.agents {
+		agent := &inner.agents[i]
+		agent.Interests = slices.DeleteFunc(slices.Clone(agent.Interests), func(interest Interest) bool { return !interest.Nested })
+	}
+	return inner
 }
 
 // Lifecycle returns the hook around the lifecycle of a component, nil if there is none; path is where it stands, as in Joinpoint. With
@@ -118,7 +137,7 @@ func (w *Weaver) Steps(kind Kind, path, typ string) Sink {
 		totals = totals || want.Totals
 	}
 	if totals {
-		chain = append(chain, &adder{totals: &w.totals})
+		chain = append(chain, &adder{totals: &cmp.Or(w.outer, w).totals})
 	}
 	switch len(chain) {
 	case 0:

@@ -168,8 +168,11 @@ func (b *builder) onError(parent *node, cfg *spec.ErrorHandler) []*errorHandler 
 		return nil
 	case cfg.HasProducer():
 		producer := b.producer(parent, cfg.Spec)
+		producer.HookedInside = false // agents cannot refuse what an on-error does
 		for _, s := range cfg.Services {
-			producer.Services = append(producer.Services, b.service(parent, s))
+			service := b.service(parent, s)
+			service.HookedInside = false
+			producer.Services = append(producer.Services, service)
 		}
 		return []*errorHandler{{cfg: cfg, producer: producer}}
 	}

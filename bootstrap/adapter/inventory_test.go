@@ -184,3 +184,5 @@ func TestLogContextOfParents(t *testing.T) {
 		}
 	})
 }
+
+func (*asked) Inside(profiler.Kind, string, string) *profiler.Weaver { return &profiler.Weaver{} }

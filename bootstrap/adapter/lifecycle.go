@@ -121,7 +121,10 @@ func (n *node) start(ctx context.Context) error {
 		if n.open == nil {
 			return nil
 		}
-		return n.named(n.open(ctx))
+		if err := n.open(ctx); err != nil {
+			return errors.Join(n.named(err), stopAll(ctx, n.children))
+		}
+		return nil
 	})
 }
 

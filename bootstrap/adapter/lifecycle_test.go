@@ -373,3 +373,5 @@ func TestAtRest(t *testing.T) {
 		}
 	})
 }
+
+func (*weaver) Inside(profiler.Kind, string, string) *profiler.Weaver { return &profiler.Weaver{} }

@@ -50,30 +50,40 @@ func outlines(services []worker.Service) (all []ports.Outline) {
 	return all
 }
 
-// componentStep is step for a service or a producer. Agents get the events of its nested steps only if they get its own.
+// componentStep is step for a service or a producer, with the steps inside it. Those that have a lifecycle hook get nodes below n.
 func (b *builder) componentStep(n *node, c ports.Spec) worker.Step {
 	s := b.step(n, c.Type)
-	s.Outline = b.factory.Inspect(c).Outline
-	s.Probe.Event.StepInstanceID = cmp.Or(s.Outline.Name, c.ID)
-	var add func(parent ports.Outline)
-	add = func(parent ports.Outline) {
-		for _, o := range parent.Steps {
-			nested, suffix := &worker.NestedStep{}, o.Name[len(s.Outline.Name):]
-			nested.Probe.Event = profiler.StepEvent{StepName: o.Type, StepInstanceID: o.Name, StepType: o.Kind, ParentID: parent.Name}
-			if s.Probe.Sink != nil {
-				nested.Probe.Sink = b.weaver.Steps(o.Kind, n.at.Path+suffix, o.Type)
+	if s.Outline = b.factory.Inspect(c).Outline; s.Outline.Name != c.ID {
+		s.Probe.Event.Alias = s.Outline.Name
+	}
+	if len(s.Outline.Steps) == 0 {
+		return s
+	}
+	weaver := &profiler.Weaver{}
+	if b.weaver != nil {
+		weaver = b.weaver.Inside(c.Kind, n.at.Path, c.Type)
+	}
+	s.Nested = map[string]*worker.NestedStep{}
+	var add func(steps []ports.Outline, parentID string, parent *node)
+	add = func(steps []ports.Outline, parentID string, parent *node) {
+		for _, o := range steps {
+			suffix, own := o.Name[len(s.Outline.Name):], parent
+			at := profiler.Joinpoint{Kind: o.Kind, ID: o.Name, Path: n.at.Path + suffix}
+			if hook := weaver.Lifecycle(o.Kind, at.Path, o.Type); hook != nil {
+				own = &node{at: at, title: title(ports.Spec{Kind: o.Kind, ID: o.Name, Type: o.Type}), hook: hook, log: b.log}
+				parent.children = append(parent.children, own)
 			}
+			nested := &worker.NestedStep{Hook: weaver.Messages(o.Kind, at.Path, o.Type)}
+			nested.Probe.Event = profiler.StepEvent{StepName: o.Type, StepInstanceID: o.Name, StepType: o.Kind, ParentID: parentID}
+			nested.Probe.Sink = weaver.Steps(o.Kind, at.Path, o.Type)
 			if len(o.Steps) == 0 || o.Kind == profiler.KindProducer {
 				nested.Label = suffix[1:]
 			}
-			s.Nested[o.ID] = nested
-			add(o)
+			s.Nested[o.ID], s.HookedInside = nested, s.HookedInside || nested.Hook != nil
+			add(o.Steps, o.Name, own)
 		}
 	}
-	if len(s.Outline.Steps) > 0 {
-		s.Nested = map[string]*worker.NestedStep{}
-		add(s.Outline)
-	}
+	add(s.Outline.Steps, c.ID, n)
 	return s
 }
 

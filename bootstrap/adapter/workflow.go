@@ -45,7 +45,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		w.Policy.Services = append(w.Policy.Services, described)
 	}
 	w.Policy.Route, w.Policy.Writers = flow.NewRoute(w.Policy.Services), b.writers(cfg)
-	w.Policy.Agents = w.Producer.Hook != nil || len(w.Services) == 0 && w.Step.Hook != nil
+	w.Policy.Agents = w.Producer.IsHooked() || len(w.Services) == 0 && w.Step.Hook != nil
 	consumer := cfg.Consumer
 	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
 	if w.Consumer = b.consumer(n, consumer); w.Consumer != nil {

@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -68,16 +71,24 @@ func traceOne(t *testing.T, parent string, traces bool) *tracing {
 `, parent, receiver.URL), components.Options{})
 	must(t, err)
 	weaver := profiler.NewWeaver(profiler.DefaultWeave(), []profiler.WovenAgent{{Sink: r, Interests: []profiler.Interest{
-		{Kind: profiler.KindWorkflow, Steps: true, Traces: traces, Sample: 1}, {Kind: profiler.KindService, Steps: true}, {Kind: profiler.KindProducer, Steps: true},
+		{Kind: profiler.KindWorkflow, Steps: true, Traces: traces, Sample: 1},
+		{Kind: profiler.KindService, Steps: true, Nested: true}, {Kind: profiler.KindProducer, Steps: true, Nested: true},
 	}}})
+	passOne(t, cfg, made, weaver)
+	return r
+}
+
+// passOne runs an adapter until one message is done.
+func passOne(t *testing.T, cfg *adapterfile.Config, made *components.Factory, weaver *profiler.Weaver) {
+	t.Helper()
 	w := &work{cluster: &testCluster{}, log: &logBuffer{}}
+	var err error
 	w.Adapter, err = adapter.New(cfg, made, weaver, w.log.logger(), adapter.Options{Tracer: weaver.Tracer("test")})
 	must(t, err)
 	must(t, w.Init(t.Context()))
 	must(t, w.Start(t.Context(), ports.Run{Gate: w.cluster, Mirror: w.cluster}))
 	w.eventually(t, "the message is done", func() bool { return w.cluster.done() == 1 })
 	must(t, errors.Join(w.Stop(within(t)), w.Close(context.WithoutCancel(t.Context()))))
-	return r
 }
 
 func TestNestedStepsFormOneTrace(t *testing.T) {
@@ -115,6 +126,67 @@ func TestTraceContextPassesWithoutAnAgent(t *testing.T) {
 			if h := r.headers[path]; h == nil || h.Get("traceparent")+h.Get("tracestate") != want {
 				t.Errorf("after %q, %s got %v", parent, path, h)
 			}
+		}
+	}
+}
+
+// censor is an agent that refuses the steps called secret, and writes the id of any other into the metadata.
+type censor struct{ changes []string }
+
+func (*censor) Before(context.Context, profiler.Joinpoint) error { return nil }
+
+func (c *censor) After(_ context.Context, at profiler.Joinpoint, _ error) {
+	if at.Path == "a/c/w/producer.erp" {
+		c.changes = append(c.changes, at.Transition.String())
+	}
+}
+
+func (*censor) Message(_ context.Context, m profiler.Message) (profiler.MessageChange, error) {
+	if strings.HasSuffix(m.ID, "secret") {
+		return profiler.MessageChange{}, &profiler.RefusedError{Agent: "censor", Reason: "no"}
+	}
+	return profiler.MessageChange{Set: map[string]string{"at": m.ID}}, nil
+}
+
+func TestHooksOnNestedSteps(t *testing.T) {
+	for nested, want := range map[bool]string{
+		false: "[/archive/producer /first/check /secret-branch /secret-service] []",
+		true:  "[/archive/producer.archive /caught /erp/producer.erp /first/check/first] [init start stop close]",
+	} {
+		r, agent := &tracing{events: map[string]profiler.StepEvent{}, headers: map[string]http.Header{}}, &censor{}
+		receiver := httptest.NewServer(r)
+		t.Cleanup(receiver.Close)
+		cfg, made, err := configure(t, t.TempDir(), strings.ReplaceAll(`adapter:
+  id: a
+  channels:
+    - id: c
+      workflows:
+        - id: w
+          consumer: {generate: {count: 1, interval: "", mapping: 'root = {}'}}
+          services:
+            - id: check
+              processors:
+                - {label: first, http: {url: 'URL/first/${! @at }'}}
+                - {label: secret, http: {url: URL/secret-service}}
+                - catch: [{http: {url: URL/caught}}]
+            # step: Stamp
+            - mapping: root = {}
+          producer:
+            all:
+              - {label: archive, http: {url: 'URL/archive/${! @at }'}}
+              - fallback: [{label: secret, http: {url: URL/secret-branch}}, {label: erp, http: {url: 'URL/erp/${! @at }'}}]
+`, "URL", receiver.URL), components.Options{})
+		must(t, err)
+		woven := profiler.WovenAgent{Hook: agent, Messages: agent, Sink: r}
+		for _, kind := range []profiler.Kind{profiler.KindService, profiler.KindProducer} {
+			woven.Interests = append(woven.Interests, profiler.Interest{Kind: kind, Lifecycle: true, Steps: true, Messages: &profiler.MessageInterest{}, Nested: nested})
+		}
+		passOne(t, cfg, made, profiler.NewWeaver(profiler.DefaultWeave(), []profiler.WovenAgent{woven}))
+		if got := fmt.Sprint(slices.Sorted(maps.Keys(r.headers)), agent.changes); got != want {
+			t.Errorf("nested %v: got %s, want %s", nested, got, want)
+		}
+		if r.events["service-2"].Alias != "Stamp" || nested != (len(r.events) > 3) {
+			t.Errorf("nested %v: events %+v", nested, r.events)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -83,7 +84,8 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 		}
 	}
 	r.shared.addToStatus(out)
-	out.Steps = stepTotals(r.weaver.Totals())
+	totals := r.weaver.Totals()
+	out.Steps, out.NestedSteps = stepTotals(totals), nestedTotals(totals)
 	out.Figures = memoryFigures(r.assembly.budget)
 	var figures []benthos.Figure
 	if factory := r.engine.first.Load(); factory != nil {
@@ -188,14 +190,36 @@ func (r *runner) pluginStatus(out *controlv1.StatusResponse) {
 func stepTotals(components []profiler.StepTotals) []*controlv1.StepTotals {
 	var out []*controlv1.StepTotals
 	for _, c := range components {
+		if c.ParentID != "" {
+			continue
+		}
 		totals := &controlv1.StepTotals{
-			StepName: control.Text(c.StepName), StepInstanceId: control.Text(c.StepInstanceID), WorkflowId: control.Text(c.WorkflowID), StepType: c.TypeLabel(),
+			StepName: control.Text(c.StepName), StepInstanceId: control.Text(c.StepInstanceID), WorkflowId: control.Text(c.WorkflowID), StepType: c.StepType.String(),
 			Count: c.Count, Failed: c.Failed, TotalNanos: int64(c.Took), RecentAverageNanos: int64(c.RecentAverage),
 		}
 		for _, b := range c.Buckets {
 			totals.Buckets = append(totals.Buckets, &controlv1.StepBucket{MostNanos: int64(b.Most), Count: b.Count})
 		}
 		out = append(out, totals)
+	}
+	return out
+}
+
+// nestedTotals returns the steps that stepTotals does not have under their names in the profile. Steps with one alias are added up.
+func nestedTotals(components []profiler.StepTotals) (out []*controlv1.StepTotals) {
+	byLabels := map[[4]string]*controlv1.StepTotals{}
+	for _, c := range components {
+		if c.ParentID == "" && c.Alias == "" {
+			continue
+		}
+		workflow, id, typ := control.Text(c.WorkflowID), control.Text(cmp.Or(c.Alias, c.StepInstanceID)), control.Text(c.StepName)
+		labels := [...]string{workflow, id, typ, c.StepType.String()}
+		sum := byLabels[labels]
+		if sum == nil {
+			sum = &controlv1.StepTotals{WorkflowId: workflow, StepInstanceId: id, StepName: typ, StepType: c.StepType.String()}
+			byLabels[labels], out = sum, append(out, sum)
+		}
+		sum.Count, sum.Failed, sum.TotalNanos = sum.Count+c.Count, sum.Failed+c.Failed, sum.TotalNanos+int64(c.Took)
 	}
 	return out
 }

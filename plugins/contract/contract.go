@@ -83,6 +83,8 @@ type Interest struct {
 	// sampled of the messages that arrive without a trace.
 	Traces bool
 	Sample float64
+	// Nested extends the interest to the services and branches inside other components.
+	Nested bool
 }
 
 // Manifest is an agent's answer to Premain.

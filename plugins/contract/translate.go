@@ -44,7 +44,7 @@ func toManifest(m Manifest) *profilerv1.PremainResponse {
 	for _, i := range m.Interests {
 		out.Interests = append(out.Interests, &profilerv1.Interest{
 			Kind: profilerv1.Kind(i.Kind), Lifecycle: i.Lifecycle, Steps: i.Steps, Totals: i.Totals, Messages: toMessageInterest(i.Messages),
-			Observes: i.Observes, Traces: i.Traces, Sample: i.Sample,
+			Observes: i.Observes, Traces: i.Traces, Sample: i.Sample, Nested: i.Nested,
 		})
 	}
 	return out
@@ -56,6 +56,7 @@ func fromManifest(m *profilerv1.PremainResponse) Manifest {
 		out.Interests = append(out.Interests, Interest{
 			Kind: clusterproto.Enum[profiler.Kind](i.GetKind()), Lifecycle: i.GetLifecycle(), Steps: i.GetSteps(), Totals: i.GetTotals(),
 			Messages: fromMessageInterest(i.GetMessages()), Observes: i.GetObserves(), Traces: i.GetTraces(), Sample: i.GetSample(),
+			Nested: i.GetNested(),
 		})
 	}
 	return out
@@ -81,7 +82,7 @@ func toSteps(events []profiler.StepEvent) []*profilerv1.StepEvent {
 		out[i] = &profilerv1.StepEvent{
 			MessageId: validText(e.MessageID), StepName: e.StepName, StepInstanceId: e.StepInstanceID, WorkflowId: e.WorkflowID,
 			StepType: profilerv1.Kind(e.StepType), Order: toInt32(e.Order), StartUnixNanos: e.StartUnixNano, DurationNanos: e.DurationNanos,
-			Failed: e.Failed, Term: e.Term, ParentId: e.ParentID, SpanId: e.Span.ID, ParentSpanId: e.Span.Parent, Sampled: e.Span.Sampled,
+			Failed: e.Failed, Term: e.Term, ParentId: e.ParentID, Alias: e.Alias, SpanId: e.Span.ID, ParentSpanId: e.Span.Parent, Sampled: e.Span.Sampled,
 		}
 		if e.Span.TraceID != [16]byte{} {
 			out[i].TraceId = e.Span.TraceID[:]
@@ -97,7 +98,7 @@ func fromSteps(events []*profilerv1.StepEvent) []profiler.StepEvent {
 			MessageID: e.GetMessageId(), StepName: e.GetStepName(), StepInstanceID: e.GetStepInstanceId(),
 			WorkflowID: e.GetWorkflowId(), StepType: clusterproto.Enum[profiler.Kind](e.GetStepType()),
 			Order: int(e.GetOrder()), StartUnixNano: e.GetStartUnixNanos(), DurationNanos: e.GetDurationNanos(),
-			Failed: e.GetFailed(), Term: e.GetTerm(), ParentID: e.GetParentId(),
+			Failed: e.GetFailed(), Term: e.GetTerm(), ParentID: e.GetParentId(), Alias: e.GetAlias(),
 			Span: profiler.Span{ID: e.GetSpanId(), Parent: e.GetParentSpanId(), Sampled: e.GetSampled()},
 		}
 		copy(out[i].Span.TraceID[:], e.GetTraceId())

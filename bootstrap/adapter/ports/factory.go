@@ -102,6 +102,7 @@ type Weaver interface {
 	Lifecycle(kind profiler.Kind, path, typ string) profiler.Hook
 	Steps(kind profiler.Kind, path, typ string) profiler.Sink
 	Messages(kind profiler.Kind, path, typ string) profiler.MessageHook
+	Inside(kind profiler.Kind, path, typ string) *profiler.Weaver
 	LogContext() *profiler.LogContext
 }
 

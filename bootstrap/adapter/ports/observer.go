@@ -27,6 +27,23 @@ func ObserverOf(ctx context.Context) Observer {
 	return o
 }
 
+// Approver is called before the nested step with an Outline.ID, possibly from several goroutines. It may change the metadata of the
+// batch. After an error the step does not run, and has failed with that error.
+type Approver func(id string, batch Batch) error
+
+type approverKey struct{}
+
+// WithApprover adds an Approver to a context that also gets an Observer.
+func WithApprover(ctx context.Context, a Approver) context.Context {
+	return context.WithValue(ctx, approverKey{}, a)
+}
+
+// ApproverOf returns the Approver of a context, or nil.
+func ApproverOf(ctx context.Context) Approver {
+	a, _ := ctx.Value(approverKey{}).(Approver)
+	return a
+}
+
 // Outline is a step with the steps inside it that an Observer sees.
 type Outline struct {
 	Kind profiler.Kind

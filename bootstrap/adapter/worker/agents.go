@@ -1,10 +1,14 @@
 package worker
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -37,6 +41,43 @@ func (t *task) askAgents(from int, first bool, step *Step) flow.Event {
 		}
 	}
 	return flow.Event{}
+}
+
+// approver asks the agents before the steps inside a component. A refusal is a content failure, so it is not retried like an outage.
+func (l *Loop) approver(outer *Step, messageID string) ports.Approver {
+	return func(id string, batch ports.Batch) error {
+		step := outer.Nested[id]
+		if step == nil || step.Hook == nil {
+			return nil
+		}
+		e := &step.Probe.Event
+		err := l.showToAgents(step.Hook, profiler.MessagePoint{Kind: e.StepType, ID: e.StepInstanceID, WorkflowID: e.WorkflowID, MessageID: messageID}, batch)
+		if halt := l.halted(); halt != nil { // the answer may have taken longer than the lease
+			return fmt.Errorf("%w: %w", component.ErrNotSent, halt) // no fallback takes the message
+		}
+		if _, refused := errors.AsType[*profiler.RefusedError](err); refused {
+			err = component.Content(err)
+		}
+		return err
+	}
+}
+
+// processApproved is process in a context with an approver. A halt fails the whole service, even if a catch inside it has removed the error.
+func processApproved(ctx context.Context, s ports.Service, r flow.Serve, batches []ports.Batch, shared bool) (draft, error) {
+	approve := ports.ApproverOf(ctx)
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	made, err := process(ports.WithApprover(ctx, func(id string, batch ports.Batch) error {
+		err := approve(id, batch)
+		if halt, is := errors.AsType[*flow.HaltError](err); is {
+			abort(halt)
+		}
+		return err
+	}), s, r, batches, shared)
+	if ctx.Err() != nil {
+		return draft{}, context.Cause(ctx)
+	}
+	return made, err
 }
 
 func (l *Loop) showToAgents(hook profiler.MessageHook, at profiler.MessagePoint, batch ports.Batch) (err error) {

@@ -23,6 +23,8 @@ type NestedStep struct {
 	Probe stats.Probe
 	// Label is its name in the history. It is empty for a step that has others inside it.
 	Label string
+	// Hook is that of Step.
+	Hook profiler.MessageHook
 }
 
 // receivedTrace returns the trace context of a delivery's sender.
@@ -48,6 +50,9 @@ func (t *task) stopWork(failed bool) {
 func (t *task) observed(ctx context.Context, step *Step, lap stats.Lap) context.Context {
 	if step.Nested != nil && t.trail != nil && t.nested == nil {
 		t.nested = &nestedTimes{}
+	}
+	if step.HookedInside {
+		ctx = ports.WithApprover(ctx, t.loop.approver(step, t.id))
 	}
 	return observer{watch: t.watch, steps: step.Nested, trace: t.content.envelope.Trace, times: t.nested}.within(ctx, lap.Span)
 }

@@ -16,7 +16,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	s, pure := &w.Services[r.Service], w.Policy.Services[r.Service].Pure
 	first := r.Service == 0 && w.Step.Hook != nil
 	// A pure service does no harm on a node that has just lost its role, so it skips the gate, which has to read the clock.
-	if !pure || first || s.Hook != nil || t.loop.ctx.Err() != nil || t.dropping() != nil {
+	if !pure || first || s.IsHooked() || t.loop.ctx.Err() != nil || t.dropping() != nil {
 		if e := t.interruption(); e.Result != flow.OK {
 			return e
 		}
@@ -60,7 +60,11 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft,
 	}
 	r.Attempt.Repeated = r.Attempt.Repeated || t.mayPrecedeRestore()
 	s := &w.Services[r.Service]
-	return process(t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart), s.Service, r, batches, shared)
+	ctx := t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart)
+	if s.HookedInside {
+		return processApproved(ctx, s.Service, r, batches, shared)
+	}
+	return process(ctx, s.Service, r, batches, shared)
 }
 
 // servePart performs flow.ServePart.

@@ -53,7 +53,12 @@ type Step struct {
 	Outline ports.Outline
 	// Nested has the steps inside the component by their ids; nil if there are none.
 	Nested map[string]*NestedStep
+	// HookedInside is set if agents are asked before any of them.
+	HookedInside bool
 }
+
+// IsHooked reports whether an agent sees messages before the step, or before one inside it.
+func (s *Step) IsHooked() bool { return s.Hook != nil || s.HookedInside }
 
 // Service is a service as a workflow uses it.
 type Service struct {
@@ -88,5 +93,5 @@ func (w *Workflow) mayRewind() bool {
 
 // isHooked reports whether an agent sees messages before a step.
 func (w *Workflow) isHooked() bool {
-	return w.Step.Hook != nil || w.Producer.Hook != nil || slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
+	return w.Step.Hook != nil || w.Producer.IsHooked() || slices.ContainsFunc(w.Services, func(s Service) bool { return s.IsHooked() })
 }

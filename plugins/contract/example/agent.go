@@ -52,7 +52,7 @@ func (a *Agent) Premain(_ context.Context, premain contract.Premain) (contract.M
 	}
 	if a.options.slow > 0 {
 		for _, kind := range []profiler.Kind{profiler.KindService, profiler.KindProducer} {
-			manifest.Interests = append(manifest.Interests, contract.Interest{Kind: kind, Steps: true})
+			manifest.Interests = append(manifest.Interests, contract.Interest{Kind: kind, Steps: true, Nested: true})
 		}
 	}
 	if a.options.stamp != "" {

@@ -66,7 +66,8 @@ func (p *plugin) Premain(_ context.Context, premain contract.Premain) (contract.
 // interests returns an interest in each kind of component that has steps.
 func interests() []contract.Interest {
 	return []contract.Interest{
-		{Kind: profiler.KindWorkflow, Totals: true}, {Kind: profiler.KindService, Totals: true}, {Kind: profiler.KindProducer, Totals: true},
+		{Kind: profiler.KindWorkflow, Totals: true},
+		{Kind: profiler.KindService, Totals: true, Nested: true}, {Kind: profiler.KindProducer, Totals: true, Nested: true},
 	}
 }
 

@@ -78,7 +78,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 func interests(sample float64) []contract.Interest {
 	return []contract.Interest{
 		{Kind: profiler.KindWorkflow, Steps: true, Traces: true, Sample: sample},
-		{Kind: profiler.KindService, Steps: true}, {Kind: profiler.KindProducer, Steps: true},
+		{Kind: profiler.KindService, Steps: true, Nested: true}, {Kind: profiler.KindProducer, Steps: true, Nested: true},
 	}
 }
 

@@ -1,6 +1,7 @@
 package tracer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
@@ -105,7 +106,7 @@ func (s *spans) span(e *profiler.StepEvent, at profiler.Span) sdktrace.ReadOnlyS
 		stub.Name, stub.SpanKind = "message "+text(e.WorkflowID), trace.SpanKindConsumer
 		return stub.Snapshot()
 	}
-	stub.Name = e.StepType.String() + " " + text(e.StepInstanceID)
+	stub.Name = e.StepType.String() + " " + text(cmp.Or(e.Alias, e.StepInstanceID))
 	stub.SpanKind = trace.SpanKindInternal
 	if e.StepType == profiler.KindProducer {
 		stub.SpanKind = trace.SpanKindProducer

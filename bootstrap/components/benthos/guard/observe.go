@@ -16,6 +16,16 @@ func (p *processor) runObserved(ctx context.Context, given service.MessageBatch)
 	if observer == nil || p.guard.step == "" || len(given) == 0 {
 		return p.guard.Run(ctx, p.guarded, given)
 	}
+	if approve := ports.ApproverOf(ctx); approve != nil {
+		batch := message.NewBatch(given.Copy())
+		err := approve(p.guard.step, batch)
+		if given = batch.View(); err != nil {
+			for _, m := range given {
+				m.SetError(cmp.Or(m.GetError(), err))
+			}
+			return []service.MessageBatch{given}, nil
+		}
+	}
 	before, _ := countFailed(given)
 	ctx, leave := observer.Enter(ctx, p.guard.step, message.NewBatch(given))
 	results, err := p.guard.Run(ctx, p.guarded, given)

@@ -172,6 +172,12 @@ func (o Observed) Produce(ctx context.Context, batch ports.Batch) error {
 	if observer == nil {
 		return o.Producer.Produce(ctx, batch)
 	}
+	if approve := ports.ApproverOf(ctx); approve != nil {
+		batch = batch.Copy() // other branches do not get the changes
+		if err := approve(o.ID, batch); err != nil {
+			return err
+		}
+	}
 	ctx, leave := observer.Enter(ctx, o.ID, batch)
 	err := o.Producer.Produce(ctx, batch)
 	leave(nil, err)

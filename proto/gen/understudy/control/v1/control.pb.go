@@ -6530,6 +6530,8 @@ type StatusResponse struct {
 	Release *ReleaseStatus `protobuf:"bytes,47,opt,name=release,proto3" json:"release,omitempty"`
 	// The steps since the node has started, over all masterships, of the kinds that an agent asks for (understudy.profiler.v1.Interest.totals).
 	Steps []*StepTotals `protobuf:"bytes,42,rep,name=steps,proto3" json:"steps,omitempty"`
+	// The counts and total_nanos of the steps inside those, and of each step that has an alias, under that name. Their time is also part of steps.
+	NestedSteps []*StepTotals `protobuf:"bytes,80,rep,name=nested_steps,json=nestedSteps,proto3" json:"nested_steps,omitempty"`
 	// What the nodes that this one hears say of themselves, if the request was for the cluster.
 	Others []*NodeStatus `protobuf:"bytes,43,rep,name=others,proto3" json:"others,omitempty"`
 	// What the metric processors of this mastership have counted.
@@ -6814,6 +6816,13 @@ func (x *StatusResponse) GetRelease() *ReleaseStatus {
 func (x *StatusResponse) GetSteps() []*StepTotals {
 	if x != nil {
 		return x.Steps
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNestedSteps() []*StepTotals {
+	if x != nil {
+		return x.NestedSteps
 	}
 	return nil
 }
@@ -7718,7 +7727,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbb\r\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x0e\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -7759,7 +7768,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\aprogram\x18( \x01(\v2$.understudy.control.v1.ProgramStatusR\aprogram\x12%\n" +
 	"\x0eadapter_digest\x18) \x01(\tR\radapterDigest\x12>\n" +
 	"\arelease\x18/ \x01(\v2$.understudy.control.v1.ReleaseStatusR\arelease\x127\n" +
-	"\x05steps\x18* \x03(\v2!.understudy.control.v1.StepTotalsR\x05steps\x129\n" +
+	"\x05steps\x18* \x03(\v2!.understudy.control.v1.StepTotalsR\x05steps\x12D\n" +
+	"\fnested_steps\x18P \x03(\v2!.understudy.control.v1.StepTotalsR\vnestedSteps\x129\n" +
 	"\x06others\x18+ \x03(\v2!.understudy.control.v1.NodeStatusR\x06others\x127\n" +
 	"\afigures\x18, \x03(\v2\x1d.understudy.control.v1.FigureR\afigures\x12'\n" +
 	"\x0fstranded_failed\x182 \x01(\tR\x0estrandedFailed\x125\n" +
@@ -8054,77 +8064,78 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	72,  // 93: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
 	47,  // 94: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
 	65,  // 95: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	60,  // 96: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	73,  // 97: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	99,  // 98: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 99: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	77,  // 100: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	78,  // 101: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	59,  // 102: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	53,  // 103: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	55,  // 104: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	51,  // 105: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	57,  // 106: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 107: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 108: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 109: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 110: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 111: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 112: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 113: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 114: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 115: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 116: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 117: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 118: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	100, // 119: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	101, // 120: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	85,  // 121: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	102, // 122: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	103, // 123: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 124: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	70,  // 125: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	40,  // 126: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	41,  // 127: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	45,  // 128: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	81,  // 129: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	104, // 130: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	75,  // 131: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	74,  // 132: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	54,  // 133: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	56,  // 134: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	52,  // 135: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	58,  // 136: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 137: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 138: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 139: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 140: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 141: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 142: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 143: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 144: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 145: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 146: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 147: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 148: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	105, // 149: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	106, // 150: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	90,  // 151: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	107, // 152: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	108, // 153: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 154: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	71,  // 155: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	44,  // 156: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	42,  // 157: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	46,  // 158: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	87,  // 159: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	109, // 160: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	76,  // 161: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	132, // [132:162] is the sub-list for method output_type
-	102, // [102:132] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	65,  // 96: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	60,  // 97: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	73,  // 98: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	99,  // 99: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 100: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	77,  // 101: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	78,  // 102: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	59,  // 103: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	53,  // 104: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	55,  // 105: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	51,  // 106: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	57,  // 107: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 108: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 109: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 110: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 111: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 112: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 113: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 114: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 115: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 116: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 117: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 118: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 119: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	100, // 120: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	101, // 121: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	85,  // 122: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	102, // 123: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	103, // 124: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 125: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	70,  // 126: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	40,  // 127: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	41,  // 128: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	45,  // 129: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	81,  // 130: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	104, // 131: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	75,  // 132: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	74,  // 133: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	54,  // 134: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	56,  // 135: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	52,  // 136: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	58,  // 137: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 138: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 139: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 140: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 141: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 142: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 143: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 144: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 145: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 146: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 147: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 148: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 149: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	105, // 150: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	106, // 151: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	90,  // 152: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	107, // 153: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	108, // 154: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 155: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	71,  // 156: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	44,  // 157: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	42,  // 158: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	46,  // 159: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	87,  // 160: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	109, // 161: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	76,  // 162: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	133, // [133:163] is the sub-list for method output_type
+	103, // [103:133] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }

@@ -603,7 +603,9 @@ type Interest struct {
 	// The agent exports spans: the host gives each step a span id, and sends it to receivers as traceparent.
 	Traces bool `protobuf:"varint,7,opt,name=traces,proto3" json:"traces,omitempty"`
 	// With traces, the fraction that is sampled of the messages that arrive without a trace.
-	Sample        float64 `protobuf:"fixed64,8,opt,name=sample,proto3" json:"sample,omitempty"`
+	Sample float64 `protobuf:"fixed64,8,opt,name=sample,proto3" json:"sample,omitempty"`
+	// The interest extends to the services and branches inside other components.
+	Nested        bool `protobuf:"varint,9,opt,name=nested,proto3" json:"nested,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +694,13 @@ func (x *Interest) GetSample() float64 {
 		return x.Sample
 	}
 	return 0
+}
+
+func (x *Interest) GetNested() bool {
+	if x != nil {
+		return x.Nested
+	}
+	return false
 }
 
 // MessageInterest says how an agent wants to be asked about messages.
@@ -1090,10 +1099,12 @@ type StepEvent struct {
 	// The step_instance_id of the step around a nested service or a branch; else empty.
 	ParentId string `protobuf:"bytes,11,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
 	// The span of the step (W3C Trace Context), if an agent has an interest with traces.
-	TraceId       []byte `protobuf:"bytes,12,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	SpanId        uint64 `protobuf:"fixed64,13,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	ParentSpanId  uint64 `protobuf:"fixed64,14,opt,name=parent_span_id,json=parentSpanId,proto3" json:"parent_span_id,omitempty"`
-	Sampled       bool   `protobuf:"varint,15,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	TraceId      []byte `protobuf:"bytes,12,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId       uint64 `protobuf:"fixed64,13,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	ParentSpanId uint64 `protobuf:"fixed64,14,opt,name=parent_span_id,json=parentSpanId,proto3" json:"parent_span_id,omitempty"`
+	Sampled      bool   `protobuf:"varint,15,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	// The name that the profile has for a step of the workflow, if that is not its step_instance_id.
+	Alias         string `protobuf:"bytes,16,opt,name=alias,proto3" json:"alias,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1231,6 +1242,13 @@ func (x *StepEvent) GetSampled() bool {
 		return x.Sampled
 	}
 	return false
+}
+
+func (x *StepEvent) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
 }
 
 type StepsRequest struct {
@@ -1616,7 +1634,7 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\x0eadapter_digest\x18\x06 \x01(\tR\radapterDigest\x1a=\n" +
 	"\x0fPropertiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb1\x02\n" +
 	"\bInterest\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.understudy.profiler.v1.KindR\x04kind\x12\x1c\n" +
 	"\tlifecycle\x18\x02 \x01(\bR\tlifecycle\x12\x14\n" +
@@ -1625,7 +1643,8 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\x06totals\x18\x05 \x01(\bR\x06totals\x12\x1a\n" +
 	"\bobserves\x18\x06 \x01(\bR\bobserves\x12\x16\n" +
 	"\x06traces\x18\a \x01(\bR\x06traces\x12\x16\n" +
-	"\x06sample\x18\b \x01(\x01R\x06sample\"\x88\x01\n" +
+	"\x06sample\x18\b \x01(\x01R\x06sample\x12\x16\n" +
+	"\x06nested\x18\t \x01(\bR\x06nested\"\x88\x01\n" +
 	"\x0fMessageInterest\x12\x18\n" +
 	"\apayload\x18\x01 \x01(\bR\apayload\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x126\n" +
@@ -1649,7 +1668,7 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\fAfterRequest\x12?\n" +
 	"\tjoinpoint\x18\x01 \x01(\v2!.understudy.profiler.v1.JoinpointR\tjoinpoint\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\x0f\n" +
-	"\rAfterResponse\"\xf1\x03\n" +
+	"\rAfterResponse\"\x87\x04\n" +
 	"\tStepEvent\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1b\n" +
@@ -1668,7 +1687,8 @@ const file_understudy_profiler_v1_agent_proto_rawDesc = "" +
 	"\btrace_id\x18\f \x01(\fR\atraceId\x12\x17\n" +
 	"\aspan_id\x18\r \x01(\x06R\x06spanId\x12$\n" +
 	"\x0eparent_span_id\x18\x0e \x01(\x06R\fparentSpanId\x12\x18\n" +
-	"\asampled\x18\x0f \x01(\bR\asampled\"{\n" +
+	"\asampled\x18\x0f \x01(\bR\asampled\x12\x14\n" +
+	"\x05alias\x18\x10 \x01(\tR\x05alias\"{\n" +
 	"\fStepsRequest\x129\n" +
 	"\x06events\x18\x01 \x03(\v2!.understudy.profiler.v1.StepEventR\x06events\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\x04R\adropped\x12\x16\n" +
