@@ -22,6 +22,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/track"
@@ -37,6 +38,8 @@ type Options struct {
 	File string
 	// Level is the compatibility level of the file, for what no option can express: the paths of nested steps, and failed checks of a switch.
 	Level compatibility.Level
+	// Traces is set if an agent exports spans. Below level 0.4, receivers get the trace context only then.
+	Traces bool
 	// Logger is where components log. Default: nowhere.
 	Logger *slog.Logger
 	// Dir is where relative paths in the adapter file begin. Default: the working directory.
@@ -117,6 +120,9 @@ func New(options Options) (*Factory, error) {
 			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
 			Logger: slog.New(f.secrets.Handler(options.Logger.Handler())), Process: process, Adapter: &component.Scope{},
 		},
+	}
+	if !a.since04 && !options.Traces {
+		bridge.WithholdTraces(a.common.Adapter)
 	}
 	faults := a.readHTTP(options.File, options.HTTP, before.servers)
 	config := benthos.Config{

@@ -29,6 +29,8 @@ type assembly struct {
 	components componentPlugins
 	// budget is nil until the node runs, and on a node without an adapter.
 	budget *budget.Budget
+	// traces is set, once the plugins run, if an agent exports spans.
+	traces bool
 	// sources are those of the adapter file as it was read last; nil without one.
 	sources atomic.Pointer[sources]
 }
@@ -40,7 +42,7 @@ func (s *assembly) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.L
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv, Relocate: cfg.Relocate, Registry: registry,
 		StateDir: filepath.Join(s.cfg.DataDir, positionsFolder), TokenDir: filepath.Join(s.cfg.DataDir, tokensFolder), After: after,
 		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs,
-		Level: cfg.Compatibility.Level,
+		Level: cfg.Compatibility.Level, Traces: s.traces,
 	})
 	return factory, errors.Join(conflicts, err)
 }

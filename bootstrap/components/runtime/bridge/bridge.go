@@ -32,11 +32,13 @@ type Instance struct {
 	destination string
 	// templates is nil unless the component renders them itself.
 	templates *templates
+	// untraced is set by WithholdTraces.
+	untraced bool
 }
 
 // Build makes an instance from parsed options. The error joins all *component.OptionError.
 func Build(definition component.Definition, config *component.Config, env component.Env) (*Instance, error) {
-	in := &Instance{Spec: definition.Spec, Config: config, env: env}
+	in := &Instance{Spec: definition.Spec, Config: config, env: env, untraced: withholdsTraces(env)}
 	if in.Spec.RendersTemplates {
 		in.templates = compileTemplates(config)
 	}

@@ -101,7 +101,7 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 			m.MetaSetMut(name, key)
 		}
 		part.Key, part.PossibleDuplicate = key, message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
-		part.Trace = traceOf(ctx, m)
+		part.Trace = in.traceOf(ctx, m)
 		part.Index, part.Total = message.PlaceOf(messages, i)
 		if part.Term, err = component.ParseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
 			return none, p.failure(err)

@@ -98,7 +98,7 @@ func (s *Service) Run(
 		return nil, s.failure(err)
 	}
 	for i, part := range parts {
-		part.Trace = traceOf(ctx, given[i])
+		part.Trace = s.in.traceOf(ctx, given[i])
 	}
 	h := s.in.newHost(ctx, given)
 	results, err := s.step.Process(h.attach(ctx), parts)
