@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -26,6 +27,28 @@ func (b *builder) tracker(cfg *spec.WorkflowConfig) ports.Tracker {
 		b.errs = append(b.errs, err)
 	}
 	return tracker
+}
+
+// KeyHashes returns the ports.ErasureHash of the business keys that a waiting message has, or had before a service. It needs no history.
+func (a *Adapter) KeyHashes(f *ports.Failed) (hashes []uint64) {
+	defer func() { _ = recover() }()                               // a damaged message must not prevent its drop
+	envelope, _ := flow.ParseEnvelope(a.codec.Envelope(f.Payload)) // likewise
+	hashes = envelope.Tracked
+	u := a.unit(f.Workflow)
+	if u == nil {
+		return hashes
+	}
+	if w := u.shown.Load(); w.Tracker != nil && w.Config.Consumer.Track != nil {
+		batches, _ := a.codec.Unmarshal(f.Payload) // likewise
+		keys, _ := w.Tracker.Keys(batches, 0)
+		for _, key := range keys {
+			for _, value := range key.Values {
+				hashes = append(hashes, ports.ErasureHash(key.Name+"="+value))
+			}
+		}
+	}
+	slices.Sort(hashes)
+	return slices.Compact(hashes)
 }
 
 // recordEnd records in the history how a message without a worker has ended.

@@ -11,10 +11,13 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 )
@@ -156,11 +159,18 @@ func (t *Trail) record(ctx context.Context, entry *auditv1.Entry) {
 // Erase removes from this node the values of the messages with these ids or business keys (NAME=VALUE). Sync passes the erasure on.
 func (t *Trail) Erase(ctx context.Context, names ...string) error {
 	return t.use(ctx, func(s *store) error {
-		// The clock of another node may be ahead.
-		erasure := &auditv1.Entry{Id: rand.Uint64(), UnixNano: max(time.Now().UnixNano(), s.newest), Node: t.options.Node}
+		hashes := map[uint64]bool{}
 		for _, name := range names {
-			erasure.Erases = append(erasure.Erases, []byte(hashOf(name)))
+			hashes[ports.ErasureHash(name)] = true
 		}
-		return s.add([]*auditv1.Entry{erasure})
+		if err := s.addMessages(hashes); err != nil {
+			return err
+		}
+		var erasures []*auditv1.Entry
+		for some := range slices.Chunk(slices.Sorted(maps.Keys(hashes)), maxTransfer/8) {
+			// The clock of another node may be ahead.
+			erasures = append(erasures, &auditv1.Entry{Id: rand.Uint64(), UnixNano: max(time.Now().UnixNano(), s.newest), Node: t.options.Node, Erases: some})
+		}
+		return s.add(erasures)
 	})
 }

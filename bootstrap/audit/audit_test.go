@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 )
 
@@ -65,7 +66,7 @@ func (c *cluster) files(node string) []string {
 func edit(order, daysAgo int) *auditv1.Entry {
 	return &auditv1.Entry{
 		Command: fmt.Sprint(order), UnixNano: time.Now().AddDate(0, 0, -daysAgo).UnixNano(), Reason: fmt.Sprintf("(%d)", order),
-		Messages: []*auditv1.Subject{{MessageId: "m", Keys: []string{fmt.Sprintf("order=(%d)", order)}}}, Edits: []*auditv1.Edit{{After: []byte("new")}},
+		Messages: []*auditv1.Subject{{MessageId: fmt.Sprint("m", order), Keys: []string{fmt.Sprintf("order=(%d)", order)}}}, Edits: []*auditv1.Edit{{After: []byte("new")}},
 	}
 }
 
@@ -168,5 +169,20 @@ func TestDifferenceRebuildsTheContent(t *testing.T) {
 		if !found || c[0][:e.Offset]+string(e.After)+rest != c[1] || len(e.After) > 3*editContext || e.Before == nil {
 			t.Errorf("%q: %v", c, e)
 		}
+	}
+}
+
+func TestErasureFollowsAKeyToAllEntriesOfItsMessage(t *testing.T) {
+	c := newCluster(t, "a", "b")
+	for command, m := range map[string]*auditv1.Subject{
+		"edit": {MessageId: "m"}, "retry": {MessageId: "m", Hashes: []uint64{ports.ErasureHash("order=1")}},
+		"other": {MessageId: "n", Hashes: []uint64{ports.ErasureHash("order=2")}},
+	} {
+		c.up["a"].Begin(t.Context(), &auditv1.Entry{Command: command, Messages: []*auditv1.Subject{m}})(true, "")
+	}
+	c.must(c.up["a"].Erase(t.Context(), "order=1"))
+	list := c.list("b")
+	if len(list) != 3 || slices.ContainsFunc(list, func(e *auditv1.Entry) bool { return e.Erased == (e.Command == "other") }) {
+		t.Errorf("entries: %v", list)
 	}
 }

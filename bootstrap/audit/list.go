@@ -57,6 +57,9 @@ func changesOf(entries []*auditv1.Entry) (changes []*auditv1.Entry) {
 		}
 	}
 	for _, change := range changes {
+		for _, m := range change.Messages {
+			m.Hashes = nil
+		}
 		end := outcomes[change.Id]
 		change.Outcome, change.Result = cmp.Or(change.Outcome, end.GetOutcome(), Unknown), end.GetResult()
 	}

@@ -2,9 +2,9 @@ package audit
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 )
@@ -29,16 +30,11 @@ type store struct {
 	loaded bool
 	days   map[string]map[uint64]bool
 	// erased has, for the hash of a message id or a business key, the time up to which it is erased.
-	erased map[string]int64
+	erased map[uint64]int64
 	newest int64
 }
 
 func dateOf(unixNano int64) string { return time.Unix(0, unixNano).UTC().Format(time.DateOnly) }
-
-func hashOf(name string) string {
-	sum := sha256.Sum256([]byte(name))
-	return string(sum[:])
-}
 
 func (s *store) path(date string) string { return filepath.Join(s.dir, date+fileSuffix) }
 
@@ -54,7 +50,7 @@ func (s *store) load() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	s.days, s.erased = map[string]map[uint64]bool{}, map[string]int64{}
+	s.days, s.erased = map[string]map[uint64]bool{}, map[uint64]int64{}
 	for _, file := range slices.Backward(files) { // an erasure applies only to its own day and earlier ones
 		date, isDay := strings.CutSuffix(file.Name(), fileSuffix)
 		if strings.HasPrefix(date, ".") { // a temporary file, which may have erased values
@@ -122,16 +118,46 @@ func (s *store) index(date string, entry *auditv1.Entry) {
 	}
 	s.days[date][entry.Id], s.newest = true, max(s.newest, entry.UnixNano)
 	for _, hash := range entry.Erases {
-		s.erased[string(hash)] = max(s.erased[string(hash)], entry.UnixNano)
+		s.erased[hash] = max(s.erased[hash], entry.UnixNano)
 	}
+}
+
+// hashesOf returns all hashes by which an erasure finds a message.
+func hashesOf(m *auditv1.Subject) []uint64 {
+	hashes := slices.Clone(m.Hashes)
+	for _, name := range append([]string{m.MessageId, m.ParentId}, m.Keys...) {
+		if name != "" {
+			hashes = append(hashes, ports.ErasureHash(name))
+		}
+	}
+	return hashes
+}
+
+// addMessages adds the ids of the messages that any entry has with one of the hashes. An edit may have changed the keys of a message, so
+// its other entries may lack them.
+func (s *store) addMessages(hashes map[uint64]bool) error {
+	named := maps.Clone(hashes)
+	for date := range s.days {
+		entries, _, err := s.read(date)
+		if err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			for _, m := range entry.Messages {
+				if slices.ContainsFunc(hashesOf(m), func(hash uint64) bool { return named[hash] }) {
+					hashes[ports.ErasureHash(m.MessageId)] = true
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // applyErasures removes the erased values from an entry, and reports whether it had any.
 func (s *store) applyErasures(entry *auditv1.Entry) bool {
-	isErased := func(name string) bool { return name != "" && s.erased[hashOf(name)] >= entry.UnixNano }
 	before := len(entry.Messages)
 	entry.Messages = slices.DeleteFunc(entry.Messages, func(m *auditv1.Subject) bool {
-		return isErased(m.MessageId) || isErased(m.ParentId) || slices.ContainsFunc(m.Keys, isErased)
+		return slices.ContainsFunc(hashesOf(m), func(hash uint64) bool { return s.erased[hash] >= entry.UnixNano })
 	})
 	if len(entry.Messages) == before {
 		return false

@@ -126,7 +126,16 @@ func evictions(view *store.View, workflow string, since int64) []string {
 
 // Summaries returns the summaries of the messages that this node has records of, by their ids. It asks no other node, and returns nil if h
 // is nil or cannot be read.
-func (h *History) Summaries(ctx context.Context, ids []string) (summaries map[string]*historyv1.Summary) {
+func (h *History) Summaries(ctx context.Context, ids []string) map[string]*historyv1.Summary {
+	summaries := h.WholeSummaries(ctx, ids)
+	for _, summary := range summaries {
+		shortenKeys(summary)
+	}
+	return summaries
+}
+
+// WholeSummaries is Summaries with all values of the business keys.
+func (h *History) WholeSummaries(ctx context.Context, ids []string) (summaries map[string]*historyv1.Summary) {
 	if h == nil || len(ids) == 0 {
 		return nil
 	}
@@ -142,7 +151,6 @@ func (h *History) Summaries(ctx context.Context, ids []string) (summaries map[st
 		for i, id := range ids {
 			if found := records[texts[i]]; len(found) > 0 && summaries[id] == nil {
 				summaries[id], _ = timeline.Merge(found)
-				shortenKeys(summaries[id])
 			}
 		}
 	})

@@ -205,7 +205,7 @@ func TestWorkerCannotSendCommands(t *testing.T) {
 			check(request, false)
 			trail.Inventory, trail.Wanted = nil, &auditv1.Day{}
 			check(request, false)
-			trail.Wanted, trail.Entries = nil, []*auditv1.Entry{{Erases: [][]byte{{1}}}}
+			trail.Wanted, trail.Entries = nil, []*auditv1.Entry{{Erases: []uint64{1}}}
 			check(request, false)
 		}
 	}

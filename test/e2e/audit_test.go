@@ -116,3 +116,44 @@ func TestAudit(t *testing.T) {
 	}
 	stop(t, c)
 }
+
+// TestAuditErasureWithoutHistory erases by key when the history had no records at the time of the changes, and a service has moved the key.
+func TestAuditErasureWithoutHistory(t *testing.T) {
+	t.Parallel()
+	binaries(t) // or skip
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnprocessableEntity) }))
+	t.Cleanup(receiver.Close)
+	dir := t.TempDir()
+	c := withKeys(t, cluster.Options{
+		Nodes: 2, Dir: dir, Adapter: fmt.Sprintf(historyAdapter, filepath.Join(dir, "in"), receiver.URL), Properties: map[string]string{},
+	})
+	up(t, c)
+	node := settled(t, c)
+	run := func(args ...string) string {
+		t.Helper()
+		out, err := node.Command(within(t), args...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	var ids []string
+	for _, order := range []string{"PO-1", "PO-2"} {
+		if err := c.Feed(order, fmt.Appendf(nil, `{"order":{"id":%q}}`, order)); err != nil {
+			t.Fatal(err)
+		}
+		ids = append(ids, awaitOutcome(t, node, "failed", order).Message.MessageId)
+	}
+	run("handover") // the next master has only the result of the service
+	node = settled(t, c)
+	for _, order := range []string{"PO-1", "PO-2"} {
+		run("history", "erase", "--key", "order="+order)
+	}
+	_, _ = node.Command(within(t), "failed", "retry", "--all") // both fail again
+	run("failed", "drop", ids[0])
+	run("history", "erase", "--key", "order=PO-1")
+	if list := run("audit", "-o", "json"); strings.Contains(list, ids[0]) || !strings.Contains(list, ids[1]) || strings.Contains(list, "PO-") {
+		t.Errorf("want only the id %s, and no key, in\n%s", ids[1], list)
+	}
+	stop(t, c)
+}

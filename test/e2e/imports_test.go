@@ -311,7 +311,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/audit"},
-		ours:     []string{"proto/gen/...", "internal/durable"},
+		ours:     []string{"bootstrap/adapter/ports", "proto/gen/...", "internal/durable"},
 		third:    []string{"google.golang.org/protobuf/..."},
 		why:      "the audit trail gets its entries from the commands, and reaches other nodes through them",
 	},

@@ -24,6 +24,9 @@ type Envelope struct {
 	Stored []ports.Digest `json:"stored,omitempty"`
 	// Trace is the trace context of the sender.
 	Trace component.TraceContext `json:"trace,omitzero"`
+	// Tracked has the ports.ErasureHash of the first business keys. A service may remove them from the content, and a failed message may
+	// outlive its history.
+	Tracked []uint64 `json:"tracked,omitempty"`
 	Past
 }
 

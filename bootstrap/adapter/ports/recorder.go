@@ -1,6 +1,10 @@
 package ports
 
-import "time"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"time"
+)
 
 // MetaResentFrom is the metadata in which a copy from the history has the id of its original.
 const MetaResentFrom = "resent-from"
@@ -124,6 +128,12 @@ type Key struct {
 	Omitted bool
 	// Parts is complete, or empty: if the parts have no names, or are too many.
 	Parts []PartValue
+}
+
+// ErasureHash stands for a message id or a business key (NAME=VALUE) where only an erasure needs to recognise it. It is stored.
+func ErasureHash(name string) uint64 {
+	sum := sha256.Sum256([]byte(name))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // PartValue states that a part has the value with an index in Key.Values.

@@ -92,7 +92,9 @@ func (t *task) loadDelivery() (exact bool, err error) {
 		format = min(format, earlier.format) // the last node may have been upgraded since a receiver got the old keys
 	}
 	c.envelope, exact = t.newEnvelope(format, earlier)
-	c.envelope.Trace = receivedTrace(t.delivery)
+	if c.envelope.Trace = receivedTrace(t.delivery); t.trail != nil {
+		c.envelope.Tracked = withKeys(nil, t.trail.keys)
+	}
 	NameReceived([]ports.Batch{batch}, format)
 	if err := c.begin(batch, format); err != nil {
 		return false, fmt.Errorf("encode for the mirror: %w", err)

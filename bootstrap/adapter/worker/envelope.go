@@ -111,7 +111,7 @@ func (c *content) withPast(payload []byte) []byte {
 	if err != nil || c.format < component.FormatKeys {
 		return payload
 	}
-	e.Past = c.envelope.PastAfter(c.step)
+	e.Past, e.Tracked = c.envelope.PastAfter(c.step), c.envelope.Tracked
 	return c.term.Codec.WithEnvelope(slices.Clip(payload), e.Encode())
 }
 

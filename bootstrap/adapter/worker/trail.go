@@ -3,6 +3,7 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -25,6 +26,8 @@ type trail struct {
 	running ports.Event
 	// given is the number of parts that the running service got.
 	given int
+	// keys are the business keys that have been found.
+	keys []ports.Key
 	// parts is nil if the workflow has no business keys.
 	parts *partTrail
 	// These flags record facts that the message's outcome does not show.
@@ -74,6 +77,7 @@ func (r *trail) describe(batches []ports.Batch) {
 	d := ports.Description{Uncertain: r.uncertain}
 	d.File, d.Source = r.tracker.Origin(batches[0])
 	d.Keys, r.found = r.tracker.Keys(batches, r.found)
+	r.keys = append(r.keys, d.Keys...)
 	r.Describe(d)
 }
 
@@ -85,8 +89,42 @@ func (r *trail) findKeys(batches []ports.Batch) {
 	defer func() { _ = recover() }() // as above
 	d := ports.Description{Uncertain: r.uncertain}
 	if d.Keys, r.found = r.tracker.Keys(batches, r.found); len(d.Keys) > 0 {
+		r.keys = append(r.keys, d.Keys...)
 		r.Describe(d)
 	}
+}
+
+// maxTracked is how many values of one key are in flow.Envelope.Tracked.
+const maxTracked = 100
+
+// withKeys returns a flow.Envelope.Tracked with more keys.
+func withKeys(tracked []uint64, keys []ports.Key) []uint64 {
+	tracked = slices.Clip(tracked) // parts share it with their message
+	for _, key := range keys {
+		for _, value := range key.Values[:min(len(key.Values), maxTracked)] {
+			if hash := ports.ErasureHash(key.Name + "=" + value); !slices.Contains(tracked, hash) {
+				tracked = append(tracked, hash)
+			}
+		}
+	}
+	return tracked
+}
+
+// keysOf returns the business keys that were found in one part.
+func (r *trail) keysOf(part ports.PartName) (keys []ports.Key) {
+	if r == nil {
+		return nil
+	}
+	for _, key := range r.keys {
+		own := ports.Key{Name: key.Name}
+		for _, link := range key.Parts {
+			if link.Part == part {
+				own.Values = append(own.Values, key.Values[link.Value])
+			}
+		}
+		keys = append(keys, own)
+	}
+	return keys
 }
 
 // answer records what the receiver of the worker's current step has answered.
@@ -157,7 +195,9 @@ func (r *trail) recordResult(t *task, e *flow.Event) {
 			r.describe(t.content.batches)
 		}
 	case flow.Keep:
+		known := len(r.keys)
 		r.findKeys(t.content.batches)
+		t.content.envelope.Tracked = withKeys(t.content.envelope.Tracked, r.keys[known:])
 	case flow.Serve, flow.ServePart, flow.Produce:
 		r.recordStep(t, e)
 		r.afterParts(t, e)

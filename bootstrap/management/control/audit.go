@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/config"
@@ -27,9 +27,6 @@ import (
 
 // AuditFolder has the audit trail. It is in the data folder.
 const AuditFolder = "audit"
-
-// keysTimeout is how long a change waits for the history to supply the business keys of its message.
-const keysTimeout = time.Second
 
 func (s *Service) newTrail(cfg *config.Config) *audit.Trail {
 	return audit.New(audit.Options{
@@ -74,35 +71,65 @@ func (s *router) audit(ctx context.Context, entry *auditv1.Entry) (end func(*err
 }
 
 // change describes a change. Erasure does not cover command, so that must contain nothing from a message.
-func change(who, command string, messageIDs ...string) *auditv1.Entry {
-	entry := &auditv1.Entry{Who: cmp.Or(auditText(who), "an unnamed operator"), Command: auditText(command)}
-	for _, id := range messageIDs {
-		entry.Messages = append(entry.Messages, &auditv1.Subject{MessageId: auditText(id)})
-	}
-	return entry
+func change(who, command string, messages ...*auditv1.Subject) *auditv1.Entry {
+	return &auditv1.Entry{Who: cmp.Or(auditText(who), "an unnamed operator"), Command: auditText(command), Messages: messages}
 }
 
 // auditText bounds a text from a request, so that the entry of the largest batch can be sent to other nodes.
 func auditText(text string) string { return Text(redact.Shorten(text, 500)) }
 
-// messageChange describes a change of one message. It includes the business keys, so that an erasure finds the entry after the history of
-// the message has expired.
-func (s *historyHandler) messageChange(ctx context.Context, who, command, id, reason string) *auditv1.Entry {
-	entry := change(who, command, id)
-	if entry.Reason = auditText(reason); s.history == nil {
-		return entry
+// auditID returns a message id as the trail has it. One that had to be changed gets its hash, so that it differs from all others.
+func auditID(id string) string {
+	if text := auditText(id); text != id {
+		return fmt.Sprintf("%s %016x", text, ports.ErasureHash(id))
 	}
-	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
-	defer cancel()
-	shown, _, _ := s.history.Show(ctx, &historyv1.ShowHistoryRequest{MessageId: id}) // the workflow may keep no history
-	summary, subject := shown.GetMessage(), entry.Messages[0]
-	subject.ParentId = cmp.Or(summary.GetParentId(), summary.GetOriginalId())
-	for _, key := range summary.GetKeys() {
-		for _, value := range key.Values {
-			subject.Keys = append(subject.Keys, key.Name+"="+value)
+	return id
+}
+
+// messageChange describes a change of one message.
+func (s *historyHandler) messageChange(ctx context.Context, who, command, id, reason string) *auditv1.Entry {
+	entry := change(who, command, s.subjects(ctx, id)...)
+	entry.Reason = auditText(reason)
+	return entry
+}
+
+// subjects describes messages with their business keys, so that an erasure finds an entry when neither the message nor its history is
+// left. The keys of a waiting message itself are only hashed, because they may already have been erased.
+func (s *historyHandler) subjects(ctx context.Context, ids ...string) []*auditv1.Subject {
+	subjects := s.recordedSubjects(ctx, ids...)
+	if a := s.engine.Adapter(); a != nil {
+		tracks := false
+		for c := range s.engine.Config().Specs {
+			tracks = tracks || c.Track != nil
+		}
+		for i, id := range ids {
+			if len(ids) > 1 && (len(subjects[i].Keys) > 0 || !tracks) {
+				continue // a batch reads no more messages than necessary
+			}
+			if m, err := a.FailedMessage(ctx, id); err == nil {
+				subjects[i].Hashes = a.KeyHashes(m.Failed)
+			}
 		}
 	}
-	return entry
+	return subjects
+}
+
+// recordedSubjects describes messages as far as the history has them.
+func (s *historyHandler) recordedSubjects(ctx context.Context, ids ...string) []*auditv1.Subject {
+	summaries, subjects := s.history.WholeSummaries(ctx, ids), make([]*auditv1.Subject, len(ids))
+	for i, id := range ids {
+		subject := &auditv1.Subject{MessageId: auditID(id), ParentId: auditID(summaries[id].GetOriginalId())}
+		if part, is := flow.ParsePartID(id); is {
+			subject.ParentId = auditID(part.Parent)
+		}
+		for _, key := range summaries[id].GetKeys() {
+			for _, value := range key.Values {
+				subject.Keys = append(subject.Keys, key.Name+"="+value)
+			}
+		}
+		subjects[i] = subject
+	}
+	return subjects
 }
 
 // editChange describes an edit of a failed message that has this payload so far.
@@ -120,7 +147,10 @@ func (s *failedHandler) editChange(ctx context.Context, request *controlv1.EditF
 func (s *failedHandler) AuditFileEdit(ctx context.Context, f *ports.Failed) {
 	parts, _ := failedstore.Parts(f.Payload) // the store has just encoded it
 	s.trail.Detected(ctx, editID(f.MessageID, parts), func() *auditv1.Entry {
-		entry := s.records.messageChange(ctx, timeline.FileEditor, "failed edit", f.MessageID, "")
+		entry := change(timeline.FileEditor, "failed edit", s.records.recordedSubjects(ctx, f.MessageID)...)
+		if a := s.engine.Adapter(); a != nil {
+			entry.Messages[0].Hashes = a.KeyHashes(f)
+		}
 		contents := make([][]byte, len(parts))
 		for i, part := range parts {
 			contents[i] = part.Content
@@ -142,7 +172,7 @@ func editID(messageID string, parts []failedstore.Part) uint64 {
 // eraseAudit erases the values of messages from this node's audit trail. It comes before the erasure of the history, which has the ids
 // of the messages with a key.
 func (s *historyHandler) eraseAudit(ctx context.Context, request *historyv1.EraseHistoryRequest) error {
-	names := []string{cmp.Or(request.Key, request.MessageId)}
+	names := []string{cmp.Or(request.Key, auditID(request.MessageId))}
 	if s.history == nil {
 		return s.trail.Erase(ctx, names...)
 	}
@@ -156,11 +186,10 @@ func (s *historyHandler) eraseAudit(ctx context.Context, request *historyv1.Eras
 			return err
 		}
 		for _, m := range found.Messages {
-			names = append(names, m.MessageId)
+			names = append(names, auditID(m.MessageId))
 		}
-		if err := s.trail.Erase(ctx, names...); err != nil || found.Cursor == "" {
-			return err
+		if search.Cursor = found.Cursor; found.Cursor == "" {
+			return s.trail.Erase(ctx, names...)
 		}
-		names, search.Cursor = nil, found.Cursor
 	}
 }

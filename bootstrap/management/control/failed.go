@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -159,7 +160,9 @@ func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1
 	}()
 	ids := request.MessageIds
 	s.logCommand(request.Who, fmt.Sprintf("failed retry %s (the first of up to %d)", ShellWord(ids[0]), len(ids)))
-	defer s.audit(ctx, change(request.Who, "failed retry --all", ids...))(&err)
+	for _, some := range audit.Split(s.records.subjects(ctx, ids...)) {
+		defer s.audit(ctx, change(request.Who, "failed retry --all", some...))(&err)
+	}
 	out, began := &controlv1.RetryFailedBatchResponse{}, time.Now()
 	for i, r := range a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos)) {
 		if errors.Is(r.Refused, adapter.ErrNotRunning) {

@@ -125,6 +125,7 @@ func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.Er
 	defer s.audit(ctx, change(request.Who, "history erase"))(&err)
 	warnings := []string{"a worker cannot erase values from the audit trail; repeat this on a node that is not a worker"}
 	if s.uplink == nil {
+		s.trail.Sync(ctx) // entries that this node lacks may link the key to a message
 		if err := s.eraseAudit(ctx, request); err != nil {
 			return nil, historyError(err)
 		}

@@ -43,8 +43,8 @@ type Entry struct {
 	Edits  []*Edit `protobuf:"bytes,10,rep,name=edits,proto3" json:"edits,omitempty"`
 	// An erasure has removed messages, the reason and the edits.
 	Erased bool `protobuf:"varint,11,opt,name=erased,proto3" json:"erased,omitempty"`
-	// The SHA-256 hashes of the message ids and business keys that are erased from all entries up to unix_nano.
-	Erases [][]byte `protobuf:"bytes,12,rep,name=erases,proto3" json:"erases,omitempty"`
+	// The hashes (the first 8 bytes of SHA-256) of the message ids and business keys that are erased from all entries up to unix_nano.
+	Erases []uint64 `protobuf:"fixed64,12,rep,packed,name=erases,proto3" json:"erases,omitempty"`
 	// What a reload has changed. It is stored with the outcome.
 	Result        string `protobuf:"bytes,13,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -158,7 +158,7 @@ func (x *Entry) GetErased() bool {
 	return false
 }
 
-func (x *Entry) GetErases() [][]byte {
+func (x *Entry) GetErases() []uint64 {
 	if x != nil {
 		return x.Erases
 	}
@@ -179,7 +179,9 @@ type Subject struct {
 	// NAME=VALUE.
 	Keys []string `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The message that it is a part or a copy of.
-	ParentId      string `protobuf:"bytes,3,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
+	ParentId string `protobuf:"bytes,3,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
+	// The hashes of further ids and keys by which an erasure finds it. They are not listed.
+	Hashes        []uint64 `protobuf:"fixed64,4,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +235,13 @@ func (x *Subject) GetParentId() string {
 		return x.ParentId
 	}
 	return ""
+}
+
+func (x *Subject) GetHashes() []uint64 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
 }
 
 // Edit is the range of a part's content that has changed, with some bytes around it.
@@ -695,13 +704,14 @@ const file_understudy_audit_v1_audit_proto_rawDesc = "" +
 	"\x05edits\x18\n" +
 	" \x03(\v2\x19.understudy.audit.v1.EditR\x05edits\x12\x16\n" +
 	"\x06erased\x18\v \x01(\bR\x06erased\x12\x16\n" +
-	"\x06erases\x18\f \x03(\fR\x06erases\x12\x16\n" +
-	"\x06result\x18\r \x01(\tR\x06result\"Y\n" +
+	"\x06erases\x18\f \x03(\x06R\x06erases\x12\x16\n" +
+	"\x06result\x18\r \x01(\tR\x06result\"q\n" +
 	"\aSubject\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x1b\n" +
-	"\tparent_id\x18\x03 \x01(\tR\bparentId\"\x8e\x01\n" +
+	"\tparent_id\x18\x03 \x01(\tR\bparentId\x12\x16\n" +
+	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"\x8e\x01\n" +
 	"\x04Edit\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\rR\x04part\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x1b\n" +
