@@ -34,7 +34,7 @@ func newTestCommand(own node.Options, adapterFile, dataDir func() (string, error
 	cmd := &cobra.Command{
 		Use: "test [FILE | FOLDER]...", Short: "run the tests of services and pipelines", Long: testHelp,
 		RunE: func(cmd *cobra.Command, paths []string) error {
-			options := pipelinetest.Options{Live: live, Try: own.Try, Warn: func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text) }}
+			options := pipelinetest.Options{Live: live, Load: own.LoadAdapter, Try: own.Try, Warn: warnOnce(cmd.ErrOrStderr())}
 			if level != "" {
 				var least slog.Level
 				if err := least.UnmarshalText([]byte(level)); err != nil {
@@ -49,14 +49,14 @@ func newTestCommand(own node.Options, adapterFile, dataDir func() (string, error
 				}
 				options.Resources = append(options.Resources, files...)
 			}
+			file, err := adapterFile()
 			if len(paths) == 0 {
-				file, err := adapterFile()
 				if err != nil {
 					return usageError{err}
 				}
 				paths = []string{file}
 			}
-			targets, err := pipelinetest.Find(paths)
+			targets, err := pipelinetest.Find(paths, file)
 			if err != nil {
 				return usageError{err}
 			}
@@ -105,6 +105,17 @@ func newTestCommand(own node.Options, adapterFile, dataDir func() (string, error
 	cmd.Flags().StringArrayVarP(&resources, "resources", "r", nil, "a file with resources that the pipelines use, or a pattern; may be repeated")
 	cmd.Flags().StringVar(&level, "log", "", "show what the processors log, from this level on: debug, info, warn, error")
 	return cmd
+}
+
+// warnOnce returns a function that prints warnings, without repeats.
+func warnOnce(w io.Writer) func(text string) {
+	seen := map[string]bool{}
+	return func(text string) {
+		if !seen[text] {
+			seen[text] = true
+			fmt.Fprintln(w, "warning:", text)
+		}
+	}
 }
 
 func countFailed(results []pipelinetest.Result) (failed int) {

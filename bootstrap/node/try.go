@@ -1,34 +1,47 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"path/filepath"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/trial"
 )
 
 // FailedStoreDir returns where the node with this data folder keeps its failed messages.
 func FailedStoreDir(dataDir string) string { return filepath.Join(dataDir, failedFolder) }
 
-// Try loads an adapter file as this node would, and calls use with a trial of one of its workflows. It reads the files as they are now, not
-// the release that runs. It needs no running node, and works beside one.
-func (o Options) Try(ctx context.Context, adapterFile string, options trial.Options, use func(*trial.Trial) error) error {
-	loaded, _ := load(o) // a developer's machine lacks the keys and networks that other properties name
-	s := &assembly{setup: loaded}
+// loadFile reads an adapter file as this node would. It reads the files as they are now, not the release that runs.
+func (o Options) loadFile(adapterFile string) (*setup, error) {
+	s, _ := load(o) // a developer's machine lacks the keys and networks that other properties name
 	s.cfg.AdapterFile = adapterFile
+	own, err := s.readOwn()
+	if own != nil {
+		err = cmp.Or(err, s.applyLevel(own, s.level.load(s.cfg.DataDir))) // a file with errors gets its level too
+		s.adapter = own.Config
+	}
+	return s, s.secrets.Error(err)
+}
+
+// LoadAdapter returns an adapter file as Try reads it. As with spec.Load, a result can accompany an error.
+func (o Options) LoadAdapter(adapterFile string) (*spec.Config, error) {
+	s, err := o.loadFile(adapterFile)
+	return s.adapter, err
+}
+
+// Try loads an adapter file, and calls use with a trial of one of its workflows. It needs no running node, and works beside one.
+func (o Options) Try(ctx context.Context, adapterFile string, options trial.Options, use func(*trial.Trial) error) error {
+	loaded, err := o.loadFile(adapterFile)
+	if err != nil {
+		return ConfigurationError{err}
+	}
+	s := &assembly{setup: loaded}
 	if s.cfg.LogLevel == slog.LevelInfo { // the start of each component is no news here
 		s.cfg.LogLevel = slog.LevelWarn
 	}
-	own, err := s.readOwn()
-	if err == nil {
-		err = s.applyLevel(own, s.level.load(s.cfg.DataDir))
-	}
-	if err != nil {
-		return ConfigurationError{s.secrets.Error(err)}
-	}
-	s.adapter = own.Config
 	s.adapter.Compatibility.Level.UseForMethods()
 	return s.withComponents(ctx, func() (err error) {
 		factory, err := s.factory(s.adapter, s.logger(o.Stderr, func() []slog.Attr { return nil }), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own

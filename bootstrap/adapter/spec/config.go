@@ -71,6 +71,8 @@ type Config struct {
 	File, FileDigest string
 	Snapshot
 	ID string
+	// Tree is the adapter file with its aliases written out and its files of variables applied; nil if its aliases or keys are invalid.
+	Tree *yaml.Node
 	// Compatibility is the level whose defaults the settings and the components have.
 	Compatibility Compatibility
 	// Sources are the adapter file and the files that it includes, as they were read.

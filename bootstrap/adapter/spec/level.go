@@ -40,7 +40,7 @@ func (c *Config) Assuming(level compatibility.Level) (*Config, error) {
 	if c.Compatibility.Declared || c.Compatibility.Level == level {
 		return c, nil
 	}
-	other, err := loadSources(c.File, c.Sources, level)
+	other, err := loadSources(c.File, c.Sources, level, nil)
 	if other != nil {
 		other.Snapshot = c.Snapshot
 	}

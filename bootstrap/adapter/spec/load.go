@@ -49,7 +49,7 @@ func parse(file string, text []byte) (*Config, error) { return LoadGenerated(fil
 // LoadGenerated is Load for a text that was generated from file. lines maps its lines to those of the file, which errors then name.
 // included are files that are not on disk.
 func LoadGenerated(file string, text []byte, lines map[int]int, included ...Source) (*Config, error) {
-	return parseWith(file, text, lines, compatibility.Base, func(name, path string) ([]byte, error) {
+	return parseWith(file, text, lines, compatibility.Base, nil, func(name, path string) ([]byte, error) {
 		if i := slices.IndexFunc(included, func(s Source) bool { return s.Path == name }); i >= 0 {
 			return included[i].Text, nil
 		}
@@ -66,8 +66,11 @@ func renumber(n *yaml.Node, lines map[int]int) {
 	}
 }
 
-// parseWith is LoadGenerated with the level for a file that sets none, and a function that reads included files.
-func parseWith(file string, text []byte, lines map[int]int, level compatibility.Level, readFile func(name, path string) ([]byte, error)) (*Config, error) {
+// parseWith is LoadGenerated with the level for a file that sets none, values that replace those of the files of variables, and a
+// function that reads included files.
+func parseWith(
+	file string, text []byte, lines map[int]int, level compatibility.Level, overrides Variables, readFile func(name, path string) ([]byte, error),
+) (*Config, error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("%s:1: the file has more than %d bytes", file, maxFileSize)
 	}
@@ -86,8 +89,12 @@ func parseWith(file string, text []byte, lines map[int]int, level compatibility.
 	r.compatibility = Compatibility{Level: level, added: map[string][]string{}}
 	renumber(root, lines)
 	root = r.expand(root)
-	r.applyVariableFiles(root, nil)
+	expanded := len(r.faults) == 0
+	r.applyVariableFiles(root, overrides)
 	cfg := r.config(root)
+	if expanded {
+		cfg.Tree = root
+	}
 	sum := sha256.Sum256(text)
 	if len(r.included) > 0 {
 		sum = sha256.Sum256(append(sum[:], strings.Join(r.included, " ")...))

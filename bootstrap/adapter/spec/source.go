@@ -28,14 +28,14 @@ func (s Source) Variables() bool { return strings.HasSuffix(s.Path, variablesSuf
 // LoadSources is Load for the Sources of an earlier Config. file is where the adapter file is now, for relative paths and for errors.
 // Files of variables that are not among the sources are read from there.
 func LoadSources(file string, sources []Source) (*Config, error) {
-	return loadSources(file, sources, compatibility.Base)
+	return loadSources(file, sources, compatibility.Base, nil)
 }
 
-func loadSources(file string, sources []Source, level compatibility.Level) (*Config, error) {
+func loadSources(file string, sources []Source, level compatibility.Level, overrides Variables) (*Config, error) {
 	if len(sources) == 0 {
 		return nil, errors.New("the adapter file is missing")
 	}
-	return parseWith(file, sources[0].Text, nil, level, func(name, path string) ([]byte, error) {
+	return parseWith(file, sources[0].Text, nil, level, overrides, func(name, path string) ([]byte, error) {
 		for _, s := range sources[1:] {
 			if s.Path == name {
 				return s.Text, nil
@@ -77,23 +77,7 @@ func (s Source) Tree() *yaml.Node {
 	return root
 }
 
-// Settings returns the tree that Load makes of an adapter file, and the credentials in its files of variables. overrides replace the
-// definitions of those files. The tree is nil if the source is no adapter file.
-func (s Source) Settings(overrides Variables) (root *yaml.Node, secrets []string, err error) {
-	text, _ := textfile.UTF8(s.Text) // without a text there is no document
-	if root, _ = document(s.Path, text); valueAt(root, "adapter") == nil {
-		return nil, nil, nil
-	}
-	r := &reader{file: s.Path, readFile: optionalVariables, sources: []Source{s}}
-	root = r.expand(root)
-	r.applyVariableFiles(root, overrides)
-	return root, r.secrets, r.err()
-}
-
-// optionalVariables treats a file of variables that cannot be read as empty. Tests also run where the files of a node are absent or encrypted.
-func optionalVariables(_, path string) ([]byte, error) {
-	if text, err := os.ReadFile(path); err == nil && (Variables{}).Add(text) == nil {
-		return text, nil
-	}
-	return nil, nil
+// Overriding returns the file as it reads with other values for the variables of its files. The results are those of Load.
+func (c *Config) Overriding(values Variables) (*Config, error) {
+	return loadSources(c.File, c.Sources, c.Compatibility.Level, values)
 }

@@ -67,13 +67,3 @@ func TestInvalidVariableFiles(t *testing.T) {
 		}
 	}
 }
-
-func TestSettingsWithoutVariableFile(t *testing.T) {
-	root, _, err := Source{Path: t.TempDir() + "/adapter.yaml", Text: []byte(withVariables)}.Settings(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if id := valueAt(valueAt(root, "adapter"), "id").Value; id != "${name}" {
-		t.Errorf("the id is %q, want it left to the environment", id)
-	}
-}

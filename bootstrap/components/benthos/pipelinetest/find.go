@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"gopkg.in/yaml.v3"
-
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
@@ -22,14 +20,16 @@ type Target struct {
 	// Pipeline is the file that is tested, Definition the one with the tests, which may be the same.
 	Pipeline, Definition string
 	cases                []testCase
+	// adapter is the adapter file that runs Pipeline in a workflow, or "".
+	adapter string
 	// saved is set in place of cases for a saved run, which is both files.
 	saved *savedRun
 }
 
 // Find returns the pipelines that have tests. A path is a file, one with tests for another file, a pattern, a folder, or a folder with
 // /... behind it, which is the same. The files of Benthos that workflows of an adapter file run belong to it,
-// and so do its saved runs.
-func Find(paths []string) ([]Target, error) {
+// and so do its saved runs. adapters are further adapter files that may run the pipelines.
+func Find(paths []string, adapters ...string) ([]Target, error) {
 	var files []string
 	for _, path := range paths {
 		found, err := expandPath(path)
@@ -71,19 +71,37 @@ func Find(paths []string) ([]Target, error) {
 		if len(target.cases) > 0 {
 			targets = append(targets, target)
 		}
-		files = append(filesOfBenthos(target.Pipeline), files...)
+		files, adapters = append(filesOfBenthos(target.Pipeline), files...), append(adapters, target.Pipeline)
 	}
+	setAdapters(targets, adapters)
 	return targets, nil
+}
+
+// setAdapters gives each target the last of the adapter files that runs it.
+func setAdapters(targets []Target, adapters []string) {
+	byPipeline := map[string]string{}
+	absolute := func(file string) string {
+		path, _ := filepath.Abs(file) // the file has been found, so there is a working directory
+		return path
+	}
+	for _, adapter := range adapters {
+		for _, file := range filesOfBenthos(adapter) {
+			byPipeline[absolute(file)] = adapter
+		}
+	}
+	for i := range targets {
+		targets[i].adapter = byPipeline[absolute(targets[i].Pipeline)]
+	}
 }
 
 // filesOfBenthos are those that the workflows of an adapter file name. Errors in the file are reported when it is tested, or checked.
 func filesOfBenthos(file string) (files []string) {
 	text, err := os.ReadFile(file)
-	var root yaml.Node
-	if err != nil || yaml.Unmarshal(text, &root) != nil || len(root.Content) != 1 {
+	if err != nil {
 		return nil
 	}
-	for _, channel := range items(valueOf(valueOf(root.Content[0], "adapter"), "channels")) {
+	root := adapterfile.Source{Path: file, Text: text}.Tree()
+	for _, channel := range items(valueOf(valueOf(root, "adapter"), "channels")) {
 		for _, workflow := range items(valueOf(channel, "workflows")) {
 			if name := valueOf(workflow, "benthos"); name != nil && name.Value != "" {
 				path, _ := adapterfile.ReplaceVariables(name.Value, os.LookupEnv)

@@ -1,6 +1,7 @@
 package pipelinetest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -11,7 +12,6 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
@@ -27,65 +27,82 @@ const allProcessors = "/pipeline/processors"
 type pipeline struct {
 	file string
 	root *yaml.Node
-	// isAdapter: the processors are the services of workflows.
+	// adapter is the file itself if isAdapter, and else the adapter file that runs it, or nil.
+	adapter   *adapterfile.Config
 	isAdapter bool
 	// names maps labels, and the ids of workflows and services, to test targets. An ambiguous name matches nothing.
 	names map[string][]*yaml.Node
-	// workflows has those of an adapter file by their services, each with its channel and the adapter.
-	workflows map[*yaml.Node][]*yaml.Node
+	// workflows has those of an adapter file by their lists of services, and services has the items of these lists.
+	workflows map[*yaml.Node]workflow
+	services  map[*yaml.Node]ports.Spec
 	// secrets are the credentials among the file's environment variables.
 	secrets []string
 }
 
-// readPipeline reads a file. environment has the variables that a test has set.
-func readPipeline(file string, environment map[string]string) (*pipeline, error) {
+// workflow has what decides about the failed parts of a workflow.
+type workflow struct {
+	onError  *adapterfile.ErrorHandler
+	producer ports.Spec
+}
+
+// readPipeline reads a file. adapter is the adapter file that runs it, or "". environment has the variables that a test has set.
+func (o Options) readPipeline(file, adapter string, environment map[string]string) (*pipeline, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	root, inVariables, err := adapterfile.Source{Path: file, Text: text}.Settings(environment)
-	if err != nil {
-		return nil, err
-	}
-	if root == nil {
-		// Benthos replaces variables before it parses the YAML, so anything that still looks like a variable is literal text.
-		replaced, faults := adapterfile.ReplaceVariables(string(text), os.LookupEnv)
-		if len(faults) > 0 {
-			return nil, fmt.Errorf("%s: %w", file, faults[0])
-		}
-		root = &yaml.Node{}
-		if err := yaml.Unmarshal([]byte(replaced), root); err != nil {
-			var secrets redact.Secrets
-			secrets.Add(redact.InYAML(replaced)...)
-			return nil, fmt.Errorf("%s: %w", file, secrets.Error(err))
-		}
-		replace(root, adapterfile.KeepVariables)
-	}
 	p := &pipeline{
-		file: file, names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node][]*yaml.Node{},
-		secrets: append(inVariables, adapterfile.SecretVariables(string(text), os.LookupEnv)...),
+		file: file, names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node]workflow{}, services: map[*yaml.Node]ports.Spec{},
+		secrets: adapterfile.SecretVariables(string(text), os.LookupEnv),
 	}
-	if p.root, err = expand(file, root); err != nil {
+	if p.isAdapter = valueOf(adapterfile.Source{Path: file, Text: text}.Tree(), "adapter") != nil; p.isAdapter {
+		adapter = file
+	}
+	if adapter != "" {
+		if p.adapter, err = o.loadAdapter(adapter, environment); err != nil {
+			return nil, err
+		}
+		p.secrets = append(p.secrets, p.adapter.Secrets...)
+	}
+	if p.isAdapter {
+		p.root = p.adapter.Tree
+		p.collectWorkflows()
+	} else if p.root, err = parseBenthos(file, text); err != nil {
 		return nil, err
 	}
 	p.collect(p.root)
-	if p.isAdapter = valueOf(p.root, "adapter") != nil; p.isAdapter {
-		p.collectIDs()
-	}
 	return p, nil
 }
 
-// level returns the compatibility level of the file, or inherited if it sets none.
-func (p *pipeline) level(inherited compatibility.Level) (compatibility.Level, error) {
-	node := valueOf(valueOf(p.root, "adapter"), "compatibility")
-	if node == nil {
-		return inherited, nil
+// loadAdapter only warns of most errors, because tests also run where the variables of a node are absent or encrypted.
+func (o Options) loadAdapter(file string, environment map[string]string) (*adapterfile.Config, error) {
+	cfg, err := o.Load(file)
+	if cfg != nil && len(environment) > 0 {
+		cfg, _ = cfg.Overriding(environment) // the errors of the file itself are those above
 	}
-	level, _ := adapterfile.ReplaceVariables(node.Value, os.LookupEnv) // an unset variable gives no level
-	if !slices.Contains(compatibility.Levels(), level) {
-		return "", fmt.Errorf("%s:%d: adapter.compatibility: want one of %q", p.file, node.Line, compatibility.Levels())
+	if cfg == nil || cfg.Tree == nil {
+		return nil, err
 	}
-	return compatibility.Level(level), nil
+	if err != nil && o.Warn != nil {
+		o.Warn("a node would refuse the adapter file here: " + err.Error())
+	}
+	return cfg, nil
+}
+
+// parseBenthos replaces variables before it parses the YAML, as Benthos does, so anything that still looks like a variable is literal text.
+func parseBenthos(file string, text []byte) (*yaml.Node, error) {
+	replaced, faults := adapterfile.ReplaceVariables(string(text), os.LookupEnv)
+	if len(faults) > 0 {
+		return nil, fmt.Errorf("%s: %w", file, faults[0])
+	}
+	root := &yaml.Node{}
+	if err := yaml.Unmarshal([]byte(replaced), root); err != nil {
+		var secrets redact.Secrets
+		secrets.Add(redact.InYAML(replaced)...)
+		return nil, fmt.Errorf("%s: %w", file, secrets.Error(err))
+	}
+	replace(root, adapterfile.KeepVariables)
+	return expand(file, root)
 }
 
 // expand writes out aliases and merge keys. Variables are left to the components.
@@ -129,23 +146,24 @@ func (p *pipeline) collect(node *yaml.Node) {
 	}
 }
 
-// collectIDs finds the workflows and services of an adapter file, by the ids that the engine knows them by.
-func (p *pipeline) collectIDs() {
-	count, adapter := 0, valueOf(p.root, "adapter")
-	for _, channel := range items(valueOf(adapter, "channels")) {
-		for _, workflow := range items(valueOf(channel, "workflows")) {
-			count++
-			id := idOf(workflow, "workflow", count)
-			services := valueOf(workflow, "services")
-			if services == nil {
-				services = &yaml.Node{Kind: yaml.SequenceNode, Line: workflow.Line}
-			}
-			p.names[id] = append(p.names[id], services)
-			p.workflows[services] = []*yaml.Node{workflow, channel, adapter}
-			for i, service := range services.Content {
-				own := idOf(service, "service", i+1)
-				p.names[own] = append(p.names[own], service)
-				p.names[id+"/"+own] = append(p.names[id+"/"+own], service)
+// collectWorkflows finds the ids of an adapter file. It puts the services into the tree as the node has read them. Those from a file
+// of Benthos are found only as WORKFLOW/SERVICE.
+func (p *pipeline) collectWorkflows() {
+	channels := items(valueOf(valueOf(p.root, "adapter"), "channels"))
+	for i, channel := range p.adapter.Channels {
+		for k := range channel.Workflows {
+			w, node := &channel.Workflows[k], items(valueOf(channels[i], "workflows"))[k]
+			list := cmp.Or(valueOf(node, "services"), &yaml.Node{})
+			*list = yaml.Node{Kind: yaml.SequenceNode, Line: node.Line}
+			p.names[w.ID] = append(p.names[w.ID], list)
+			p.workflows[list] = workflow{cmp.Or(w.OnError, channel.OnError, p.adapter.OnError), w.Producer}
+			for _, s := range w.Services {
+				service := cmp.Or(s.Node, &yaml.Node{Line: node.Line}) // an invalid one has no node
+				list.Content, p.services[service] = append(list.Content, service), s.Spec
+				p.names[w.ID+"/"+s.ID] = append(p.names[w.ID+"/"+s.ID], service)
+				if s.File == p.adapter.File {
+					p.names[s.ID] = append(p.names[s.ID], service)
+				}
 			}
 		}
 	}
@@ -201,7 +219,7 @@ func (p *pipeline) standard() (*yaml.Node, error) {
 	}
 	var ids []string
 	for id, nodes := range p.names {
-		if p.workflows[nodes[0]] != nil {
+		if _, is := p.workflows[nodes[0]]; is {
 			ids = append(ids, id)
 		}
 	}
@@ -215,20 +233,13 @@ func (p *pipeline) standard() (*yaml.Node, error) {
 // passesFailures reports whether a failed part continues to the next service. It does in Benthos, and in a workflow that handles failed
 // parts itself.
 func (p *pipeline) passesFailures(services *yaml.Node, catches func(ports.Spec) bool) (bool, error) {
-	levels := p.workflows[services]
-	if levels == nil {
-		return true, nil
-	}
-	for _, level := range levels {
-		if handler := valueOf(level, "on-error"); handler != nil {
-			return handler.Value == "pass", nil
-		}
+	w, is := p.workflows[services]
+	if !is || w.onError != nil {
+		return !is || w.onError.Pass, nil
 	}
 	specs, err := p.specs(services)
-	if producer := valueOf(levels[0], "producer"); producer != nil && err == nil {
-		var to []ports.Spec
-		to, err = p.specs(producer)
-		specs = append(specs, to...)
+	if w.producer.Type != "" {
+		specs = append(specs, w.producer)
 	}
 	return slices.ContainsFunc(specs, catches), err
 }
@@ -252,6 +263,8 @@ func (p *pipeline) mock(name string, with *yaml.Node) error {
 	return nil
 }
 
+var resourceKinds = []string{"cache_resources", "rate_limit_resources", "processor_resources"}
+
 // resources are those that processors can use, with those of other files.
 func (p *pipeline) resources(others []*pipeline) *yaml.Node {
 	all := &yaml.Node{Kind: yaml.MappingNode, Line: 1}
@@ -260,7 +273,7 @@ func (p *pipeline) resources(others []*pipeline) *yaml.Node {
 		if from.isAdapter {
 			root = valueOf(valueOf(root, "adapter"), "resources")
 		}
-		for _, kind := range []string{"cache_resources", "rate_limit_resources", "processor_resources"} {
+		for _, kind := range resourceKinds {
 			list := valueOf(all, kind)
 			if list == nil {
 				list = &yaml.Node{Kind: yaml.SequenceNode, Line: 1}
@@ -270,6 +283,24 @@ func (p *pipeline) resources(others []*pipeline) *yaml.Node {
 		}
 	}
 	return all
+}
+
+// borrow adds to resources those of the adapter's other files that a node names. The others may need variables that a test lacks.
+func (p *pipeline) borrow(resources, node *yaml.Node) {
+	for _, child := range node.Content {
+		p.borrow(resources, child)
+	}
+	isNamed := func(resource *yaml.Node) bool {
+		label := valueOf(resource, "label")
+		return label != nil && label.Value == node.Value
+	}
+	for _, kind := range resourceKinds {
+		own, offered := valueOf(resources, kind), items(valueOf(p.adapter.Resources, kind))
+		if i := slices.IndexFunc(offered, isNamed); i >= 0 && !slices.ContainsFunc(own.Content, isNamed) {
+			own.Content = append(own.Content, offered[i])
+			p.borrow(resources, offered[i])
+		}
+	}
 }
 
 // specs are the processors at a node: one, or a list.
@@ -282,6 +313,9 @@ func (p *pipeline) specs(at *yaml.Node) ([]ports.Spec, error) {
 	for i, node := range nodes {
 		spec := ports.Spec{Kind: profiler.KindService, ID: idOf(node, "service", i+1), File: p.file}
 		spec.Path = filepath.Base(p.file) + "/" + spec.ID
+		if loaded := p.services[node]; loaded.ID != "" {
+			spec.ID, spec.Path, spec.File = loaded.ID, loaded.Path, loaded.File
+		}
 		own := &yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
 		for key, value := range document.Pairs(node) {
 			if p.isAdapter && (key.Value == "id" || key.Value == "checkpoint") {

@@ -19,13 +19,14 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/trial"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Options are what all tests have in common. The zero value will do, except for saved runs.
+// Options are what all tests have in common.
 type Options struct {
 	// Resources are files with resources that the tested files use.
 	Resources []string
@@ -33,11 +34,13 @@ type Options struct {
 	Logger *slog.Logger
 	// Registry has the components of plugins. It may be nil.
 	Registry *component.Registry
-	// Level is for files that set no compatibility level. Default: compatibility.Base.
+	// Level is for files of Benthos that no adapter file runs. Default: compatibility.Base.
 	Level compatibility.Level
 	// Live lets services without a mock reach other systems. Below level 0.4 they do so anyway, and Warn, which may be nil, reports that.
 	Live bool
 	Warn func(text string)
+	// Load reads an adapter file as a node does.
+	Load func(adapterFile string) (*adapterfile.Config, error)
 	// Try loads the adapter file of a saved run.
 	Try func(ctx context.Context, adapterFile string, options trial.Options, use func(*trial.Trial) error) error
 }
@@ -209,20 +212,20 @@ func (s *steps) close(ctx context.Context) error {
 
 // build makes the processors that a test is about. Each test has its own, so that none finds what another one has put into a cache.
 func build(target Target, c *testCase, dir string, options Options) (*steps, error) {
-	file, name := target.Pipeline, c.TargetProcessors
+	file, adapter, name := target.Pipeline, target.adapter, c.TargetProcessors
 	if other, pointer, found := strings.Cut(name, "#"); found {
 		name = pointer
 		if other != "" {
-			file = within(dir, other)
+			file, adapter = within(dir, other), ""
 		}
 	}
-	p, err := readPipeline(file, c.Environment)
+	p, err := options.readPipeline(file, adapter, c.Environment)
 	if err != nil {
 		return nil, err
 	}
 	others := make([]*pipeline, 0, len(options.Resources))
 	for _, file := range options.Resources {
-		other, err := readPipeline(file, c.Environment)
+		other, err := options.readPipeline(file, "", c.Environment)
 		if err != nil {
 			return nil, err
 		}
@@ -242,15 +245,18 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	if err != nil {
 		return nil, err
 	}
-	level, err := p.level(cmp.Or(options.Level, compatibility.Base))
-	if err != nil {
-		return nil, err
+	level, resources := cmp.Or(options.Level, compatibility.Base), p.resources(others)
+	if p.adapter != nil {
+		level = p.adapter.Compatibility.Level
+		p.borrow(resources, resources)
+		p.borrow(resources, at)
 	}
-	resources := p.resources(others)
 	level.UseForMethods()
 	level.Apply(compatibility.Resources, resources)
 	level.Apply(compatibility.Service, at)
-	made, err := components.New(components.Options{File: file, Resources: resources, Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry})
+	made, err := components.New(components.Options{
+		File: file, Level: level, Resources: resources, Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry,
+	})
 	s := &steps{made: made, specs: specs, effects: effects{blocked: !options.Live && level.AtLeast(compatibility.V04), places: map[string]string{}}}
 	for _, spec := range specs {
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/pipelinetest"
 	"github.com/understudy-ha/understudy/internal/leaktest"
 )
@@ -37,6 +38,7 @@ func run(t *testing.T, dir string, options pipelinetest.Options) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	options.Load = spec.Load
 	var said []string
 	for _, target := range targets {
 		results, err := pipelinetest.Run(t.Context(), target, options)
@@ -328,5 +330,33 @@ func TestFindFaults(t *testing.T) {
 	}
 	if _, err := pipelinetest.Find([]string{filepath.Join(dir, "nothing.yaml")}); err == nil {
 		t.Error("a file that is not there is no fault")
+	}
+}
+
+// A file of Benthos has the level and the resources of the adapter file that runs it, and its processors are services of the workflow.
+func TestConfigurationOfTheNode(t *testing.T) {
+	dir := folder(t, map[string]string{"site.properties": "STAGE=staging", "adapter.yaml": `
+adapter:
+  id: a
+  compatibility: "0.4"
+  variables: [site.properties, absent.properties]
+  resources: {processor_resources: [{label: stage, mapping: 'root = "${STAGE}"'}]}
+  channels: [{workflows: [{id: w, benthos: p.yaml}]}]
+tests:
+  - {name: workflow, mocks: {w/ask: {noop: {}}}, input_batch: [{}], output_batches: [[{content_equals: STAGING}]]}
+  - {name: override, environment: {STAGE: test}, mocks: {w/ask: {noop: {}}}, input_batch: [{}], output_batches: [[{content_equals: TEST}]]}
+`, "p.yaml": `
+input: {stdin: {}}
+processor_resources: [{label: upper, mapping: root = content().uppercase()}]
+pipeline: {processors: [{resource: stage}, {resource: upper}, {label: ask, command: {name: cat}}]}
+output: {drop: {}}
+tests:
+  - {name: pipeline, mocks: {ask: {noop: {}}}, input_batch: [{}], output_batches: [[{content_equals: STAGING}]]}
+  - {name: level, input_batch: [{}], output_batches: [[{}]]}
+`})
+	var warning string
+	got := strings.Join(run(t, dir, pipelinetest.Options{Warn: func(text string) { warning = text }}), "\n")
+	if !strings.HasPrefix(got, "workflow: ok\noverride: ok\npipeline: ok\nlevel: the service") || !strings.Contains(warning, "absent.properties") {
+		t.Errorf("got\n%s\nand the warning %q", got, warning)
 	}
 }
