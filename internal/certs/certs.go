@@ -1,4 +1,4 @@
-// Package certs loads the certificates of trusted authorities. For a certificate with its key, use tls.LoadX509KeyPair.
+// Package certs loads certificates, and follows the renewals of their files.
 package certs
 
 import (

@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -29,7 +28,7 @@ type config struct {
 	endpoints []endpoint
 	// destination has no name in a producer that replies, or that computes it for each part.
 	destination destination
-	tls         *tls.Config
+	tls         *certs.Files
 	timeout     time.Duration
 	configured  bool
 	log         *slog.Logger
@@ -111,25 +110,12 @@ func readLogin(options *component.Config, inURL *url.Userinfo) amqp.SASLType {
 	return amqp.SASLTypeAnonymous()
 }
 
-func readTLS(options *component.Config) *tls.Config {
-	settings := &tls.Config{MinVersion: tls.VersionTLS12}
-	if file := options.Path("ca-file"); file != "" {
-		var err error
-		if settings.RootCAs, err = certs.LoadPool(file); err != nil {
-			options.Errorf("ca-file", "%v", err)
-		}
-	}
-	switch cert, key := options.Path("cert-file"), options.Path("key-file"); {
-	case (cert == "") != (key == ""):
+func readTLS(options *component.Config) *certs.Files {
+	cert, key := options.Path("cert-file"), options.Path("key-file")
+	if (cert == "") != (key == "") {
 		options.Errorf("cert-file", "set both cert-file and key-file")
-	case cert != "":
-		pair, err := tls.LoadX509KeyPair(cert, key)
-		if err != nil {
-			options.Errorf("cert-file", "%v", err)
-		}
-		settings.Certificates = []tls.Certificate{pair}
 	}
-	return settings
+	return certs.ReadFiles(options.Path("ca-file"), cert, key, options.Errorf)
 }
 
 // survey lists the settings of the broker that no client can make.

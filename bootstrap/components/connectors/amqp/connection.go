@@ -131,7 +131,7 @@ func (c *config) dialEndpoint(ctx context.Context, at endpoint, containerID stri
 	conn.alive, conn.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(conn.alive, func() { _ = plain.Close() }) //nolint:contextcheck // the connection outlives ctx
 	defer context.AfterFunc(ctx, func() { conn.end(ctx.Err()) })()
-	if err := conn.open(ctx, c.tls, containerID); err != nil {
+	if err := conn.open(ctx, c.tls.Client(), containerID); err != nil {
 		conn.end(err)
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no answer; check the port, and whether it requires amqp:// or amqps://: %w", ctx.Err())
@@ -143,7 +143,6 @@ func (c *config) dialEndpoint(ctx context.Context, at endpoint, containerID stri
 
 func (c *connection) open(ctx context.Context, settings *tls.Config, containerID string) (err error) {
 	if c.secure {
-		settings = settings.Clone()
 		settings.ServerName = c.host
 		secured := tls.Client(c.socket.Conn, settings)
 		if err := secured.HandshakeContext(ctx); err != nil {

@@ -83,8 +83,10 @@ func (c *connection) clientOptions(config *component.Config) []kgo.Opt {
 			return c.timeout / 2
 		}),
 	}
-	if secure := readTLS(config); secure != nil {
-		options = append(options, kgo.DialTLSConfig(secure))
+	if files := readTLS(config); files != nil {
+		options = append(options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: c.timeout}, Config: files.Client()}).DialContext(ctx, network, address)
+		}))
 	}
 	if login := readLogin(config); login != nil {
 		options = append(options, kgo.SASL(login))
@@ -135,7 +137,7 @@ func readLogin(config *component.Config) sasl.Mechanism {
 	return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
 }
 
-func readTLS(config *component.Config) *tls.Config {
+func readTLS(config *component.Config) *certs.Files {
 	ca, cert, key := config.Path("ca-file"), config.Path("cert-file"), config.Path("key-file")
 	if !config.Bool("tls") && ca+cert+key == "" {
 		return nil
@@ -143,26 +145,13 @@ func readTLS(config *component.Config) *tls.Config {
 	if config.Has("tls") && !config.Bool("tls") {
 		config.Errorf("tls", "is false, but ca-file, cert-file and key-file need TLS")
 	}
-	result := &tls.Config{MinVersion: tls.VersionTLS12}
-	if ca != "" {
-		var err error
-		if result.RootCAs, err = certs.LoadPool(ca); err != nil {
-			config.Errorf("ca-file", "%v", err)
-		}
-	}
 	switch {
 	case cert == "" && key != "":
 		config.Errorf("key-file", "needs cert-file")
 	case cert != "" && key == "":
 		config.Errorf("cert-file", "needs key-file")
-	case cert != "":
-		pair, err := tls.LoadX509KeyPair(cert, key)
-		if err != nil {
-			config.Errorf("cert-file", "%v", err)
-		}
-		result.Certificates = []tls.Certificate{pair}
 	}
-	return result
+	return certs.ReadFiles(ca, cert, key, config.Errorf)
 }
 
 // client is a Kafka client whose calls can be interrupted.

@@ -51,29 +51,30 @@ func readTokenEndpoint(config *component.Config) oauth2.TokenSource {
 	if login.ClientID == "" || login.ClientSecret == "" {
 		config.Errorf("token-url", "needs the client id as user, and the client secret as password")
 	}
-	// The endpoint may have a public certificate although the brokers have a private one. readTLS reports a bad ca-file.
+	return oauth2.ReuseTokenSource(nil, tokenEndpoint{login: &login, caFile: config.Path("ca-file"), timeout: config.Duration("connect-timeout")})
+}
+
+type tokenEndpoint struct {
+	login   *clientcredentials.Config
+	caFile  string
+	timeout time.Duration
+}
+
+// client also trusts the system's authorities: the endpoint may have a public certificate although the brokers have a private one.
+func (e tokenEndpoint) client() *http.Client {
 	trust := &tls.Config{MinVersion: tls.VersionTLS12}
-	if private, err := os.ReadFile(config.Path("ca-file")); err == nil {
+	if private, err := os.ReadFile(e.caFile); err == nil { // readTLS reports a bad file
 		if trust.RootCAs, err = x509.SystemCertPool(); err != nil {
 			trust.RootCAs = x509.NewCertPool()
 		}
 		trust.RootCAs.AppendCertsFromPEM(private)
 	}
-	client := &http.Client{
-		Timeout:   config.Duration("connect-timeout"),
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true},
-	}
-	return oauth2.ReuseTokenSource(nil, tokenEndpoint{login: &login, client: client})
-}
-
-type tokenEndpoint struct {
-	login  *clientcredentials.Config
-	client *http.Client
+	return &http.Client{Timeout: e.timeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, DisableKeepAlives: true}}
 }
 
 // Token gives a token without an expiry a short one, because it would otherwise be reused for ever.
 func (e tokenEndpoint) Token() (*oauth2.Token, error) {
-	token, err := e.login.Token(context.WithValue(context.Background(), oauth2.HTTPClient, e.client))
+	token, err := e.login.Token(context.WithValue(context.Background(), oauth2.HTTPClient, e.client()))
 	if err == nil && token.Expiry.IsZero() {
 		token.Expiry = time.Now().Add(time.Minute)
 	}

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"crypto/tls"
 	"errors"
 	"regexp"
 	"strings"
@@ -27,8 +26,8 @@ type connectionConfig struct {
 	component.Env
 	url     string
 	dialect *dialect
-	// caFile replaces the system's certificate authorities; certFile and keyFile are our own certificate.
-	caFile, certFile, keyFile string
+	// tls is nil without ca-file and cert-file.
+	tls *certs.Files
 	// connections is how many may be open at a time.
 	connections int
 	timeout     time.Duration
@@ -80,7 +79,6 @@ type ConsumerConfig struct {
 func readConnection(options *component.Config, env component.Env) connectionConfig {
 	c := connectionConfig{
 		Env: env, url: options.String("url"),
-		caFile: options.Path("ca-file"), certFile: options.Path("cert-file"), keyFile: options.Path("key-file"),
 		connections: options.Int("connections"),
 		timeout:     options.Duration("timeout"),
 		style: style{
@@ -88,11 +86,12 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 			goSpecials: options.String("special-values") == "go",
 		},
 	}
-	if (c.certFile == "") != (c.keyFile == "") {
+	ca, cert, key := options.Path("ca-file"), options.Path("cert-file"), options.Path("key-file")
+	if (cert == "") != (key == "") {
 		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")
 	}
-	if _, err := c.tls(); err != nil {
-		options.Errorf("ca-file", "%v", err)
+	if ca+cert != "" {
+		c.tls = certs.ReadFiles(ca, cert, key, options.Errorf)
 	}
 	scheme, _, _ := strings.Cut(c.url, "://")
 	if c.dialect = dialects[scheme]; c.dialect == nil {
@@ -104,28 +103,6 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 		options.Errorf("url", "%v", err)
 	}
 	return c
-}
-
-// tls returns nil without any files.
-func (c *connectionConfig) tls() (*tls.Config, error) {
-	if c.caFile == "" && c.certFile == "" {
-		return nil, nil
-	}
-	result := &tls.Config{MinVersion: tls.VersionTLS12}
-	if c.caFile != "" {
-		var err error
-		if result.RootCAs, err = certs.LoadPool(c.caFile); err != nil {
-			return nil, err
-		}
-	}
-	if c.certFile != "" && c.keyFile != "" {
-		certificate, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
-		if err != nil {
-			return nil, err
-		}
-		result.Certificates = []tls.Certificate{certificate}
-	}
-	return result, nil
 }
 
 func readWriter(options *component.Config, env component.Env) WriterConfig {

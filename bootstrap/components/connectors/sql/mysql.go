@@ -21,18 +21,25 @@ func mysqlDialer(c connectionConfig) (dialFunc, error) {
 	if err != nil {
 		return nil, withoutPassword(c.url, err)
 	}
-	if config.TLS, err = c.tls(); err != nil {
-		return nil, err
-	}
 	config.Logger = driverLog{c.Logger}
-	connector, err := mysql.NewConnector(config)
-	if err != nil {
+	newConnector := func() (driver.Connector, error) {
+		own := config.Clone()
+		if c.tls != nil {
+			own.TLS = c.tls.Client()
+		}
+		return mysql.NewConnector(own)
+	}
+	if _, err := newConnector(); err != nil {
 		return nil, withoutPassword(c.url, err)
 	}
 	return func(ctx context.Context, _ bool) (session, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
 		s := &mysqlSession{style: c.style, prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{}}
+		connector, err := newConnector()
+		if err != nil {
+			return nil, err
+		}
 		conn, err := connector.Connect(ctx)
 		if err != nil {
 			return nil, s.classify(err)

@@ -21,13 +21,6 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 	if err != nil {
 		return nil, errors.New("it cannot be read: want postgres://user:password@host:5432/database") // the error may have the password
 	}
-	files, err := c.tls()
-	if err != nil {
-		return nil, err
-	}
-	if files != nil {
-		config.TLSConfig, config.Fallbacks = files, encrypted(config, files)
-	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = connectTimeout
 	}
@@ -40,6 +33,10 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 	})
 	return func(ctx context.Context, writes bool) (session, error) {
 		own := config.Config.Copy()
+		if c.tls != nil {
+			own.TLSConfig = c.tls.Client()
+			own.Fallbacks = encrypted(config, own.TLSConfig)
+		}
 		// A row is read into memory whole. bytea comes as hexadecimal digits.
 		own.MaxProtocolMessageBodyLen = int(min(2*budget.CurrentLimits().Size+1<<20, math.MaxInt32))
 		if writes && several && own.ValidateConnect == nil {

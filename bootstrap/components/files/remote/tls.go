@@ -35,26 +35,17 @@ func ReadTLS(options *component.Config, host string, encrypted bool) *tls.Config
 		}
 		return nil
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if file := options.Path("ca-file"); file != "" {
-		var err error
-		if config.RootCAs, err = certs.LoadPool(file); err != nil {
-			options.Errorf("ca-file", "%v", err)
-		}
-	}
-	if pins := readPins(options); pins != nil || config.RootCAs != nil {
-		config.InsecureSkipVerify, config.VerifyConnection = true, trust{host, config.RootCAs, pins}.verify
-	}
-	switch cert, key := options.Path("cert-file"), options.Path("key-file"); {
-	case cert == "" && key == "":
-	case cert == "" || key == "":
+	ca, cert, key := options.Path("ca-file"), options.Path("cert-file"), options.Path("key-file")
+	if (cert == "") != (key == "") {
 		options.Errorf("cert-file", "set both cert-file and key-file, or neither")
-	default:
-		pair, err := tls.LoadX509KeyPair(cert, key)
-		if err != nil {
-			options.Errorf("cert-file", "%v", err)
+	}
+	files := certs.ReadFiles(ca, cert, key, options.Errorf)
+	config := &tls.Config{MinVersion: tls.VersionTLS12, GetClientCertificate: files.ClientCertificate}
+	if pins := readPins(options); pins != nil || ca != "" {
+		config.InsecureSkipVerify, config.VerifyConnection = true, func(state tls.ConnectionState) error {
+			roots, _ := files.Current()
+			return trust{host, roots, pins}.verify(state)
 		}
-		config.Certificates = []tls.Certificate{pair}
 	}
 	return config
 }

@@ -71,19 +71,21 @@ func (c *Config) tls() (*tls.Config, error) {
 	if c.CertFile == "" && c.KeyFile == "" {
 		return nil, nil
 	}
-	certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+	var err error
+	files := certs.ReadFiles(c.ClientCAFile, c.CertFile, c.KeyFile, func(_, format string, args ...any) { err = fmt.Errorf(format, args...) })
 	if err != nil {
 		return nil, err
 	}
-	result := &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
-	if c.ClientCAFile == "" {
-		return result, nil
+	settings := &tls.Config{MinVersion: tls.VersionTLS12}
+	if c.ClientCAFile != "" {
+		settings.ClientAuth = tls.RequireAndVerifyClientCert
 	}
-	if result.ClientCAs, err = certs.LoadPool(c.ClientCAFile); err != nil {
-		return nil, err
+	settings.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		current := settings.Clone() // with the protocols that net/http has added
+		current.ClientCAs, current.Certificates = files.Current()
+		return current, nil
 	}
-	result.ClientAuth = tls.RequireAndVerifyClientCert
-	return result, nil
+	return settings, nil
 }
 
 // Server is safe for concurrent use.
