@@ -105,7 +105,7 @@ func (b *builder) traits(c ports.Spec) (traits ports.Traits) {
 	return b.factory.Traits(c)
 }
 
-func (b *builder) consumer(parent *node, c ports.Spec) ports.Consumer {
+func (b *builder) consumer(parent *node, c ports.Spec, reportLoss func()) ports.Consumer {
 	n := b.child(parent, c.Kind, c.ID, title(c), c.Type)
 	if b.options.AllNodes != c.AllNodes {
 		return noConsumer{}
@@ -115,7 +115,10 @@ func (b *builder) consumer(parent *node, c ports.Spec) ports.Consumer {
 		b.errs = append(b.errs, err)
 		return nil
 	}
-	n.open, n.release = guarded(c, "open", consumer.Open), guarded(c, "close", consumer.Close)
+	open := func(ctx context.Context) error {
+		return consumer.Open(ports.WithCall(ctx, func(call *ports.Call) { call.ReportLoss = reportLoss }))
+	}
+	n.open, n.release = guarded(c, "open", open), guarded(c, "close", consumer.Close)
 	return consumer
 }
 

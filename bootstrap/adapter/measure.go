@@ -76,6 +76,7 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	w := health.Workflow{
 		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress + s.Account.Repeated, Progressed: progress > 0,
 		InFlight: u.stats.Queued(), Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
+		RemovedUnread: u.stats.LossAfter(now.Add(-health.LossWindow)),
 	}
 	addStep := func(kind string, spec ports.Spec) *health.Step {
 		done, errors, lastError := u.stats.Step(spec.ID).Counts()

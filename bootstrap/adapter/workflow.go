@@ -48,7 +48,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	w.Policy.Agents = w.Producer.IsHooked() || len(w.Services) == 0 && w.Step.Hook != nil
 	consumer := cfg.Consumer
 	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
-	if w.Consumer = b.consumer(n, consumer); w.Consumer != nil {
+	if w.Consumer = b.consumer(n, consumer, counts.ReportLoss); w.Consumer != nil {
 		b.addSource(w, handlers)
 	}
 	if w.Policy.Source.Waits() {

@@ -65,6 +65,8 @@ func workflowCleared(v Verdict, former Reason) bool {
 	switch former.Code {
 	case FailedMessages:
 		return warm
+	case RemovedUnread:
+		return t.Observed >= LossWindow
 	case RecentFailures:
 		return t.Observed >= FailureWindow
 	}

@@ -60,6 +60,7 @@ const (
 	Backlog         = "backlog"
 	FailedMessages  = "failed-messages"
 	RecentFailures  = "recent-failures"
+	RemovedUnread   = "removed-unread"
 	Silence         = "silence"
 )
 

@@ -94,6 +94,8 @@ type Workflow struct {
 	// FailureWindow.
 	DivertedTotal uint64
 	Diverted      int64
+	// RemovedUnread is set if the consumer has reported within LossWindow that its source removed messages.
+	RemovedUnread bool
 	// LastMessage is when the newest message arrived, or zero.
 	LastMessage time.Time
 	// Steps are the consumer, the services and the producer.
@@ -102,6 +104,9 @@ type Workflow struct {
 
 // FailureWindow is how long a failed message that is not stored counts as a reason.
 const FailureWindow = 5 * time.Minute
+
+// LossWindow is how long messages that were removed unread count as a reason.
+const LossWindow = time.Hour
 
 // Step has the measurements of a consumer, a service or a producer.
 type Step struct {

@@ -44,7 +44,7 @@ func (t *Total) add(w *Workflow) {
 		t.Stalled = min(t.Stalled, w.Stalled)
 	}
 	t.Observed, t.Progressed = min(t.Observed, w.Observed), t.Progressed || w.Progressed
-	t.Oldest = max(t.Oldest, w.Oldest)
+	t.Oldest, t.RemovedUnread = max(t.Oldest, w.Oldest), t.RemovedUnread || w.RemovedUnread
 	t.InFlight, t.Failed, t.Held, t.Diverted = t.InFlight+w.InFlight, t.Failed+w.Failed, t.Held+w.Held, t.Diverted+w.Diverted
 	if w.Backlog != nil && (t.Backlog == nil || *w.Backlog > *t.Backlog) {
 		t.Backlog = w.Backlog

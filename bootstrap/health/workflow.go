@@ -36,6 +36,13 @@ func failures(t *Total) (reasons []Reason) {
 			Remedy: "`bootstrap failed list` shows why. Correct the cause, then retry, release or drop each message.",
 		})
 	}
+	if t.RemovedUnread {
+		reasons = append(reasons, Reason{
+			Code: RemovedUnread, Level: Degraded, Text: "is missing messages that its source removed before they were delivered",
+			Remedy: "The log of " + strings.Join(t.where(func(w *Workflow) bool { return w.RemovedUnread }), ", ") +
+				" identifies them; search it for \"removed\". Ask the sender for them, and check the retention of the source.",
+		})
+	}
 	if t.Diverted > 0 {
 		times := "once" // a message that returns to its source counts at each attempt
 		if t.Diverted > 1 {

@@ -111,6 +111,19 @@ type Awaiter interface {
 	Awaits(id string) bool
 }
 
+// LossReporter is implemented by the Host of a consumer that runs in the node's process.
+type LossReporter interface {
+	// ReportLoss adds to the health verdict that the source has removed messages before they were read. Log the details.
+	ReportLoss()
+}
+
+// ReportLoss calls [LossReporter.ReportLoss] if the host has it.
+func ReportLoss(host Host) {
+	if reporter, is := host.(LossReporter); is {
+		reporter.ReportLoss()
+	}
+}
+
 // Verifier is implemented by the Host of a step that runs in the node's process. It serves a receiver that knows a part by a name made
 // of Message.ID, not by its Key. Another cluster, a reused id or an edit can lead to the same name.
 type Verifier interface {

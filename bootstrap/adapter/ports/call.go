@@ -24,6 +24,8 @@ type Call struct {
 	History  History
 	Takeover component.Takeover
 	Memory   *Memory
+	// ReportLoss is component.LossReporter.ReportLoss. It is set for Consumer.Open.
+	ReportLoss func()
 	// Draining is set for Consumer.Receive in a workflow that is stopping. The consumer returns the messages that it has read ahead, and
 	// after those an error.
 	Draining bool
@@ -70,7 +72,7 @@ func CallOf(ctx context.Context) Call {
 	var alone component.Standalone
 	return Call{
 		Leads: alone.Leads, Format: alone.Format, History: noHistory{}, Stopping: alone.Stopping(), Gathering: NoGathering{},
-		Retrying: alone.Retrying, Answer: func(Answer) {}, Respond: alone.Respond,
+		Retrying: alone.Retrying, Answer: func(Answer) {}, Respond: alone.Respond, ReportLoss: func() {},
 	}
 }
 

@@ -23,6 +23,7 @@ type Workflow struct {
 	parts       [flow.Fates]atomic.Uint64
 	lastError   atomic.Pointer[string]
 	unconnected atomic.Pointer[Unconnected]
+	lastLoss    atomic.Pointer[time.Time]
 	times       timeSlices
 	hour        lastHour
 	steps       steps
@@ -169,6 +170,15 @@ func (w *Workflow) ClearFailure() { w.lastError.Store(nil) }
 
 // Restarted counts a restart.
 func (w *Workflow) Restarted() { w.restarts.Add(1) }
+
+// ReportLoss records that the source has removed messages unread.
+func (w *Workflow) ReportLoss() { w.lastLoss.Store(new(time.Now())) }
+
+// LossAfter reports whether ReportLoss has been called after a time.
+func (w *Workflow) LossAfter(t time.Time) bool {
+	last := w.lastLoss.Load()
+	return last != nil && last.After(t)
+}
 
 // SetUnconnected sets the component that the workflow waits for, or nil.
 func (w *Workflow) SetUnconnected(u *Unconnected) { w.unconnected.Store(u) }

@@ -37,6 +37,8 @@ type candidate struct {
 	recheck time.Time
 	// inherited is set for a file of the first listing, which an earlier master may have begun.
 	inherited bool
+	// owed is set for a file on a server that is complete, and that no master has delivered yet.
+	owed bool
 	// suspect is set for a claimed file that has changed: it must be quiet again.
 	suspect bool
 	// reported is the reason for its waiting that was logged last. refused is set if that holds until the file changes.
@@ -49,7 +51,7 @@ type candidate struct {
 // observe records a description that was requested at a time.
 func (c *candidate) observe(file Entry, requested time.Time) (changed bool) {
 	if changed = c.since.IsZero() || !sameVersion(c.seen, file); changed {
-		c.since, c.suspect, c.reported, c.refused = time.Now(), c.owned, "", false
+		c.since, c.suspect, c.reported, c.refused, c.owed = time.Now(), c.owned, "", false, false
 	}
 	c.seen, c.confirmed = file, requested
 	return changed

@@ -219,8 +219,11 @@ func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error)
 	}
 	in.listings, in.again = in.listings+1, room < 0
 	in.enqueue(in.inOrder(ctx, found), names, began)
-	if unread := in.forgetUnlisted(); len(unread) > 0 && partial == nil {
+	if unread, lost := in.forgetUnlisted(); len(unread) > 0 && partial == nil && in.host.Leads() == nil {
 		in.config.Logger.Warn("files were removed or renamed by another program before they were delivered", "files", len(unread), "path", in.path(slices.Min(unread)))
+		if lost {
+			component.ReportLoss(in.host)
+		}
 	}
 	if in.config.Keep && partial == nil {
 		in.memory.prune(names)
@@ -292,8 +295,9 @@ func (in *inbox) enqueue(found []Entry, names map[uint64]uint64, began time.Time
 }
 
 // forgetUnlisted forgets the files that have left the folder, and returns those that should have been delivered. Local files are
-// left out, because senders rename them and consumers compete for them.
-func (in *inbox) forgetUnlisted() (unread []string) {
+// left out, because senders rename them and consumers compete for them. lost is set if one was complete, and so was not a sender's
+// temporary file.
+func (in *inbox) forgetUnlisted() (unread []string, lost bool) {
 	in.files.mu.Lock()
 	defer in.files.mu.Unlock()
 	for _, c := range in.files.byName {
@@ -302,10 +306,10 @@ func (in *inbox) forgetUnlisted() (unread []string) {
 		}
 		in.files.forgetLocked(c)
 		if !in.local && c.finished == nil && c.keptAs == "" && !c.refused && len(in.files.claims[c.original]) == 0 {
-			unread = append(unread, c.original)
+			unread, lost = append(unread, c.original), lost || c.owed
 		}
 	}
-	return unread
+	return unread, lost
 }
 
 // offer returns a file as a delivery, or nil if it is not its turn.
@@ -340,6 +344,7 @@ func (in *inbox) offer(ctx context.Context, c *candidate) (*component.Delivery, 
 	if ready, err := in.ready(ctx, c); !ready {
 		return nil, err
 	}
+	c.owed = !in.local && !in.begun(c.name, c.seen)
 	return in.taker.take(ctx, c)
 }
 

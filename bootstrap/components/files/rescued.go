@@ -69,6 +69,7 @@ func (s *downloads) reconcile(ctx context.Context, host component.Host, first bo
 			original, _ := plainFolder{}.Original(file.Name)
 			s.config.Logger.Error("a file that the server has removed is not finished, and only the node that downloaded it has a copy; "+
 				"hand over to that node, or if its data folder is lost, ask the partner for the file", "path", join(s.at.Directory, original), "host", file.Host)
+			component.ReportLoss(host)
 		}
 	}
 }

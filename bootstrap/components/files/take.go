@@ -157,7 +157,7 @@ func (t taker) deliver(ctx context.Context, c *candidate, file Entry) (_ *compon
 	if part.Stream == nil {
 		decode(part, t.config.Charset, t.config.Logger)
 	}
-	t.files.update(func() { c.inFlight, c.suspect, c.reported = true, false, "" })
+	t.files.update(func() { c.inFlight, c.suspect, c.reported, c.owed = true, false, "", false })
 	var once sync.Once
 	sum := content.sum
 	return &component.Delivery{

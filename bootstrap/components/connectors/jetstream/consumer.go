@@ -41,7 +41,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p := newPuller(c.config, connection)
+	p := newPuller(c.config, connection, component.HostFrom(ctx))
 	if connection.connected() == nil {
 		if err := p.bind(ctx); err != nil {
 			if final(err) || ctx.Err() != nil {

@@ -5,11 +5,14 @@ import (
 	"slices"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // gaps reports messages that a stream has removed before the consumer read them. The server skips these silently.
 type gaps struct {
-	log *slog.Logger
+	log  *slog.Logger
+	host component.Host
 	// dense is set if the consumer should get every sequence number of the stream.
 	dense bool
 	// last has the latest delivery and the highest sequence number so far.
@@ -17,8 +20,8 @@ type gaps struct {
 }
 
 // watchGaps reports what was removed while no node was reading.
-func watchGaps(log *slog.Logger, stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) gaps {
-	g := gaps{log: log, last: jetstream.SequencePair{Consumer: consumer.Delivered.Consumer, Stream: consumer.Delivered.Stream}}
+func watchGaps(log *slog.Logger, host component.Host, stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) gaps {
+	g := gaps{log: log, host: host, last: jetstream.SequencePair{Consumer: consumer.Delivered.Consumer, Stream: consumer.Delivered.Stream}}
 	if stream.Config.MaxMsgsPerSubject > 0 || consumer.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy { // later messages replace earlier ones by design
 		return g
 	}
@@ -51,6 +54,7 @@ func (g *gaps) observe(msg jetstream.Msg) {
 func (g *gaps) skipTo(next uint64) {
 	if next > g.last.Stream+1 {
 		g.log.Error("the stream has removed messages before they were read; check its limits", "from", g.last.Stream+1, "to", next-1)
+		component.ReportLoss(g.host)
 		g.last.Stream = next - 1
 	}
 }

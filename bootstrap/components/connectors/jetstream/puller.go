@@ -25,6 +25,7 @@ const fetchTime = 30 * time.Second
 type puller struct {
 	config ConsumerConfig
 	conn   *connection
+	host   component.Host
 
 	// ended ends everything.
 	ended context.Context
@@ -73,9 +74,9 @@ type unsettled struct {
 	once sync.Once
 }
 
-func newPuller(config ConsumerConfig, conn *connection) *puller {
+func newPuller(config ConsumerConfig, conn *connection, host component.Host) *puller {
 	p := &puller{
-		config: config, conn: conn, unsettled: map[*unsettled]struct{}{}, failures: make(chan error),
+		config: config, conn: conn, host: host, unsettled: map[*unsettled]struct{}{}, failures: make(chan error),
 		queue: make(chan *unsettled, config.Prefetch), slots: make(chan struct{}, config.Prefetch),
 	}
 	p.ended, p.end = context.WithCancel(context.Background())
@@ -137,7 +138,7 @@ func (p *puller) bind(ctx context.Context) error {
 	}
 	p.patience.Store(int64(patience(info.Config)))
 	p.reached = progress{made: stream.CachedInfo().Created, floor: info.AckFloor.Stream}
-	p.gaps = watchGaps(p.conn.log, stream.CachedInfo(), info)
+	p.gaps = watchGaps(p.conn.log, p.host, stream.CachedInfo(), info)
 	p.source, p.foundBy = source, current
 	return nil
 }

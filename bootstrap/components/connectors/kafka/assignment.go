@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/progress"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // positions says where a client reads, by topic and partition.
@@ -115,6 +116,7 @@ func (s *session) confine(id int32, state *progress.State, start, end int64) err
 		return refusal("%s; to continue without them, reset the offsets of the group, or set if-removed: skip", problem)
 	}
 	s.log.Error("records were removed and are skipped", "error", problem)
+	component.ReportLoss(s.host)
 	state.Confine(start, end)
 	return nil
 }

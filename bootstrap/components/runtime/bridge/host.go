@@ -82,6 +82,8 @@ func (h *host) ReadAhead() component.ReadAhead {
 	return component.ReadAhead{Messages: call.Ahead, InOrder: call.InOrder}
 }
 
+func (h *host) ReportLoss() { ports.CallOf(h.opened).ReportLoss() }
+
 func (h *host) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
 	if h.messages == nil {
 		return h.memory.Reserve(ctx, bytes)
