@@ -7,14 +7,17 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,9 +55,13 @@ func skipSuiteIfShort(t *testing.T) {
 func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 	var mu sync.Mutex
 	var received [][]byte
+	var limited atomic.Bool
+	headers := map[string]string{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		switch login := r.Header.Get("Authorization"); {
+		case limited.Load():
+			http.Error(w, "too many requests", http.StatusTooManyRequests)
 		case login != "Bearer "+rightToken:
 			http.Error(w, "unknown login: "+login, http.StatusUnauthorized)
 		case err != nil || string(body) == "bad":
@@ -62,17 +69,29 @@ func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 		default:
 			mu.Lock()
 			received = append(received, body)
+			for name, values := range r.Header {
+				headers[strings.ToLower(name)] = values[0]
+			}
 			mu.Unlock()
 			_, _ = w.Write(body)
 		}
 	}))
 	t.Cleanup(server.Close)
 	proxy := componenttest.NewProxy(t, server.Listener.Addr().String())
-	const step = "{url: 'http://%s/', verb: POST, bearer_token: %s, retries: 0, timeout: 1m}"
+	const step = "{url: 'http://%s/', verb: POST, bearer_token: %s, retries: 0, timeout: 1m, metadata: {include_patterns: [.], encode: true}}"
 	return componenttest.Fixture{
 		Options: fmt.Sprintf(step, proxy.Address(), rightToken), Denied: fmt.Sprintf(step, proxy.Address(), wrongToken), ConnectsOnly: true,
 		Secrets: []string{rightToken, wrongToken}, Outage: proxy.Outage, Stall: proxy.Stall, Bad: []byte("bad"),
 		Result: func(content []byte) [][]byte { return [][]byte{content} },
+		Limit: func() func() {
+			limited.Store(true)
+			return func() { limited.Store(false) }
+		},
+		Headers: func() (map[string]string, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			return maps.Clone(headers), nil
+		},
 		Received: func() ([][]byte, error) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -94,23 +113,28 @@ func httpSenderFixture(t *testing.T) componenttest.Fixture {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	var senders sync.WaitGroup
 	t.Cleanup(senders.Wait)
-	accepted := func(ctx context.Context, address, key string, content []byte) bool {
-		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/post", bytes.NewReader(content))
+	accepted := func(ctx context.Context, target, key string, content []byte) bool {
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+target, bytes.NewReader(content))
 		request.Header.Set("Authorization", "Bearer "+rightToken)
 		request.Header.Set("Idempotency-Key", key)
 		response, err := client.Do(request)
 		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
 	}
+	put := func(content []byte, parameters map[string]string) error { // unlike headers, parameters keep their spelling
+		query := url.Values{}
+		for name, value := range parameters {
+			query.Set(name, value)
+		}
+		senders.Go(func() {
+			for key, i := rand.Text(), 0; t.Context().Err() == nil && !accepted(t.Context(), addresses[i%len(addresses)]+"/post?"+query.Encode(), key, content); i++ {
+				time.Sleep(5 * time.Millisecond)
+			}
+		})
+		return nil
+	}
 	return componenttest.Fixture{
 		Options: options(1), SharedBy: options, Secrets: []string{rightToken},
-		Put: func(content []byte) error {
-			senders.Go(func() {
-				for key, i := rand.Text(), 0; t.Context().Err() == nil && !accepted(t.Context(), addresses[i%len(addresses)], key, content); i++ {
-					time.Sleep(5 * time.Millisecond)
-				}
-			})
-			return nil
-		},
+		PutHeaders: put, Put: func(content []byte) error { return put(content, nil) },
 	}
 }
 

@@ -87,6 +87,25 @@ func (s *FileServer) ready() {
 	}
 }
 
+// Occupy holds a connection that the server has accepted until the test ends, and returns Address.
+func (s *FileServer) Occupy() string {
+	t := s.process.t
+	t.Helper()
+	for ctx := bounded(t); ctx.Err() == nil; pause(ctx) { // an earlier connection may still count
+		conn, err := net.DialTimeout("tcp", s.Address, Patience)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if greeting, _ := bufio.NewReader(conn).ReadString('\n'); strings.HasPrefix(greeting, "220") || strings.HasPrefix(greeting, "SSH-") {
+			t.Cleanup(func() { _ = conn.Close() })
+			return s.Address
+		}
+		_ = conn.Close()
+	}
+	t.Fatalf("the server at %s accepts no connection", s.Address)
+	return ""
+}
+
 // Kill ends the server and all its sessions at once.
 func (s *FileServer) Kill() {
 	for _, process := range s.freezeAll() {

@@ -36,6 +36,8 @@ type VsftpdOptions struct {
 	Deny string
 	// FileLimit is the largest file that can be written, or 0.
 	FileLimit int
+	// MaxClients limits the connections, unless it is 0.
+	MaxClients int
 }
 
 // StartVsftpd starts vsftpd. Its only account is the anonymous one, with a password, because that needs no user on the machine.
@@ -47,7 +49,7 @@ func StartVsftpd(t testing.TB, options VsftpdOptions) *FTPServer {
 	settings := []string{
 		"listen_address=127.0.0.1", fmt.Sprint("listen_port=", port), "anon_root=" + s.Home, "anon_umask=077",
 		"email_password_file=" + writeServerFile(t, dir, "passwords", s.Password+"\n"), "rsa_cert_file=" + s.CAFile, "rsa_private_key_file=" + key,
-		"ssl_ciphers=HIGH", "delay_failed_login=0", "max_per_ip=0", "seccomp_sandbox=NO", "isolate=NO", "isolate_network=NO", "port_enable=NO",
+		"ssl_ciphers=HIGH", "delay_failed_login=0", fmt.Sprint("max_per_ip=", options.MaxClients), "seccomp_sandbox=NO", "isolate=NO", "isolate_network=NO", "port_enable=NO",
 		"anon_world_readable_only=NO", "ftp_username=nobody",
 	}
 	enabled := "listen run_as_launching_user anonymous_enable secure_email_list_enable write_enable anon_upload_enable anon_mkdir_write_enable " +

@@ -30,6 +30,8 @@ type OpenSSHOptions struct {
 	FileLimit int
 	// JumpTo is the address to which it forwards connections, or "".
 	JumpTo string
+	// MaxStartups limits the connections that have not logged in, unless it is 0.
+	MaxStartups int
 }
 
 // StartOpenSSH starts sshd with host keys of the types ed25519 and ecdsa, and returns when it answers.
@@ -66,9 +68,10 @@ PermitUserRC no
 PidFile none
 StrictModes no
 UsePAM no
-MaxStartups 200
+MaxStartups %d
 LogLevel ERROR
-`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem), cmp.Or(options.JumpTo, "none"), s.dir))
+`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem),
+		cmp.Or(options.JumpTo, "none"), s.dir, cmp.Or(options.MaxStartups, 200)))
 	s.start(t, fmt.Sprintf("exec %s -D -e -f '%s'", sshd, config))
 	return s
 }

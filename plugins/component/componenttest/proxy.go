@@ -12,7 +12,7 @@ import (
 // Fixture.Outage and Fixture.Stall. Let Put and Received go to the server directly.
 type Proxy struct {
 	listener net.Listener
-	server   string
+	server   atomic.Pointer[string]
 	stalled  atomic.Bool
 	running  sync.WaitGroup
 
@@ -28,7 +28,8 @@ func NewProxy(t testing.TB, server string) *Proxy {
 	if err != nil {
 		t.Fatalf("start a proxy: %v", err)
 	}
-	p := &Proxy{listener: listener, server: server, connections: map[net.Conn]bool{}}
+	p := &Proxy{listener: listener, connections: map[net.Conn]bool{}}
+	p.server.Store(&server)
 	p.running.Go(func() {
 		for {
 			client, err := listener.Accept()
@@ -65,6 +66,16 @@ func (p *Proxy) Stall() (end func()) {
 	}
 }
 
+// Divert leads connections to another server until end is called. For Fixture.Limit, that is a server which is always at its limit.
+func (p *Proxy) Divert(server string) (end func()) {
+	usual := p.server.Swap(&server)
+	p.cut(false)
+	return func() {
+		p.server.Store(usual)
+		p.cut(false)
+	}
+}
+
 func (p *Proxy) cut(down bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +101,7 @@ func (p *Proxy) forward(client net.Conn) {
 	if !p.admit(client) {
 		return
 	}
-	server, err := net.Dial("tcp", p.server)
+	server, err := net.Dial("tcp", *p.server.Load())
 	if err != nil {
 		return
 	}

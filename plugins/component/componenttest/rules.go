@@ -22,6 +22,9 @@ func checkLimit(b *bench) {
 	if err := n.try("at a limit of the server"); !isTemporary(err) {
 		b.Fatalf("a limit of the server must be a temporary failure, but the result is: %v", err)
 	}
+	if !b.ConnectsOnly && b.await("TestConnection returns", b.newNode(b.definition).testConnection) == nil { // try may end before the server's answer
+		b.Fatalf("TestConnection succeeded at a limit of the server")
+	}
 	if word := blamesLogin.FindString(b.shown.String()); word != "" {
 		b.Fatalf("a limit of the server is reported as a problem with a %s", word)
 	}
@@ -31,19 +34,28 @@ func checkLimit(b *bench) {
 	n.work(1)
 }
 
-// checkRemoved: an error, the log or Unconnected reports messages that were "removed" while no node was reading.
+// checkRemoved: an error, the log or Unconnected reports messages that were "removed" unread.
 func checkRemoved(b *bench) {
 	if b.Expire == nil {
 		b.Skipf("the fixture has no Expire")
 	}
-	old := b.start()
-	old.work(1)
-	old.close()
-	b.put(b.samples(2, 3)...)
+	var n *node
+	if b.Traceless {
+		b.put(b.samples(1, 3)...)
+		n = b.start()
+		n.next("a message is delivered")
+	} else {
+		old := b.start()
+		old.work(1)
+		old.close()
+		b.put(b.samples(2, 3)...)
+	}
 	if err := b.Expire(); err != nil {
 		b.Fatalf("the fixture's Expire failed: %v", err)
 	}
-	n := b.start()
+	if n == nil {
+		n = b.start()
+	}
 	b.retry("the consumer reports the removed messages", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, attempt)
 		defer cancel()

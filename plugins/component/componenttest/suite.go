@@ -81,6 +81,8 @@ type Fixture struct {
 	Limit func() (end func())
 	// Expire makes the source remove all its messages, as a retention limit would. Optional.
 	Expire func() error
+	// Traceless is set if the source keeps no trace of a removed message, so that a consumer can report only those that it has listed.
+	Traceless bool
 	// PutHeaders sends a message with these headers to the source of a consumer, and Headers returns those of the only message that the
 	// receiver of a producer has. Both use the server's own client. Optional.
 	PutHeaders func(content []byte, headers map[string]string) error

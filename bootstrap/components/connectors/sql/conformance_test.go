@@ -22,7 +22,7 @@ func conformanceFixture(t *testing.T, s *server, query func(string) string, opti
 	address, err := url.Parse(s.url)
 	must(t, err)
 	proxy := componenttest.NewProxy(t, address.Host)
-	address.Host = proxy.Address()
+	address.Host, address.User = proxy.Address(), url.User("conformance")
 	denied := *address
 	denied.User = url.UserPassword("nobody", "wrong-password")
 	if s.driver == "mysql" {
@@ -36,6 +36,7 @@ func conformanceFixture(t *testing.T, s *server, query func(string) string, opti
 			n, _ := strconv.ParseInt(string(part.Content), 10, 64)
 			return map[string][]any{"values": {n}}
 		},
+		Limit: func() func() { return limitAccount(s, query) },
 		Received: func() (contents [][]byte, _ error) {
 			for n := range strings.FieldsSeq(query("select n from conformance order by id")) {
 				contents = append(contents, []byte(n))
@@ -45,11 +46,45 @@ func conformanceFixture(t *testing.T, s *server, query func(string) string, opti
 	}
 }
 
+// createAccount creates the account conformance, because limits do not apply to the administrator.
+func createAccount(s *server, query func(string) string) {
+	if s.driver == "mysql" {
+		query("create or replace user conformance@'127.0.0.1'")
+		query("grant all on mysql.* to conformance@'127.0.0.1'")
+	} else if query("select 1 from pg_roles where rolname = 'conformance'") == "" {
+		query("create user conformance in role current_user")
+	}
+}
+
+func limitAccount(s *server, query func(string) string) (end func()) {
+	statement, none, unlimited := "alter user conformance connection limit ", "0", "-1"
+	if s.driver == "mysql" {
+		statement, none, unlimited = "alter user conformance@'127.0.0.1' with max_user_connections ", "-1", "0"
+	}
+	query(statement + none)
+	return func() { query(statement + unlimited) }
+}
+
+func TestOpenAtTheLimitOfAnAccount(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		createAccount(s, query)
+		fixture := conformanceFixture(t, s, query, "statement: 'insert into conformance (n) values (1)'")
+		defer fixture.Limit()()
+		options, err := component.ParseYAML(fixture.Options)
+		must(t, err)
+		producer, err := producerType.Build(options, component.Env{Path: "a/c/w/out"})
+		must(t, err)
+		must(t, producer.Open(t.Context()))
+		must(t, producer.Close(t.Context()))
+	})
+}
+
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the suite starts processes and servers")
 	}
 	each(t, func(t *testing.T, s *server, query func(string) string) {
+		createAccount(s, query)
 		t.Run("producer", func(t *testing.T) {
 			componenttest.Run(t, producerType, func(t *testing.T) componenttest.Fixture {
 				return conformanceFixture(t, s, query, "statement: 'insert into conformance (n) values ($1)', values: this, groups: true")

@@ -44,9 +44,9 @@ var mariaDBContent = map[uint16]string{
 var (
 	// onlyMySQLContent continues mysqlContent for MySQL: a JSON path, a check constraint, and two conversions of character sets.
 	onlyMySQLContent = []uint16{3143, 3819, 3854, 3988}
-	// mysqlTransient: a changed row, too many connections (twice), a lock timeout, a deadlock, an interrupted query, a changed table, a
-	// statement to prepare again, a killed connection.
-	mysqlTransient = []uint16{1020, 1040, 1203, 1205, 1213, 1317, 1412, 1615, 1927}
+	// mysqlTransient: a changed row, too many connections (twice), a lock timeout, a deadlock, a limit of the account, an interrupted
+	// query, a changed table, a statement to prepare again, a killed connection.
+	mysqlTransient = []uint16{1020, 1040, 1203, 1205, 1213, 1226, 1317, 1412, 1615, 1927}
 	// mysqlReadOnly: the option read_only, a read-only transaction, a read-only server, read-only InnoDB.
 	mysqlReadOnly = []uint16{1290, 1792, 1836, 1874}
 )

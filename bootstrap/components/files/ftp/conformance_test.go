@@ -27,6 +27,12 @@ func TestConformance(t *testing.T) {
 				options := optionsFor(server, proxy.Address(), dir)
 				fixture := remotetest.Fixture(definition, proxy, options, strings.Replace(options, server.Password, wrong, 1))
 				fixture.Put, fixture.Received = remotetest.Folder(dir)
+				fixture.Expire = func() error {
+					return remotetest.Expire(t.Context(), remotetest.Locate(t, backend(), options))
+				}
+				fixture.Limit = func() func() {
+					return proxy.Divert(testserver.StartVsftpd(t, testserver.VsftpdOptions{MaxClients: 1}).Occupy())
+				}
 				fixture.Secrets = []string{server.Password, wrong}
 				return fixture
 			})

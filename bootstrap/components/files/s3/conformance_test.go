@@ -3,6 +3,8 @@ package s3
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -18,6 +20,10 @@ func TestMain(m *testing.M) {
 }
 
 func (s *store) testConformance(t *testing.T) {
+	throttled := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<Error><Code>SlowDown</Code><Message>too many requests</Message></Error>", http.StatusServiceUnavailable)
+	}))
+	t.Cleanup(throttled.Close)
 	for _, definition := range Components() {
 		t.Run(string(definition.Spec.Kind), func(t *testing.T) {
 			t.Parallel()
@@ -28,6 +34,8 @@ func (s *store) testConformance(t *testing.T) {
 				fixture := remotetest.Fixture(definition, proxy, options, strings.Replace(options, testserver.S3SecretKey, wrong, 1))
 				fixture.Secrets = []string{testserver.S3SecretKey, wrong}
 				direct, objects := remotetest.Locate(t, backend(), strings.Replace(options, proxy.Address(), s.Address, 1)), 0
+				fixture.Expire = func() error { return remotetest.Expire(t.Context(), direct) }
+				fixture.Limit = func() func() { return proxy.Divert(throttled.Listener.Addr().String()) }
 				fixture.Put = func(content []byte) error {
 					objects++
 					return remotetest.Write(t.Context(), direct, fmt.Sprintf("%03d", objects), content)

@@ -29,6 +29,12 @@ func TestConformance(t *testing.T) {
 					options := c.options + optionsFor(server, proxy.Address(), dir)
 					fixture := remotetest.Fixture(definition, proxy, options, strings.Replace(options, server.KeyFile, stranger+", key-passphrase: "+passphrase, 1))
 					fixture.Put, fixture.Received = remotetest.Folder(dir)
+					fixture.Expire = func() error {
+						return remotetest.Expire(t.Context(), remotetest.Locate(t, backend(), options))
+					}
+					fixture.Limit = func() func() {
+						return proxy.Divert(testserver.StartOpenSSH(t, testserver.OpenSSHOptions{MaxStartups: 1}).Occupy())
+					}
 					fixture.Secrets = []string{passphrase}
 					return fixture
 				})

@@ -26,7 +26,7 @@ func Components() []component.Definition {
 		Options: []component.Option{
 			{Name: "status", Type: component.TypeTemplate, Default: "200", Doc: "The status code, from 200 to 599."},
 			{Name: "headers", Type: component.TypeTemplates, Doc: "The headers. One with an empty value is not sent."},
-			httpmeta.Option("metadata_headers", "The metadata to send as headers."),
+			httpmeta.SendOption("metadata_headers"),
 			{Name: "body", Type: component.TypeTemplate, Doc: "The body, in place of the content."},
 		},
 	}
@@ -46,7 +46,7 @@ type reply struct {
 
 func newReply(options *component.Config, _ component.Env) (*reply, error) {
 	r := &reply{
-		status: options.String("status"), headers: options.Map("headers"), metadata: httpmeta.Read(options.Object("metadata_headers")),
+		status: options.String("status"), headers: options.Map("headers"), metadata: httpmeta.ReadSend(options.Object("metadata_headers")),
 		body: options.String("body"), hasBody: options.Has("body"),
 	}
 	if _, err := parseStatus(r.status); err != nil && !strings.Contains(r.status, "${!") {

@@ -71,7 +71,7 @@ type multipartField struct{ contentType, disposition, body string }
 func readConfig(options *component.Config, env component.Env) config {
 	c := config{
 		url: options.String("url"), verb: options.String("verb"), bodyVerbs: options.Strings("body_verbs"), headers: options.Map("headers"),
-		metadata: httpmeta.Read(options.Object("metadata")), extract: httpmeta.Read(options.Object("extract_headers")),
+		metadata: httpmeta.ReadSend(options.Object("metadata")), extract: httpmeta.Read(options.Object("extract_headers")),
 		security: readSecurity(options, env.Dir), bearer: options.String("bearer_token"), oauth2: readOAuth2(options.Object("oauth2")),
 		http1: options.Bool("disable_http2"), gzip: options.String("compression") == "gzip", gzipOnly: options.Bool("gzip_only"),
 		timeout: options.Duration("timeout"), retries: options.Int("retries"),

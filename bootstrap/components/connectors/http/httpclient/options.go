@@ -38,7 +38,7 @@ func optionsWith(verb string, more ...component.Option) []component.Option {
 		{Name: "verb", Type: component.TypeTemplate, Default: verb, Doc: "The HTTP method."},
 		{Name: "body_verbs", Type: component.TypeStrings, Doc: "The methods with which a body is sent. The default is all."},
 		{Name: "headers", Type: component.TypeTemplates, Doc: "Request headers."},
-		httpmeta.Option("metadata", "The metadata to send as headers."),
+		httpmeta.SendOption("metadata"),
 		flagOption(credential.ForwardOption, "Let prefixes and patterns in `metadata` select the credentials of the sender, too."),
 		httpbody.GzipOnlyOption(),
 		httpmeta.Option("extract_headers", "The headers of the response that become metadata, in lower case."),

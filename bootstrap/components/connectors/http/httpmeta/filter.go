@@ -2,10 +2,14 @@
 package httpmeta
 
 import (
+	"cmp"
 	"iter"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -14,6 +18,7 @@ import (
 type Filter struct {
 	prefixes           []string
 	patterns, excluded []*regexp.Regexp
+	encode             bool
 }
 
 // Option describes a filter.
@@ -27,7 +32,23 @@ func Option(name, doc string) component.Option {
 
 // Read returns the filter of an Option, and reports its errors to the options.
 func Read(options *component.Config) Filter {
-	return Filter{options.Strings("include_prefixes"), compile(options, "include_patterns"), compile(options, "exclude_patterns")}
+	return Filter{prefixes: options.Strings("include_prefixes"), patterns: compile(options, "include_patterns"), excluded: compile(options, "exclude_patterns")}
+}
+
+// SendOption describes a filter for the metadata that is sent as headers.
+func SendOption(name string) component.Option {
+	option := Option(name, "The metadata to send as headers.")
+	option.Options = append(option.Options, component.Option{
+		Name: "encode", Type: component.TypeBool, Default: "false", Doc: "[Percent-encode](#metadata-as-headers) what a header cannot carry. `true` at compatibility level 0.4.",
+	})
+	return option
+}
+
+// ReadSend is Read for a SendOption.
+func ReadSend(options *component.Config) Filter {
+	f := Read(options)
+	f.encode = options.Bool("encode")
+	return f
 }
 
 func compile(options *component.Config, name string) (patterns []*regexp.Regexp) {
@@ -50,13 +71,30 @@ func (f Filter) Match(name string) bool {
 	return included && !slices.ContainsFunc(f.excluded, matches)
 }
 
-// Of returns the selected metadata of a part, as text.
+// headerEncoded lists the headers whose names and values are percent-encoded.
+const headerEncoded = "Understudy-Encoded"
+
+// Of returns the selected metadata of a part, as headers.
 func (f Filter) Of(part *component.Message) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
+		var encoded []string
 		for name := range part.Metadata {
-			if f.Match(name) && !yield(name, part.Meta(name)) {
+			if !f.Match(name) {
+				continue
+			}
+			value := part.Meta(name)
+			if f.encode && (!httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || strings.Trim(value, " \t") != value) {
+				name, value = cmp.Or(encode(name), "%"), encode(value)
+				encoded = append(encoded, name)
+			}
+			if !yield(name, value) {
 				return
 			}
 		}
+		if slices.Sort(encoded); encoded != nil {
+			yield(headerEncoded, strings.Join(encoded, ","))
+		}
 	}
 }
+
+func encode(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }

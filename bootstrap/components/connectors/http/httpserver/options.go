@@ -75,7 +75,7 @@ func consumerOptions(decompress bool) []component.Option {
 		{Name: "sync_response", Type: object, Doc: "The response that has the workflow's reply.", Options: []component.Option{
 			{Name: "status", Type: component.TypeTemplate, Default: "200", Doc: "The status code."},
 			{Name: "headers", Type: component.TypeTemplates, Default: "Content-Type: application/octet-stream", Doc: "The headers."},
-			httpmeta.Option("metadata_headers", "The metadata to send as headers."),
+			httpmeta.SendOption("metadata_headers"),
 		}},
 	}
 }
@@ -90,7 +90,7 @@ func readEndpoint(options *component.Config) endpointConfig {
 		splitsParts: options.Bool("multipart"), answersOptions: options.Bool("answer_options"), selection: readSelection(options.Object("metadata")),
 		certFile: options.Path("cert_file"), keyFile: options.Path("key_file"), clientCA: options.Path("client_ca_file"),
 		username: login.String("username"), password: login.String("password"), bearer: login.String("bearer_token"),
-		status: response.String("status"), headers: response.Map("headers"), metadata: httpmeta.Read(response.Object("metadata_headers")),
+		status: response.String("status"), headers: response.Map("headers"), metadata: httpmeta.ReadSend(response.Object("metadata_headers")),
 	}
 	if cors.Bool("enabled") {
 		if c.corsOrigins = cors.Strings("allowed_origins"); len(c.corsOrigins) == 0 {

@@ -21,6 +21,8 @@ const (
 	metaPath = "http_server_request_path"
 	// metaPart begins the names of the metadata that describes one part of a multipart request.
 	metaPart = "http_server_part_"
+	// metaEscaped precedes a name that the engine would overwrite, as in ?term=shoes.
+	metaEscaped = "http_escaped_"
 )
 
 // metadata is what each message of a request gets beside its content.
@@ -143,6 +145,9 @@ func (m *metadata) describeTransport(request *http.Request) {
 }
 
 func (m *metadata) set(name, value string, secret bool) {
+	if name == component.MetaMessageID || name == component.MetaTerm || name == component.MetaPossibleDuplicate {
+		m.set(metaEscaped+name, value, secret)
+	}
 	if m.values[name] = value; secret {
 		m.credentials = append(m.credentials, name)
 	}

@@ -106,6 +106,15 @@ func Names(ctx context.Context, at files.Location) (names []string, err error) {
 	return names, err
 }
 
+// Expire deletes the files in the folder.
+func Expire(ctx context.Context, at files.Location) error {
+	names, err := Names(ctx, at)
+	for _, name := range names {
+		err = errors.Join(err, at.Storage.Remove(ctx, files.Entry{Name: path.Join(at.Directory, name)}))
+	}
+	return err
+}
+
 // Probe lists the folder, as a connection test does.
 func Probe(ctx context.Context, at files.Location) error {
 	_, err := Names(ctx, at)
@@ -114,7 +123,7 @@ func Probe(ctx context.Context, at files.Location) error {
 
 // Fixture returns a conformance fixture without Put and Received. options and denied lead through the proxy, and end with a comma.
 func Fixture(definition component.Definition, proxy *componenttest.Proxy, options, denied string) componenttest.Fixture {
-	fixture := componenttest.Fixture{Outage: proxy.Outage, Stall: proxy.Stall}
+	fixture := componenttest.Fixture{Outage: proxy.Outage, Stall: proxy.Stall, Traceless: true}
 	own := "poll: 10ms, quiet: 0s"
 	if definition.Spec.Kind == component.KindProducer {
 		own = `name: '${! meta("message-id") }'`
