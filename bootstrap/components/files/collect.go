@@ -56,7 +56,7 @@ type ticket struct {
 }
 
 func newCollector(out *output) *collector {
-	return &collector{config: *out.config.Collect, out: out, lock: newLock(), ledger: newLedger(out)}
+	return &collector{config: *out.config.Collect, out: out, lock: newLock(), ledger: newLedger(out, join(out.dir, collectRoot))}
 }
 
 func (c *collector) produce(ctx context.Context, parts []*component.Message) error {

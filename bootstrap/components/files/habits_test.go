@@ -305,6 +305,33 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
+func TestRehearsalOfOptions(t *testing.T) {
+	for _, c := range []struct{ server, options, forbidden, want string }{
+		{"s3", "marker: .done", ".done", "marker needs"},
+		{"sftp", "marker: .done, temporary-name: '{name}.part'", ".done", "marker needs"},
+		{"sftp", "if-exists: keep-both", "open", "keep-both needs"},
+		{"s3", "if-exists: fail-if-other", "-names", "fail-if-other needs"},
+		{"s3", "collect: {count: 5}", "open", "collect needs"},
+		{"sftp", "collect: {count: 5}, marker: .done", "open", "collect needs"},
+	} {
+		onEach(t, func(t *testing.T, s *server) {
+			g, folders := newGateway(s, habits{}), maps.Clone(s.folders)
+			if notes, err := g.producer(t, c.options).TestWrite(t.Context()); err != nil || notes != nil {
+				t.Errorf("%s: got %q, %v", c.options, notes, err)
+			}
+			g.inject = func(op, name string) fault {
+				return map[bool]fault{true: refused}[op == c.forbidden || strings.Contains(name, c.forbidden)]
+			}
+			if _, err := g.producer(t, c.options).TestWrite(t.Context()); !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%s: want %s, got %v", c.options, c.want, err)
+			}
+			if len(s.files) > 0 || !maps.Equal(folders, s.folders) {
+				t.Errorf("%s: the server has %v and %v", c.options, s.files, s.folders)
+			}
+		}, c.server)
+	}
+}
+
 func TestRehearsalWithoutTheTemporaryFolder(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
 		_, err := newGateway(s, habits{}).producer(t, "temporary-name: '../missing/{name}'").TestWrite(t.Context())
@@ -327,6 +354,32 @@ func TestFileRemovedUnreadIsReported(t *testing.T) {
 		consume(t, consumer, "2")
 		if must(t, consumer.Close(t.Context())); strings.Count(log.String(), "WARN") != 1 || !strings.Contains(log.String(), "in/expires") {
 			t.Errorf("the log has:\n%s", &log)
+		}
+	})
+}
+
+type lossCounter struct {
+	component.Standalone
+	losses int
+}
+
+func (h *lossCounter) ReportLoss() { h.losses++ }
+
+func TestOnlyACompleteFileIsALoss(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		host := &lossCounter{}
+		consumer := newGateway(s, habits{}).consumer(component.WithHost(t.Context(), host), t, t.TempDir(), "poll: 1s, quiet: 10s")
+		s.put("in/a", "1")
+		s.put("in/b", "2")
+		s.put("in/c.tmp", "3")
+		time.AfterFunc(5*time.Second, func() { s.delete("in/c.tmp") })
+		if must(t, expect(t, consumer, "1").Settle(t.Context(), nil)); host.losses != 0 {
+			t.Error("a sender's temporary file is reported as lost")
+		}
+		s.delete("in/b")
+		s.put("in/c", "3")
+		if consume(t, consumer, "3"); host.losses != 1 {
+			t.Errorf("%d losses are reported", host.losses)
 		}
 	})
 }

@@ -73,8 +73,8 @@ type ledgerEntry struct {
 // errOvertaken is the error for an entry whose number another master has committed.
 var errOvertaken = errors.New("another master has written a file")
 
-func newLedger(out *output) *ledger {
-	return &ledger{out: out, dir: join(out.dir, collectRoot+"/"+digest(out.config.Path)[:16]), keys: map[recordKey]uint64{}}
+func newLedger(out *output, root string) *ledger {
+	return &ledger{out: out, dir: join(root, digest(out.config.Path)[:16]), keys: map[recordKey]uint64{}}
 }
 
 func (l *ledger) has(key recordKey) bool {
