@@ -2,6 +2,7 @@ package pgp
 
 import (
 	"bytes"
+	"compress/flate"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ const (
 	clockSkew = 5 * time.Minute
 )
 
+var errUnsigned = errors.New("it is not signed")
+
 type decrypter struct {
 	service
 	// senders has no keys if signatures are not checked.
@@ -31,17 +34,25 @@ type decrypter struct {
 }
 
 func newDecrypter(options *component.Config, _ component.Env) (*decrypter, error) {
-	d := &decrypter{
-		service: service{config: readConfig(options)}, maxSize: options.Size("max-size"),
-		own: readKeys(options, "key-file", true), senders: readKeys(options, "verify-key-file", false),
-	}
+	return withKeys(options, readKeys(options, "key-file", true), readKeys(options, "verify-key-file", false)), nil
+}
+
+func withKeys(options *component.Config, own, senders *keyFile) *decrypter {
+	d := &decrypter{service: service{config: readConfig(options)}, maxSize: options.Size("max-size"), own: own, senders: senders}
 	d.config.Time = func() time.Time { return time.Now().Add(clockSkew) }
 	d.config.MaxDecompressedMessageSize = new(2*d.maxSize + 1<<20) // bounds the packets around the content too
-	return d, nil
+	return d
 }
 
 // Process implements component.Service. A part that fails keeps its encrypted content.
 func (d *decrypter) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	return d.process(ctx, parts, d.decrypt)
+}
+
+// process replaces the content of each part by the result of open.
+func (d *decrypter) process(
+	ctx context.Context, parts []*component.Message, open func([]byte) (content []byte, signer string, err error),
+) ([]*component.Message, error) {
 	d.mu.Lock()
 	err := refresh(d.own, d.senders)
 	d.mu.Unlock()
@@ -49,7 +60,7 @@ func (d *decrypter) Process(ctx context.Context, parts []*component.Message) ([]
 		return nil, err
 	}
 	for _, part := range parts {
-		content, signer, err := d.decrypt(part.Content)
+		content, signer, err := open(part.Content)
 		if delete(part.Metadata, metaSigner); err != nil {
 			part.Err = component.Content(fmt.Errorf("the message is not accepted: %w", err))
 			continue
@@ -66,14 +77,30 @@ func (d *decrypter) Process(ctx context.Context, parts []*component.Message) ([]
 	return parts, nil
 }
 
-// decrypt reads the whole message, because its integrity and its signature are known only at its end.
 func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err error) {
-	packets, err := unarmor(data)
-	if err != nil {
-		return nil, "", err
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	content, message, err := d.read(data)
+	switch {
+	case err != nil:
+		return nil, "", err
+	case !message.IsEncrypted:
+		return nil, "", errors.New("it is not encrypted")
+	case d.senders.keys == nil:
+		return content, "", nil
+	case !message.IsSigned: // the sender may have signed a file, and then encrypted the result
+		return d.verify(content)
+	}
+	signer, err = d.signerOf(message)
+	return content, signer, err
+}
+
+// read reads a whole message, because its integrity and its signature are known only at its end.
+func (d *decrypter) read(data []byte) (content []byte, _ *openpgp.MessageDetails, _ error) {
+	packets, err := unarmor(data)
+	if err != nil {
+		return nil, nil, err
+	}
 	source := bytes.NewReader(packets)
 	message, err := openpgp.ReadMessage(source, slices.Concat(d.senders.keys, d.own.keys), nil, d.config)
 	if err == nil {
@@ -84,16 +111,28 @@ func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err err
 		err = fmt.Errorf("it is not encrypted for a key in key-file; its recipients are %016X", recipientsOf(packets))
 	case err != nil:
 		err = fmt.Errorf("it is damaged, incomplete or of an unsupported kind: %s", err.Error())
-	case !message.IsEncrypted:
-		err = errors.New("it is not encrypted")
 	case int64(len(content)) > d.maxSize:
 		err = fmt.Errorf("its content has more than %d bytes, which is max-size", d.maxSize)
-	case source.Len() > 0:
+	case !isPadding(packets[len(packets)-source.Len():]), !isPadding(afterCompressed(packets)):
 		err = errors.New("other data follows its end")
-	case d.senders.keys != nil:
-		signer, err = d.signerOf(message)
 	}
-	return content, signer, err
+	return content, message, err
+}
+
+// afterCompressed returns what follows a message that is one compressed packet without a length, as gpg --sign writes it. The library
+// discards that, except with bzip2.
+func afterCompressed(packets []byte) []byte {
+	const withoutLength, zip, zlib = 0xa3, 1, 2
+	if len(packets) < 4 || packets[0] != withoutLength || packets[1] != zip && packets[1] != zlib {
+		return nil
+	}
+	rest, checksum := bytes.NewBuffer(packets[2:]), 0
+	if packets[1] == zlib {
+		_, checksum = rest.Next(2), 4
+	}
+	_, _ = io.Copy(io.Discard, flate.NewReader(rest)) // the library has read it within max-size
+	rest.Next(checksum)
+	return rest.Bytes()
 }
 
 // recipientsOf returns the ids of the keys for which a message is encrypted. That of a hidden recipient is 0.
@@ -110,7 +149,7 @@ func recipientsOf(packets []byte) (ids []uint64) {
 
 // signerOf returns the sender who has signed a message. The library would also accept one of the service's own keys.
 func (d *decrypter) signerOf(message *openpgp.MessageDetails) (string, error) {
-	failure := errors.New("it is not signed")
+	failure := errUnsigned
 	for _, signature := range message.SignatureCandidates {
 		switch key := signature.SignedByEntity; {
 		case !slices.Contains(d.senders.keys, key):

@@ -17,6 +17,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -26,6 +27,7 @@ func Components() []component.Definition {
 		{Name: "key-passphrase", Type: component.TypeString, Secret: true, Doc: "The passphrase of your private key."},
 		{Name: "legacy-algorithms", Type: component.TypeBool, Default: "false", Doc: "Also accept DSA, ElGamal, RSA with 1024 bits, SHA-1, and keys without usage flags."},
 	}
+	maxSize := component.Option{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "The largest content after decompression."}
 	return []component.Definition{
 		component.DefineService(component.Spec{
 			Name: "pgp_encrypt", Summary: "Encrypts the content with OpenPGP, and can sign it.", Capabilities: component.Capabilities{Pure: true},
@@ -41,7 +43,7 @@ func Components() []component.Definition {
 			Options: append([]component.Option{
 				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "private.asc", Doc: "Your private keys."},
 				{Name: "verify-key-file", Type: component.TypeFile, Doc: "The public keys of the senders. A message fails unless one of them has signed it."},
-				{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "The largest content after decryption and decompression."},
+				maxSize,
 			}, common...),
 		}, newDecrypter),
 		component.DefineService(component.Spec{
@@ -55,9 +57,9 @@ func Components() []component.Definition {
 			}, common...),
 		}, newSigner),
 		component.DefineService(component.Spec{
-			Name: "pgp_verify", Summary: "Verifies and removes a cleartext signature of OpenPGP.", Capabilities: component.Capabilities{Pure: true},
+			Name: "pgp_verify", Summary: "Verifies and removes the signature of an OpenPGP message.", Capabilities: component.Capabilities{Pure: true},
 			Options: []component.Option{
-				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "partner.asc", Doc: "The public keys of the senders."}, common[1],
+				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "partner.asc", Doc: "The public keys of the senders."}, maxSize, common[1],
 			},
 		}, newVerifier),
 	}
@@ -167,10 +169,41 @@ func countKeys(packets []byte) (count int) {
 
 func fingerprint(key *openpgp.Entity) string { return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint) }
 
+// withoutMark returns a text with a byte order mark as UTF-8 without one. Windows PowerShell redirects output as UTF-16.
+func withoutMark(data []byte) []byte {
+	if name, size := charset.Marked(data); size > 0 {
+		if reader, err := charset.NewReader(name, bytes.NewReader(data[size:])); err == nil {
+			if text, err := io.ReadAll(reader); err == nil {
+				return text
+			}
+		}
+	}
+	return data
+}
+
+// isPadding reports whether data is only what gateways append to a file: line ends, an end-of-file mark, or the filling of a record.
+func isPadding(data []byte) bool { return len(bytes.TrimLeft(data, "\r\n \t\x00\x1a")) == 0 }
+
+// withoutPadding removes the padding after the last packet, which may itself end with such bytes.
+func withoutPadding(data []byte) []byte {
+	if !isPadding(data[len(data)-1:]) {
+		return data
+	}
+	source := bytes.NewReader(data)
+	for reader := packet.NewOpaqueReader(source); ; {
+		if _, err := reader.Next(); err != nil {
+			return data
+		}
+		if end := len(data) - source.Len(); isPadding(data[end:]) {
+			return data[:end]
+		}
+	}
+}
+
 // unarmor returns the packets of binary data, or those of all armored blocks in a text.
 func unarmor(data []byte) ([]byte, error) {
-	if data = bytes.TrimPrefix(data, []byte("\uFEFF")); len(data) > 0 && data[0]&0x80 != 0 { // each packet begins with this bit
-		return data, nil
+	if data = withoutMark(data); len(data) > 0 && data[0]&0x80 != 0 { // each packet begins with this bit
+		return withoutPadding(data), nil
 	}
 	const begin = "-----BEGIN PGP "
 	var packets bytes.Buffer

@@ -274,3 +274,44 @@ func TestCompression(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(sent.Content), err)
 	}
 }
+
+func TestTwoPassesAndPadding(t *testing.T) {
+	g, order := newGnuPG(t), []byte("pay 100\r\n\r\n- fee\nend\r\n")
+	g.newKey("shop", curve)
+	g.newKey("bank", curve)
+	const options = "key-file: shop.key, verify-key-file: bank.pub"
+	expect := func(what string, which int, options string, sent, want []byte) {
+		t.Helper()
+		for _, padding := range []string{"", "\r\n", "\n\x1a", "\x00\x00\x00"} {
+			if got, err := g.process(which, options, slices.Concat(sent, []byte(padding))); err != nil || !bytes.Equal(got.Content, want) {
+				t.Errorf("%s and %q: got %q, %v; want %q", what, padding, got.Content, err, want)
+			}
+		}
+	}
+	expect("one pass", decrypt, options, g.run(order, "-se -r shop -u bank"), order)
+	for _, flags := range []string{"-s", "-s -z 0", "-s --compress-algo zlib", "-sa", "--clearsign"} {
+		signed := g.run(order, "-u bank "+flags)
+		want, sent := g.run(signed, "--decrypt"), g.run(signed, "-e -r shop")
+		expect(flags, verify, "key-file: bank.pub", signed, want)
+		expect(flags+" then -e", decrypt, options, sent, want)
+		expect(flags+" unchecked", decrypt, "key-file: shop.key,", sent, signed)
+		changed := bytes.Clone(signed)
+		changed[len(changed)-60] ^= 1
+		for name, inner := range map[string][]byte{"changed": changed, "another key": g.run(order, "-u shop "+flags), "twice": slices.Concat(signed, signed)} {
+			if _, err := g.process(decrypt, options, g.run(inner, "-e -r shop")); !component.IsContent(err) {
+				t.Errorf("%s, %s: got %v", flags, name, err)
+			}
+		}
+	}
+	wide := []byte{0xff, 0xfe}
+	for _, char := range g.run(order, "-sea -r shop -u bank") {
+		wide = append(wide, char, 0)
+	}
+	if got, err := g.process(decrypt, options, wide); err != nil || !bytes.Equal(got.Content, order) {
+		t.Errorf("UTF-16: got %q, %v", got.Content, err)
+	}
+	signed, err := g.process(sign, "key-file: shop.key,", order)
+	if got := g.run(signed.Content, "--decrypt"); err != nil || !bytes.Equal(got, order) {
+		t.Errorf("GnuPG reads %q, %v", got, err)
+	}
+}

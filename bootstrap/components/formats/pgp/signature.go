@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
@@ -65,51 +66,86 @@ func (s *signer) sign(out io.Writer, content []byte, signers openpgp.EntityList)
 		}
 		keys = append(keys, key.PrivateKey)
 	}
-	text, err := clearsign.EncodeMulti(out, keys, s.config)
+	var signed bytes.Buffer
+	text, err := clearsign.EncodeMulti(&signed, keys, s.config)
 	if err != nil {
 		return err
 	}
-	return writeAndClose(text, bytes.TrimSuffix(content, []byte("\n"))) // the format ends the last line
+	if err := writeAndClose(text, bytes.TrimSuffix(content, []byte("\n"))); err != nil { // the format ends the last line
+		return err
+	}
+	headers, body := cutHeaders(signed.Bytes())
+	_, err = out.Write(slices.Concat(headers, withLineEnds(body, content)))
+	return err
 }
 
 // verifier is a decrypter without private keys.
-type verifier struct{ decrypter }
+type verifier struct{ *decrypter }
 
 func newVerifier(options *component.Config, _ component.Env) (*verifier, error) {
-	v := &verifier{decrypter{service: service{config: readConfig(options)}, senders: readKeys(options, "key-file", false)}}
-	v.config.Time = func() time.Time { return time.Now().Add(clockSkew) }
-	return v, nil
+	return &verifier{withKeys(options, &keyFile{}, readKeys(options, "key-file", false))}, nil
 }
 
 // Process implements component.Service. A part that fails keeps its content.
-func (v *verifier) Process(_ context.Context, parts []*component.Message) ([]*component.Message, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if err := refresh(v.senders); err != nil {
-		return nil, err
-	}
-	for _, part := range parts {
-		text, sender, err := v.verify(part.Content)
-		if delete(part.Metadata, metaSigner); err != nil {
-			part.Err = component.Content(fmt.Errorf("the message is not accepted: %w", err))
-		} else {
-			part.Content, part.Metadata[metaSigner] = text, sender
-		}
-	}
-	return parts, nil
+func (v *verifier) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	return v.process(ctx, parts, func(data []byte) ([]byte, string, error) {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		return v.verify(data)
+	})
 }
 
-func (v *verifier) verify(content []byte) (text []byte, sender string, err error) {
+const beginCleartext = "-----BEGIN PGP SIGNED MESSAGE-----"
+
+// verify returns the content of a signed message. The caller holds mu.
+func (d *decrypter) verify(data []byte) (content []byte, sender string, err error) {
+	if text := bytes.TrimSpace(withoutMark(data)); bytes.HasPrefix(text, []byte(beginCleartext)) {
+		return d.verifyCleartext(text)
+	}
+	content, message, err := d.read(data)
+	if err != nil {
+		return nil, "", fmt.Errorf("%w, or the signed message cannot be read: %w", errUnsigned, err)
+	}
+	sender, err = d.signerOf(message)
+	return content, sender, err
+}
+
+func (d *decrypter) verifyCleartext(content []byte) (text []byte, sender string, err error) {
 	block, rest := clearsign.Decode(content)
-	if block == nil || len(bytes.TrimSpace(rest)) > 0 || !bytes.HasPrefix(bytes.TrimSpace(content), []byte("-----BEGIN PGP SIGNED MESSAGE-----")) {
+	if block == nil || !isPadding(rest) {
 		return nil, "", errors.New("it is not exactly one text with a cleartext signature")
 	}
-	message, err := openpgp.VerifyDetachedSignatureReader(v.senders.keys, bytes.NewReader(block.Bytes), block.ArmoredSignature.Body, v.config)
+	message, err := openpgp.VerifyDetachedSignatureReader(d.senders.keys, bytes.NewReader(block.Bytes), block.ArmoredSignature.Body, d.config)
 	if err == nil {
 		_, err = io.Copy(io.Discard, message.UnverifiedBody)
 	}
 	if err == nil {
-		sender, err = v.signerOf(message)
+		sender, err = d.signerOf(message)
 	}
-	return append(block.Plaintext, '\n'), sender, err
+	_, body := cutHeaders(content)
+	return withLineEnds(append(block.Plaintext, '\n'), body), sender, err
+}
+
+// cutHeaders cuts a message with a cleartext signature after its first empty line.
+func cutHeaders(message []byte) (headers, body []byte) {
+	end := 0
+	for line := range bytes.Lines(message) {
+		if end += len(line); len(bytes.TrimSpace(line)) == 0 {
+			break
+		}
+	}
+	return message[:end], message[end:]
+}
+
+// withLineEnds restores the CR of each line that has one in the original. GnuPG keeps it, but the library removes it.
+func withLineEnds(text, original []byte) (restored []byte) {
+	for line := range bytes.Lines(text) {
+		var was []byte
+		was, original, _ = bytes.Cut(original, []byte("\n"))
+		if bare, ended := bytes.CutSuffix(line, []byte("\n")); ended && bytes.HasSuffix(was, []byte("\r")) {
+			restored, line = append(restored, bare...), []byte("\r\n")
+		}
+		restored = append(restored, line...)
+	}
+	return restored
 }
