@@ -159,7 +159,7 @@ CONNECTOR_TESTS   :=
 connector-servers: $(CONNECTOR_SERVERS)
 
 # Every server passes the storage suite, and one of each protocol a counted relay. make soak-files runs the relays through the others.
-FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS
+FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS|TestCollectedUploads/(vsftpd|Pure-FTPd|ProFTPD|MinIO)
 
 .PHONY: connectors
 connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs

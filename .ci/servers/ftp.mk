@@ -16,4 +16,4 @@ soak: soak-files
 soak-files: connector-servers ## as root: many files on each SFTP, FTP and S3 server, and many seeds of the simulated ones
 	go test -count=1 -vet=off -timeout=30m ./bootstrap/components/files -files.seeds=200
 	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=90m $(addprefix ./bootstrap/components/files/,ftp s3 sftp) -files.many=10500
-	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=60m -run='(FTP|S3)Count' ./test/e2e/connectors -messages=5000
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=60m -run='(FTP|S3)Count|CollectedUploads' ./test/e2e/connectors -messages=5000

@@ -181,6 +181,51 @@ func TestAMQP(t *testing.T) {
 	}
 }
 
+// RabbitMQ does not remove duplicates, so a repeat must have its mark and its first id.
+func TestRabbitMQCount(t *testing.T) {
+	if !*rabbitMQFlag {
+		t.Skip("set -rabbitmq")
+	}
+	const quorum = `"vhost": "/", "durable": true, "auto_delete": false, "arguments": {"x-queue-type": "quorum", "x-delivery-limit": -1}`
+	broker := testserver.StartRabbitMQ(t, `[{"name": "orders.in", `+quorum+`}, {"name": "orders.out", `+quorum+`}]`, "[]")
+	client, proxy := amqpClient{broker.Address}, testserver.NewProxy(t, broker.Address)
+	count{
+		Cluster: cluster.Options{Adapter: amqpAdapter(proxy.Address(), "orders", 4)}, Proxy: proxy, Duplicates: markedDuplicates,
+		Put: client.put("/queues/orders.in", true), Received: client.consume("/queues/orders.out"),
+	}.run(t)
+}
+
+// consume is browse for a broker that cannot browse. It reads up to a message of its own.
+func (c amqpClient) consume(queue string) func(context.Context) ([]arrival, error) {
+	var known []arrival
+	calls := 0
+	return func(ctx context.Context) ([]arrival, error) {
+		calls++
+		end := fmt.Sprint("end-", calls)
+		if err := c.put(queue, true)(ctx, []string{end}); err != nil {
+			return nil, err
+		}
+		err := c.with(ctx, func(session *amqp.Session) error {
+			receiver, err := session.NewReceiver(ctx, queue, &amqp.ReceiverOptions{Credit: 100})
+			for content := ""; err == nil && content != end; {
+				var message *amqp.Message
+				if message, err = receiver.Receive(ctx, nil); err != nil {
+					return err
+				}
+				text, _ := message.Value.(string)
+				if content = text + string(message.GetData()); !strings.HasPrefix(content, "end-") {
+					known = append(known, arrival{
+						Content: content, Key: fmt.Sprint(message.Properties.MessageID), Marked: message.ApplicationProperties["UnderstudyPossibleDuplicate"] == true,
+					})
+				}
+				err = receiver.AcceptMessage(ctx, message)
+			}
+			return err
+		})
+		return known, err
+	}
+}
+
 func BenchmarkAMQP(b *testing.B) {
 	for _, pool := range []int{1, 16} {
 		b.Run(fmt.Sprint("pool=", pool), func(b *testing.B) {

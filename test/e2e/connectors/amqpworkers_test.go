@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
-var rabbitMQFlag = flag.Bool("rabbitmq", false, "test workers on RabbitMQ too; see make brokers")
+var rabbitMQFlag = flag.Bool("rabbitmq", false, "test on RabbitMQ too; see make brokers")
 
 func TestRabbitMQOnAllNodes(t *testing.T) {
 	if !*rabbitMQFlag {

@@ -30,8 +30,11 @@ func newS3Bucket(tb testing.TB, server *testserver.S3Server) s3Bucket {
 }
 
 func s3Adapter(workflows int, address, more string) cluster.Options {
-	return moverAdapter(workflows, "s3", fmt.Sprintf("url: 'http://%s', bucket: %s, access-key: %s, secret-key: %s%s",
-		address, testserver.S3Bucket, testserver.S3AccessKey, testserver.S3SecretKey, more), "prefix: in", "prefix: out")
+	return moverAdapter(workflows, "s3", s3Connection(address)+more, "prefix: in", "prefix: out")
+}
+
+func s3Connection(address string) string {
+	return fmt.Sprintf("url: 'http://%s', bucket: %s, access-key: %s, secret-key: %s", address, testserver.S3Bucket, testserver.S3AccessKey, testserver.S3SecretKey)
 }
 
 func (b s3Bucket) write(ctx context.Context, key, content string) error {
@@ -58,6 +61,16 @@ func (b s3Bucket) keys(ctx context.Context, prefix string) (keys []string, err e
 		}
 	}
 	return keys, ctx.Err()
+}
+
+// take removes the objects with a prefix, and returns their contents.
+func (b s3Bucket) take(ctx context.Context, prefix string) (contents []string, err error) {
+	keys, err := b.keys(ctx, prefix)
+	for _, key := range keys {
+		content, failed := b.read(ctx, key)
+		contents, err = append(contents, content), errors.Join(err, failed, b.RemoveObject(ctx, testserver.S3Bucket, key, minio.RemoveObjectOptions{}))
+	}
+	return contents, err
 }
 
 func (b s3Bucket) putInto(prefix string) func(context.Context, []string) error {
