@@ -1,0 +1,2 @@
+# What the examples need besides the servers of the connectors.
+CONNECTOR_DEBS += curl

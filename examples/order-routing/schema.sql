@@ -1,0 +1,6 @@
+create table picks (
+    order_id bigint primary key,
+    article  text not null,
+    quantity integer not null,
+    total    numeric not null
+);
