@@ -236,6 +236,20 @@ soak-workers: ## workflows on all nodes, while workers are killed, frozen and cu
 bench: ## benchmarks, in the format that benchstat reads
 	go test -run='^$$' -bench=. -benchmem -timeout=120m ./...
 
+ROUNDS ?= 5
+FAULT_FIGURES := Engines/^failover$$|Engines/etcd/(crash|machine)|Engines/(nats|kubernetes)/crash|LostMachine|FloatingAddress/./keepalived
+# $(call measure,PACKAGE,BENCHMARKS,ITERATIONS,FLAGS)
+measure = UNDERSTUDY_NETNS=1 UNDERSTUDY_CONNECTORS=1 go test -vet=off $(1) -run='^$$' -bench='$(2)' -benchtime=$(3)x $(4) | tee -a dist/figures.txt
+.PHONY: figures
+figures: servers $(KAFKA) ## as root on an idle machine: measure for about ten minutes, and write the figures of the manual and the README; ROUNDS=5
+	@[ $$(id -u) -eq 0 ] && hash ip keepalived psql java || { echo "make figures needs root, iproute2, keepalived, PostgreSQL and Java"; exit 1; }
+	@mkdir -p dist && printf 'version: %s\ncores: %s\nrounds: %s\n' $(VERSION) $$(nproc) $(ROUNDS) > dist/figures.txt
+	$(call measure,./test/e2e,Everyday,1)
+	$(call measure,./test/e2e,IdleLatency,$(ROUNDS)00)
+	$(call measure,./test/e2e/connectors,Kafka$$/pool=1,1,-messages=$(ROUNDS)0000)
+	$(call measure,./test/e2e/netns,$(FAULT_FIGURES),$(ROUNDS))
+	go run ./test/e2e/figures dist/figures.txt docs/reference/performance.md README.md
+
 N ?= 1000000
 SEED ?= 0
 .PHONY: sim

@@ -226,7 +226,9 @@ func lineRates(b *testing.B) (ours, benthos float64) {
 	benthos = awaitCount(b, linesIn(file), lines)
 	end()
 	j.feed(b, lines)
-	return awaitCount(b, j.arrived, lines), benthos
+	ours = awaitCount(b, j.arrived, lines)
+	b.ReportMetric(float64(peakMemoryOfTree(settled(b, j.Cluster).PID()))/1e6, "peak-MB")
+	return ours, benthos
 }
 
 // rowRates has psql commit each row as its baseline.

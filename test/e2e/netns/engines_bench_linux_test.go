@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,16 +21,41 @@ import (
 func BenchmarkEngines(b *testing.B) {
 	needNetwork(b)
 	for _, name := range engines.Names() {
-		b.Run(name, func(b *testing.B) { lostMasters(b, name, nil) })
+		b.Run(name, func(b *testing.B) { lostMasters(b, newMeasuredStage(b, name)) })
 	}
-	b.Run("failover-without-quorum", func(b *testing.B) { lostMasters(b, "failover", map[string]string{"failover.members": ""}) })
+	b.Run("failover-without-quorum", func(b *testing.B) {
+		s, _ := newEngineStage(b, "failover", map[string]string{"failover.members": ""})
+		if err := s.Start(); err != nil {
+			b.Fatal(err)
+		}
+		lostMasters(b, s)
+	})
 }
 
-func lostMasters(b *testing.B, name string, properties map[string]string) {
-	s, _ := newEngineStage(b, name, properties)
-	if err := s.Start(); err != nil {
-		b.Fatal(err)
+// newMeasuredStage starts what bootstrap init --members 3 writes, with further properties. Another election gets a key and the mirror on
+// disk too.
+func newMeasuredStage(b *testing.B, election string, properties ...string) (s *stage) {
+	if election == "failover" {
+		s = layOut(b, 3, nil)
+		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", "3"} })
+	} else {
+		key := filepath.Join(b.TempDir(), "cluster.key")
+		s, _ = newEngineStage(b, election, map[string]string{"cachesync.store": "disk", "failover.key.file": key})
+		if _, err := s.Nodes[0].Command(b.Context(), "keygen", "-o", key); err != nil {
+			b.Fatal(err)
+		}
 	}
+	adapter := cluster.Adapter(s.Dir, cluster.AdapterOptions{Pool: 1}) + "  compatibility: '0.4'\n"
+	for _, node := range s.Nodes {
+		s.configure(node, properties...)
+		if err := errors.Join(os.WriteFile(node.ConfigFile("adapter.yaml"), []byte(adapter), 0o644), node.Start()); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return s
+}
+
+func lostMasters(b *testing.B, s *stage) {
 	run := func(name string, f func(b *testing.B)) {
 		b.Run(name, func(inner *testing.B) {
 			s.t = inner
@@ -56,10 +83,12 @@ func (s *stage) lose(b *testing.B, take func(master *cluster.Node)) {
 		if _, err := journals.Next(); err != nil {
 			b.Fatal(err)
 		}
+		time.Sleep(time.Duration(len(writes)) * 370 * time.Millisecond % time.Second) // the last heartbeat is not always equally old
 		s.feed(fmt.Sprint("round-", s.Fed()), 500)
 		s.firstWrite(journals, s.Nodes)
 		lost := time.Now()
 		take(master)
+		s.feed(fmt.Sprint("late-", s.Fed()), 1) // a fast master may have finished the others
 		writes = append(writes, s.firstWrite(journals, s.others(master)).Sub(lost))
 		for _, node := range s.others(master) {
 			for _, line := range node.Log.Lines(0) {
@@ -117,8 +146,8 @@ func (s *stage) makeRoom(b *testing.B) {
 	spread(b, took, "-to-master")
 }
 
-// rested returns the master when every standby has run for longer than the detection time, and so may vote. Without a quorum, every standby
-// must also be connected to the master's process.
+// rested returns the master when every standby may take over. A voter must have run for longer than the detection time. Without a quorum,
+// a standby must have listened for a delay, and be connected to the master's process.
 func (s *stage) rested() *cluster.Node {
 	s.t.Helper()
 	master := s.settled()
@@ -129,7 +158,11 @@ func (s *stage) rested() *cluster.Node {
 				return err
 			}
 			e := status.GetElection()
-			if since := time.Duration(status.GetRoleSinceNanos()); since < 6*time.Second || e.GetQuorum() == nil && !e.GetWatched().GetConnected() {
+			rest := 1500 * time.Millisecond
+			if e.GetQuorum() != nil {
+				rest = time.Duration(status.GetPatienceNanos()) + time.Second
+			}
+			if since := time.Duration(status.GetRoleSinceNanos()); since < rest || e.GetQuorum() == nil && !e.GetWatched().GetConnected() {
 				return fmt.Errorf("%s stands by for %s and watches %v", node.ID, since, e.GetWatched())
 			}
 		}

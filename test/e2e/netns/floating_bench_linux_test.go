@@ -16,6 +16,8 @@ type contender struct {
 	start func(host string)
 	// mainPID is the process that holds the role.
 	mainPID func(host string) int
+	// rest is how long a standby needs after its start until it can take over.
+	rest time.Duration
 }
 
 // BenchmarkFloatingAddress measures how long a client cannot reach a floating address, with Understudy and with keepalived. Both have three
@@ -38,6 +40,7 @@ func BenchmarkFloatingAddress(b *testing.B) {
 					}
 				},
 				mainPID: func(host string) int { return s.Node(host).PID() },
+				rest:    7 * time.Second,
 			})
 		})
 		b.Run(fault+"/keepalived", func(b *testing.B) {
@@ -75,6 +78,7 @@ func keepalived(b *testing.B, n *network, interval string) contender {
 			})
 		},
 		mainPID: func(host string) int { return pids[host] },
+		rest:    2 * time.Second,
 	}
 }
 
@@ -95,7 +99,7 @@ func measureOutage(b *testing.B, n *network, fault string, c contender) {
 	for b.Loop() {
 		answeredBy("")
 		// The standbys settle, and the last heartbeat is not always equally old.
-		time.Sleep(7*time.Second + time.Duration(len(outages))*370*time.Millisecond%time.Second)
+		time.Sleep(c.rest + time.Duration(len(outages))*370*time.Millisecond%time.Second)
 		master := answeredBy("")
 		if fault == "machine" {
 			n.cut(master)

@@ -84,14 +84,8 @@ func BenchmarkLostMachine(b *testing.B) {
 		})
 		s.end()
 	}
-	b.Run("understudy", func(b *testing.B) { unplug(b, newQuickStage(b)) })
-	b.Run("etcd", func(b *testing.B) {
-		s, _ := newEngineStage(b, "etcd", map[string]string{"failover.delay": quickDelay})
-		if err := s.Start(); err != nil {
-			b.Fatal(err)
-		}
-		unplug(b, s)
-	})
+	b.Run("understudy", func(b *testing.B) { unplug(b, newMeasuredStage(b, "failover", "failover.delay="+quickDelay)) })
+	b.Run("etcd", func(b *testing.B) { unplug(b, newMeasuredStage(b, "etcd", "failover.delay="+quickDelay)) })
 	b.Run("keepalived", func(b *testing.B) {
 		n := newFloatingNetwork(b)
 		measureOutage(b, n, "machine", keepalived(b, n, "0.1"))
