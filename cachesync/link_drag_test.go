@@ -40,7 +40,7 @@ func TestDraggingStandby(t *testing.T) {
 }
 
 func TestNothingIsCommittedWithoutTheLastCopy(t *testing.T) {
-	for _, delay := range []time.Duration{400 * time.Millisecond, 900 * time.Millisecond} {
+	for _, delay := range []time.Duration{400 * time.Millisecond, 900 * time.Millisecond, 1500 * time.Millisecond, 1900 * time.Millisecond} {
 		for _, loss := range []string{"process", "machine"} {
 			t.Run(fmt.Sprint(loss, " ", delay), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { losesFastStandby(t, loss, delay) })
@@ -50,7 +50,7 @@ func TestNothingIsCommittedWithoutTheLastCopy(t *testing.T) {
 }
 
 func losesFastStandby(t *testing.T, loss string, delay time.Duration) {
-	net := newNetwork(t, 1, func(c *cachesync.Config) { c.ShedSlow = true })
+	net := newNetwork(t, 1, func(c *cachesync.Config) { c.ShedSlow, c.AloneAfter = true, 6500*time.Millisecond })
 	defer net.stop()
 	a, b, c := net.start("a"), net.start("b"), net.start("c")
 	lead(t, a, 1)

@@ -65,7 +65,7 @@ func (k *link) joinLocked() {
 func (k *link) othersLocked(now time.Time) (took time.Duration, enough bool) {
 	took, count := k.r.config.LagTimeout, 0
 	for _, o := range k.masterState.links {
-		if o != k && o.countedOnLocked(now) && !o.overdueLocked(now) && !o.pulse.slow() && !o.drag.drags(now) {
+		if o != k && o.countedOnLocked(now) && o.promptLocked(now) && !o.pulse.slow() && !o.drag.drags(now) {
 			took, count = min(took, o.drag.took), count+1
 		}
 	}
@@ -108,7 +108,24 @@ func (k *link) paceLocked(now time.Time) (left time.Duration) {
 
 // overdueLocked reports whether the standby has been silent for longer than it may be.
 func (k *link) overdueLocked(now time.Time) bool {
-	return k.pulse.silence(now) >= k.underway.silenceLimit(k.r.config.LagTimeout)
+	return !k.promptLocked(now) && k.pulse.silence(now) >= k.extraPatienceLocked(now)
+}
+
+// promptLocked reports whether the standby answers within the lag timeout.
+func (k *link) promptLocked(now time.Time) bool {
+	return k.pulse.silence(now) < k.underway.silenceLimit(k.r.config.LagTimeout)
+}
+
+// maxExtraPatience bounds extraPatienceLocked, because a dead connection is not replaced before that time.
+const maxExtraPatience = 10 * time.Second
+
+// extraPatienceLocked returns how long one of the last copies may take to answer, and 0 for any other member. An excluded standby holds up
+// nothing and gets as long, so that it is still following the log when it is needed.
+func (k *link) extraPatienceLocked(now time.Time) time.Duration {
+	if k.neededLocked(now) || k.r.config.ShedSlow && !k.set.counts() {
+		return min(k.r.config.aloneAfter(), maxExtraPatience)
+	}
+	return 0
 }
 
 // knowsToBeOutLocked reports whether a standby that record excludes can no longer consider itself a member.
