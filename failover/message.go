@@ -55,6 +55,7 @@ func toDatagram(cluster string, msg election.Message) *failoverv1.Datagram {
 		d.Body = &failoverv1.Datagram_Heartbeat{Heartbeat: &failoverv1.Heartbeat{
 			Term: body.Term.Proto(), Sequence: body.Sequence, Members: body.Members,
 			Liveness: toLiveness(body.Liveness), InSyncSet: clusterproto.FromInSyncSet(body.Set),
+			ShortLeaseMillis: uint32((body.ShortLease + time.Millisecond - 1).Milliseconds()), // rounded up
 		}}
 	case election.Presence:
 		d.Body = &failoverv1.Datagram_Presence{Presence: &failoverv1.Presence{Asks: body.Asks, Leaves: body.Leaves}}
@@ -123,7 +124,7 @@ func fromDatagram(d *failoverv1.Datagram) election.Message {
 		msg.Body = election.Heartbeat{
 			Term: clusterproto.ToTerm(b.GetTerm()), Sequence: b.GetSequence(), Members: b.GetMembers(),
 			Liveness: cluster.Liveness{Address: b.GetLiveness().GetAddress(), Process: b.GetLiveness().GetProcess()},
-			Set:      clusterproto.ToInSyncSet(b.GetInSyncSet()),
+			Set:      clusterproto.ToInSyncSet(b.GetInSyncSet()), ShortLease: time.Duration(b.GetShortLeaseMillis()) * time.Millisecond,
 		}
 	case *failoverv1.Datagram_Presence:
 		msg.Body = election.Presence{Asks: body.Presence.GetAsks(), Leaves: body.Presence.GetLeaves()}

@@ -69,6 +69,7 @@ type Node struct {
 	replay    *wire.Replay // nil without keys
 	saved     Saved
 	watcher   *liveness.Watcher // nil without evidence
+	prober    prober
 
 	savedFormat uint32
 
@@ -117,7 +118,8 @@ func NewNode(cfg Config, transport Transport, store Store, log *slog.Logger, clo
 	}
 	n := &Node{
 		cfg: cfg, transport: transport, store: store, log: log, clock: clock, codec: codec, saved: saved,
-		front: NewFront("failover node"), changing: make(chan struct{}, 1), traffic: traffic{dropped: make(map[string]uint64)},
+		prober: prober{dial: dial, clock: clock, reached: make(chan election.Reached, 1)},
+		front:  NewFront("failover node"), changing: make(chan struct{}, 1), traffic: traffic{dropped: make(map[string]uint64)},
 	}
 	if codec.Sealed() {
 		n.replay = wire.NewReplay(saved.Boots)
@@ -173,6 +175,7 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 func (n *Node) loop(ctx context.Context) error {
+	defer n.prober.running.Wait()
 	var gone <-chan election.PeerGone
 	var lives <-chan election.PeerLives
 	if n.watcher != nil {
@@ -205,6 +208,8 @@ func (n *Node) loop(ctx context.Context) error {
 		case word := <-lives:
 			word.At = n.clock()
 			n.step(word)
+		case reached := <-n.prober.reached:
+			n.step(reached)
 		case call := <-n.front.Calls():
 			call()
 		case <-timer.C:
@@ -345,6 +350,8 @@ func (n *Node) execute(action election.Action) error {
 		if n.watcher != nil {
 			n.watcher.Ask(a.Watch)
 		}
+	case election.Probe:
+		n.prober.probe(n.machine.Address(a.Term.Node), a)
 	case election.Report:
 		n.report(a)
 	}

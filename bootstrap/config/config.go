@@ -116,6 +116,8 @@ type Config struct {
 	// FailoverDelay is the time between two heartbeats, FailoverRetries how many may be missed.
 	FailoverDelay   time.Duration
 	FailoverRetries int
+	// machineTimeout is failover.machine.timeout; see ShortLease.
+	machineTimeout time.Duration
 	// Interlok is nil unless this node is a member of an Interlok cluster.
 	Interlok *Interlok
 	// FailoverEvidence: the processes of the nodes can be watched. FailoverLiveness is host:port of the socket for

@@ -43,6 +43,21 @@ func (c Check) Enabled() bool { return c.URL != "" || len(c.Command) > 0 }
 // leastSilenceTCP is the recommended minimum detection time over TCP, where a lost packet delays all later ones.
 const leastSilenceTCP = time.Second
 
+const (
+	machineTimeoutKey = "failover.machine.timeout"
+	minMachineTimeout = 100 * time.Millisecond
+)
+
+// ShortLease returns failover.machine.timeout where it applies, and otherwise 0. The standbys probe the TCP port of the built-in election,
+// and only with a quorum is a mistake harmless. A program or a role hook needs the full lease to stop.
+func (c *Config) ShortLease() time.Duration {
+	probed := slices.Contains(c.Factories, property.Failover) && c.Interlok == nil && c.settings[socketModeKey].value == "tcp"
+	if !probed || c.FailoverMembers == 0 || len(c.Workload.Command)+len(c.RoleHook) > 0 || c.machineTimeout >= c.FailoverLease() {
+		return 0
+	}
+	return c.machineTimeout
+}
+
 // leased reports whether external servers (NATS, etcd, Kubernetes) hold the role. Each node finds its peers there and passes their
 // addresses to its mirror, so neither multicast nor a list of addresses is needed.
 func (l *loader) leased() bool {
@@ -73,6 +88,9 @@ func (l *loader) crossCheckElection() {
 		l.warnAt(l.config.settings[key].from, key, "with failover.socket.mode=tcp a master that is silent for delay x retries = %s may just have "+
 			"lost a packet, which the system sends again after 200 ms at the earliest: another node would take over from it; want %s at least",
 			silence, leastSilenceTCP)
+	}
+	if timeout := l.config.machineTimeout; timeout > 0 && timeout < minMachineTimeout {
+		l.faultIn(l.config.settings[machineTimeoutKey], machineTimeoutKey, "%s is too short; want at least %s, or 0", timeout, minMachineTimeout)
 	}
 	if delay, given := l.given("failover.preempt.delay"); given && l.value("failover.preempt") != string(ToggleOn) {
 		l.warnAt(delay.from, "failover.preempt.delay", "counts with failover.preempt=true only")

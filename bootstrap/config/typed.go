@@ -29,6 +29,7 @@ func (c *Config) take(v property.Values) {
 
 	c.FailoverDelay = v.Duration("failover.delay")
 	c.FailoverRetries = v.Int("failover.retries")
+	c.machineTimeout = v.Duration(machineTimeoutKey)
 	c.FailoverEvidence = Toggle(v.String(evidenceKey))
 	c.FailoverLiveness = v.String("failover.liveness.listen")
 	c.FailoverPreempt = Toggle(v.String("failover.preempt"))

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ func (r *runner) openResources(ctx context.Context, node *host.Node) {
 	}
 	res.options.Config, _ = r.setup.programConfig()
 	res.jobs = supervisor.NewJobs(res.options) // it lives until Close
+	res.jobs.OnUse = node.NeedFullLease
 	if res.options.Config.Warm.Enabled() {
 		res.warm = supervisor.NewWarm(res.options, func(reason string) { node.Exclude("program", reason) })
 	}
@@ -51,7 +53,9 @@ func (r *runner) openResources(ctx context.Context, node *host.Node) {
 		role.Crashed = hook(host.HookEvent{Role: host.HookStopped, Reason: "the node has crashed"})
 	}
 	if len(role.Addresses) > 0 || role.Crashed != nil {
-		res.role = supervisor.NewRole(res.options, role)
+		options := res.options
+		options.Lease = cmp.Or(cfg.ShortLease(), options.Lease)
+		res.role = supervisor.NewRole(options, role)
 		res.role.Open(ctx)
 	}
 }

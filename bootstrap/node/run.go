@@ -203,6 +203,9 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 		return ignoreIfStopped(ctx, err)
 	}
 	defer func() {
+		if r.gated && errors.Is(err, host.ErrNotStopped) {
+			return // As after a crash, the election plugin resigns as soon as the kernel has ended this process, and with it the work.
+		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pluginStopTimeout)
 		defer cancel()
 		err = errors.Join(err, r.plugins.stop(ctx))
@@ -348,7 +351,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 		Election: host.ElectionOptions{
 			Preempt: cfg.FailoverPreempt == config.ToggleOn, Delay: cfg.FailoverDelay, Patience: cfg.FailoverPatience(),
 			Beat: cfg.FailoverBeat(), Unnamed: cfg.Interlok != nil, Leased: len(leased(cfg)) > 0, Kill: r.plugins.killElection,
-			Unclean: r.setup.unclean(),
+			Unclean: r.setup.unclean(), ShortLease: cfg.ShortLease(),
 		},
 		Changed: func(c host.Change) {
 			r.notifyTakeover(c)

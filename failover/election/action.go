@@ -2,12 +2,13 @@ package election
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Action is what Step returns: Send, SaveTerm, SaveVote, SavePause, Promote, Demote, SaveNodes, Ask or Report. The caller must execute
-// actions in order, because safety depends on it:
+// Action is what Step returns: Send, SaveTerm, SaveVote, SavePause, Promote, Demote, SaveNodes, Ask, Probe or Report. The caller must
+// execute actions in order, because safety depends on it:
 //   - SaveTerm precedes every action that carries its term, and SaveVote every message that relies on the vote. Both must be on disk before
 //     the next action runs.
 //   - Demote precedes any message that announces the demotion.
@@ -59,6 +60,12 @@ type SaveNodes struct{ Nodes []string }
 
 // Ask opens a new connection to a host and asks whether its gate is open in the watched term. The answer, if any, arrives as PeerLives.
 type Ask struct{ Watch Watch }
+
+// Probe opens a new connection to the machine of the master of Term. If that succeeds within Timeout, Reached follows.
+type Probe struct {
+	Term    cluster.Term
+	Timeout time.Duration
+}
 
 // Report is a diagnostic for the operator. The protocol does not depend on it.
 type Report struct {
@@ -137,6 +144,7 @@ func (Promote) action()   {}
 func (Demote) action()    {}
 func (SaveNodes) action() {}
 func (Ask) action()       {}
+func (Probe) action()     {}
 func (Report) action()    {}
 
 // String gives the form that traces show.
@@ -190,6 +198,9 @@ func (s SaveNodes) String() string { return fmt.Sprintf("save nodes %v", s.Nodes
 
 // String gives the form that traces show.
 func (a Ask) String() string { return fmt.Sprintf("ask the host of %v", a.Watch.Term) }
+
+// String gives the form that traces show.
+func (p Probe) String() string { return fmt.Sprintf("probe the machine of %v", p.Term) }
 
 // String gives the form that traces show.
 func (r Report) String() string {

@@ -111,6 +111,7 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 func (m *Machine) wait() {
 	m.bePresent()
 	m.askHost()
+	m.probe()
 	if m.role.is(Starting) && m.now >= m.cfg.Start+m.cfg.Suspicion() && !m.canLead() {
 		m.becomeStandby("nobody leads")
 	}

@@ -182,7 +182,7 @@ func (m *Machine) withdrawProposal(reason string) {
 	m.changeRefusal = "the list of voters could not be saved here: " + reason
 	if master := m.role.master(); master != nil {
 		master.change.withdraw(m.vote.Voters, m.now)
-		master.lease.confirmed = master.supported(m.vote.Voters) // The lease must not depend on the withdrawn list.
+		master.lease.confirm(master.supported(m.vote.Voters)) // The lease must not depend on the withdrawn list.
 	}
 }
 

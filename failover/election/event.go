@@ -74,6 +74,12 @@ type PeerLives struct {
 	Open      time.Duration
 }
 
+// Reached is the answer to a Probe: the machine of the master of Term has accepted a connection.
+type Reached struct {
+	At   time.Duration
+	Term cluster.Term
+}
+
 // SaveFailed reports that a SaveTerm or SaveVote failed, and must be the next event. The caller must skip the remaining actions, except a
 // Demote: a broken disk must not keep a host working.
 type SaveFailed struct {
@@ -98,6 +104,7 @@ func (HostLost) event()      {}
 func (HostExited) event()    {}
 func (PeerGone) event()      {}
 func (PeerLives) event()     {}
+func (Reached) event()       {}
 func (Resign) event()        {}
 func (Leave) event()         {}
 func (SaveFailed) event()    {}

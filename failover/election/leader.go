@@ -19,7 +19,8 @@ type leader struct {
 	liveness   cluster.Liveness
 	secondHand bool
 	// site is that of the process that sends the heartbeats; 0 if unknown.
-	site uint64
+	site  uint64
+	reach reach
 }
 
 // ending is a master's announcement that its term is over.
@@ -34,7 +35,7 @@ type ending struct {
 
 // fresh reports whether a master counts as alive.
 func (m *Machine) fresh(l *leader) bool {
-	return !l.term.IsZero() && l.term != m.ended.term && !m.dead(l) && m.now < m.missedAt(l)
+	return !l.term.IsZero() && l.term != m.ended.term && !m.dead(l) && m.now < m.suspectedAt(l)
 }
 
 // observe records a heartbeat that this node received directly or that a peer reported. Reports keep a node that is cut off from a live
@@ -70,7 +71,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	}
 	if term == current.term {
 		next.members, next.liveness, next.secondHand = current.members, current.liveness, current.secondHand
-		next.since, next.site = current.since, current.site
+		next.since, next.site, next.reach = current.since, current.site, current.reach
 		next.at = max(next.at, current.at)
 		next.direct = max(next.direct, current.direct)
 	}
@@ -208,7 +209,7 @@ func (m *Machine) suspectAt() time.Duration {
 	case !m.leader.term.IsZero() && (m.leader.term == m.ended.term || m.dead(&m.leader)):
 		return m.now
 	case !m.leader.term.IsZero():
-		return m.missedAt(&m.leader)
+		return m.suspectedAt(&m.leader)
 	case m.everybodyStarts():
 		if m.turn.peerFoundNoMaster {
 			return m.now

@@ -2,6 +2,7 @@ package election
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -12,6 +13,9 @@ import (
 //
 // Invariant: the lease expires before any voter of that majority may grant another claim. It holds because the lease starts when the
 // heartbeat is sent, before any promise, and is shorter than the detection time by the maximum drift of both clocks.
+//
+// A heartbeat may ask for a shorter promise, and then gives a shorter lease; see reach.go. Invariant: neither ends earlier than that of a
+// previous heartbeat of the term, so an acknowledgement also covers all earlier heartbeats.
 //
 // Without a quorum, the lease lasts for the detection time from the last heartbeat.
 
@@ -33,8 +37,38 @@ type lease struct {
 	// confirmed is the send time of the last heartbeat that renewed the lease; never before the first. The lease ends at confirmed +
 	// length.
 	confirmed, length time.Duration
+	// offers are those of the heartbeats of the last detection time, oldest first; empty without a quorum.
+	offers []offer
 	// elected is when the term began. grace is how long the master keeps its role without a valid lease.
 	elected, grace time.Duration
+}
+
+// offer is the promise that a heartbeat asks for, and the length of the lease that it gives in return.
+type offer struct{ at, promise, length time.Duration }
+
+// offer records a heartbeat. Its promise is as close to wanted as the earlier heartbeats allow.
+func (l *lease) offer(now, wanted time.Duration, cfg *Config) {
+	if n := len(l.offers); n > 0 {
+		wanted = max(wanted, l.offers[n-1].at+l.offers[n-1].promise-now)
+	}
+	l.offers = slices.DeleteFunc(l.offers, func(o offer) bool { return o.at+cfg.Suspicion() <= now })
+	l.offers = append(l.offers, offer{at: now, promise: wanted, length: cfg.certain(wanted)})
+}
+
+// confirm bases the lease on the heartbeat that was sent at a time. One that is no longer among the offers has expired at any length.
+func (l *lease) confirm(at time.Duration) {
+	l.confirmed = at
+	if i := slices.IndexFunc(l.offers, func(o offer) bool { return o.at == at }); i >= 0 {
+		l.length = l.offers[i].length
+	}
+}
+
+// wanted returns the promise to ask for. It is the full one if the acknowledgements have not arrived in time for the short one.
+func (l *lease) wanted(now, short, full time.Duration) time.Duration {
+	if short <= 0 || now >= max(l.end(), l.elected+short) {
+		return full
+	}
+	return min(short, full)
 }
 
 func newLease(cfg Config, now time.Duration) lease {
@@ -134,8 +168,11 @@ func (p *promise) inherit(until time.Duration) { p.inherited = max(p.inherited, 
 // bound returns the remaining time of the inherited promise.
 func (p *promise) bound(now time.Duration) time.Duration { return max(p.inherited, now) - now }
 
-// give records that a heartbeat of term was acknowledged.
+// give records that a heartbeat of term was acknowledged. A delayed heartbeat does not shorten the promise.
 func (p *promise) give(term cluster.Term, at, lasts time.Duration) {
+	if term == p.term {
+		lasts = max(lasts, p.at+p.lasts-at)
+	}
 	p.term, p.at, p.lasts = term, at, lasts
 }
 
@@ -156,9 +193,9 @@ func (m *Machine) freeAt() time.Duration {
 	return m.promise.freeAt(m.ended.term, m.masterHost.gone)
 }
 
-// acknowledge answers a heartbeat. The promise lasts for the longer detection time of the two nodes. That duration, the voter list and the
-// in-sync set are on disk before the Ack is sent. A voter does not answer if it has acknowledged a later term, or has granted a later term
-// in which another node may lead.
+// acknowledge answers a heartbeat. The promise lasts for the longer detection time of the two nodes, unless the heartbeat asks for less.
+// That detection time, the voter list and the in-sync set are on disk before the Ack is sent. A voter does not answer if it has
+// acknowledged a later term, or has granted a later term in which another node may lead.
 func (m *Machine) acknowledge(beat Heartbeat) {
 	if !m.quorum() || m.role.is(Master) {
 		return
@@ -175,6 +212,9 @@ func (m *Machine) acknowledge(beat Heartbeat) {
 	m.vote.Promise = max(m.vote.Promise, lasts)
 	if m.voteFile.lacks(&m.vote) {
 		m.saveVote()
+	}
+	if beat.ShortLease > 0 {
+		lasts = min(lasts, beat.ShortLease)
 	}
 	m.promise.give(beat.Term, m.now, lasts)
 	m.sendTo(beat.Term.Node, Ack{Term: beat.Term, Sequence: beat.Sequence, Voters: m.vote.Voters.Stamp})
@@ -195,7 +235,7 @@ func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 
 // countAcks updates all that depends on the acknowledgements of a majority: the lease, a change of the voters, and the in-sync set.
 func (m *Machine) countAcks(master *masterState) {
-	master.lease.confirmed = master.supported(m.vote.Voters)
+	master.lease.confirm(master.supported(m.vote.Voters))
 	m.advanceChange(master)
 	master.recording.count(&m.vote, &m.voteFile, master.support, master.change.before)
 	m.applyLeaseChange(master, master.lease.activate(m.now))

@@ -203,6 +203,9 @@ func (m *Machine) Step(event Event) []Action {
 	case PeerLives:
 		m.advance(e.At)
 		m.peerLives(e)
+	case Reached:
+		m.advance(e.At)
+		m.reached(e)
 	case Resign:
 		m.advance(e.At)
 		m.resign(e.Term, e.Successor)
@@ -259,6 +262,7 @@ func (m *Machine) Next() time.Duration {
 		wake(m.turn.successor.until)
 		wake(m.self.renewalAt(m.turn.notBefore))
 		wake(m.askHostAt())
+		wake(m.probeAt())
 		if m.quorum() {
 			wake(m.freeAt())
 			wake(m.cfg.Start + m.cfg.Delay)
@@ -294,6 +298,7 @@ func (m *Machine) advance(at time.Duration) {
 	if at <= m.now {
 		return
 	}
+	m.excuseStall(at)
 	gap := at - m.now
 	m.now = at
 	if gap <= m.cfg.Delay*3/2 {

@@ -95,6 +95,10 @@ func (m *Machine) sendHeartbeat(master *masterState) {
 		m.send(m.heartbeat(master))
 		return
 	}
+	master.lease.offer(m.now, master.lease.wanted(m.now, m.host.ShortLease, m.cfg.Suspicion()), &m.cfg)
+	if short := m.host.ShortLease; short > 0 {
+		master.nextBeat = min(master.nextBeat, m.now+short/beatsPerLease)
+	}
 	if !master.lease.promoted() {
 		master.nextBeat = m.now + m.cfg.Window()/3 // Retry sooner: the host cannot work until a majority acknowledges.
 	}
@@ -108,6 +112,9 @@ func (m *Machine) heartbeat(master *masterState) Heartbeat {
 	beat := Heartbeat{Term: master.term, Sequence: master.support.Beats, Members: m.order(), Liveness: m.host.Liveness}
 	if m.quorum() {
 		beat.Set = master.recording.carried(&m.voteFile)
+		if last := master.lease.offers[len(master.lease.offers)-1]; last.promise < m.cfg.Suspicion() {
+			beat.ShortLease = last.promise
+		}
 	}
 	return beat
 }

@@ -152,6 +152,8 @@ type Heartbeat struct {
 	// Set is the mirror's in-sync set: a voter keeps it on disk before it acknowledges this heartbeat. Zero if there
 	// is none in this term yet.
 	Set cluster.InSyncSet
+	// ShortLease is how long a voter's promise has to last; 0 means the detection time.
+	ShortLease time.Duration
 }
 
 // Presence announces that a node other than the master is alive.

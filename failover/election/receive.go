@@ -115,7 +115,7 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat, site uint64
 		m.leader.site = site
 	}
 	if m.leader.term == beat.Term && m.leader.sequence == beat.Sequence {
-		m.leader.members, m.leader.liveness = beat.Members, beat.Liveness
+		m.leader.members, m.leader.liveness, m.leader.reach.lease = beat.Members, beat.Liveness, beat.ShortLease
 		if p := m.peers.find(beat.Term.Node); p != nil {
 			m.mirrors.masterMirrored = p.about.Standing.InSync
 		}

@@ -127,6 +127,7 @@ func simulate(seed uint64, broken mutation, logf func(string, ...any)) []string 
 	c.traceTo(logf)
 	w := c.build()
 	for until := c.now + 15*simDelay; c.now < until; {
+		c.varyLeases(seed)
 		c.run(time.Duration(c.random.Int64N(int64(simRetries * simDelay))))
 		c.disturb(w)
 		c.haunt()

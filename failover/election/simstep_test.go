@@ -52,6 +52,8 @@ func (c *testCluster) step(n *node, event election.Event) {
 			c.demote(n, a, actions[:i])
 		case election.Ask:
 			c.ask(n, a.Watch)
+		case election.Probe:
+			c.probe(n, a)
 		case election.Report:
 			if a.Kind == election.Conflict {
 				c.conflicts++

@@ -30,9 +30,11 @@ func turmoil(seed uint64, logf func(string, ...any)) []string {
 	c.run(6 * simDelay)
 	c.network.late = 0.1 * c.random.Float64()
 	for range 5 {
+		c.varyLeases(seed)
 		c.scatter()
 		c.run(time.Duration(c.random.Int64N(int64(2 * simRetries * simDelay))))
 		clear(c.network.cut)
+		c.varyLeases(seed)
 		for range 30 {
 			c.meddle(w)
 		}

@@ -42,6 +42,8 @@ type HostReport struct {
 	Handicap uint32
 	// Fitness has at most MaxFitness bytes, which the election passes to the other hosts unread. A change is sent at once.
 	Fitness string
+	// ShortLease asks for a lease of only this length, so that a lost machine is replaced sooner; 0 for the full one. An election may ignore it.
+	ShortLease time.Duration
 }
 
 // MaxFitness is the greatest length of HostReport.Fitness.

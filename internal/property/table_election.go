@@ -35,6 +35,11 @@ func electionSection() Section {
 				Help: "How many heartbeats of the master may be missing before another node takes over.",
 			},
 			{
+				Key: "failover.machine.timeout", Type: Duration, Min: "0s", Max: "1h", Default: "0s", Users: []string{Host},
+				Help: "How soon this node is replaced as master if its machine does not even accept connections; 0 waits for the detection time.",
+				Note: "At least 100ms. It applies to the built-in election over TCP with `failover.members`, on a node that runs no programs and no role hook.",
+			},
+			{
 				Key: "failover.evidence", Type: Bool, Default: "true", Quorum: "false", Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
 				Help: "Whether the standbys watch a TCP socket of the master's process, which shows its crash within milliseconds.",
 				Note: "A firewall that answers in the name of the master (REJECT with tcp-reset) can look like a crash: set false where there is one between the nodes. " +

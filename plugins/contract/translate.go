@@ -118,7 +118,7 @@ func toHostReport(r HostReport) *failoverv1.SessionRequest {
 		CanLead: r.CanLead, Reason: validText(r.Reason), Mirror: r.Mirror.Proto(), MirrorInSync: r.MirrorInSync,
 		Liveness: toLiveness(r.Liveness), LaterTerm: r.Later.Proto(), AdapterDigest: r.AdapterDigest,
 		InSyncSet: clusterproto.FromInSyncSet(r.Set), MirrorKnown: r.MirrorKnown, NoMirror: r.NoMirror, MirrorAddress: r.MirrorAddress,
-		HeardTerm: heard, Forms: r.Forms, Handicap: r.Handicap, Fitness: []byte(r.Fitness),
+		HeardTerm: heard, Forms: r.Forms, Handicap: r.Handicap, Fitness: []byte(r.Fitness), ShortLeaseNanos: int64(r.ShortLease),
 	}
 }
 
@@ -133,7 +133,7 @@ func fromHostReport(r *failoverv1.SessionRequest) HostReport {
 		Mirror: clusterproto.ToPosition(r.GetMirror()), MirrorInSync: r.GetMirrorInSync(),
 		Liveness: fromLiveness(r.GetLiveness()), Later: clusterproto.ToTerm(r.GetLaterTerm()), AdapterDigest: r.GetAdapterDigest(),
 		Set: clusterproto.ToInSyncSet(r.GetInSyncSet()), MirrorKnown: r.GetMirrorKnown(), NoMirror: r.GetNoMirror(), MirrorAddress: r.GetMirrorAddress(),
-		Heard: heard, Forms: r.GetForms(), Handicap: r.GetHandicap(), Fitness: string(r.GetFitness()),
+		Heard: heard, Forms: r.GetForms(), Handicap: r.GetHandicap(), Fitness: string(r.GetFitness()), ShortLease: time.Duration(r.GetShortLeaseNanos()),
 	}
 }
 

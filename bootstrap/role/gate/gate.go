@@ -168,6 +168,9 @@ func (g *Gate) Finish(term contract.Term) {
 	}
 }
 
+// steadyAfter is how long a lapse counts as recent.
+const steadyAfter = time.Minute
+
 // State is a snapshot of a gate.
 type State struct {
 	// Opened is true if there is a pass for Term. Its lease may have lapsed.
@@ -176,6 +179,8 @@ type State struct {
 	// Open is true if messages pass. Valid is the remaining lease, negative after a lapse.
 	Open  bool
 	Valid time.Duration
+	// Fragile is true if the lease of this pass has lapsed recently, or if a lapse would end the pass.
+	Fragile bool
 	// Stalls counts the detected stalls of the process.
 	Stalls uint64
 }
@@ -191,6 +196,7 @@ func (g *Gate) State() State {
 	}
 	s.Opened, s.Term = true, p.term
 	s.Valid = time.Duration(p.validUntil.Load()) - g.cfg.Clock()
+	s.Fragile = p.final || g.cfg.Clock() < p.unsteadyUntil
 	s.Open = !p.lapsed && s.Valid > 0
 	return s
 }
@@ -262,7 +268,7 @@ func (g *Gate) expireLocked(now time.Duration) {
 		return
 	}
 	if !p.lapsed {
-		p.lapsed = true
+		p.lapsed, p.unsteadyUntil = true, now+steadyAfter
 		p.lease.Load().lapse(errLapsed)
 		g.emit(Event{Kind: Lapsed, Term: p.term, For: over})
 	}

@@ -254,3 +254,24 @@ func TestPassUntil(t *testing.T) {
 		}
 	}
 }
+
+func TestGateIsFragileAfterALapseAndWhileItFinishes(t *testing.T) {
+	clock := &handClock{}
+	gate := New(Config{Clock: clock.read, MaxGap: time.Hour, Grace: time.Hour, Ask: func() {}})
+	expect := func(when string, want bool) {
+		t.Helper()
+		if s := gate.State(); !s.Open || s.Fragile != want {
+			t.Errorf("%s: %+v", when, s)
+		}
+	}
+	gate.Open(term7, clock.read(), clock.until(time.Second))
+	expect("at first", false)
+	clock.advance(time.Second)
+	gate.tick()
+	gate.Renew(term7, clock.read(), clock.until(time.Hour))
+	expect("after a lapse", true)
+	clock.advance(steadyAfter)
+	expect("later", false)
+	gate.Finish(term7)
+	expect("while it finishes", true)
+}

@@ -26,6 +26,8 @@ type election struct {
 	// every is the interval of periodic reports; see reportInterval.
 	every time.Duration
 	link  *link[contract.Failover]
+	// shortLease is ElectionOptions.ShortLease.
+	shortLease time.Duration
 	// leased: the role is a lease on external servers (NATS, etcd, Kubernetes).
 	leased bool
 	// liveness identifies the host's liveness socket. It is guarded by mu once run has begun.
@@ -98,6 +100,8 @@ type health struct {
 	setbacks setbacks
 	// unseen is a master that the mirror sees but the election does not.
 	unseen unseenMaster
+	// needsFullLease is set by Node.NeedFullLease.
+	needsFullLease bool
 }
 
 // mirrorHealth is what is known of this node's mirror.
@@ -374,7 +378,13 @@ func (e *election) run(ctx context.Context) {
 // reportInterval is the time until the next report. A standby has no lease to renew, so it reports once per heartbeat interval, which is
 // still twice within its timeout.
 func (e *election) reportInterval() time.Duration {
-	if role, _ := e.role(); role.Role == contract.RoleMaster || e.every <= minReportEvery {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	leads := e.latest.Role == contract.RoleMaster
+	if leads && e.shortLease > 0 {
+		return min(e.every, e.shortLease/reportsPerShortLease)
+	}
+	if leads || e.every <= minReportEvery {
 		return e.every
 	}
 	return reportsPerDelay * e.every
@@ -431,12 +441,16 @@ func (e *election) report() contract.HostReport {
 	if e.latest.Role == contract.RoleMaster && e.latest.Term == e.terms.declined && canLead {
 		canLead, reason = false, "it has given up term "+e.terms.declined.String() // until the election demotes this node
 	}
+	short := e.shortLease
+	if g.Fragile || e.health.needsFullLease {
+		short = 0
+	}
 	return contract.HostReport{
 		Clock: now, GateOpen: g.Open, Term: g.Term, AtRest: idle, Heard: &led, CanLead: canLead, Reason: reason,
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
 		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
-		Handicap: uint32(len(e.health.avoided)<<16 + e.health.faults), Fitness: e.health.fitness.Encode(),
+		Handicap: uint32(len(e.health.avoided)<<16 + e.health.faults), Fitness: e.health.fitness.Encode(), ShortLease: short,
 		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(component.FormatNewest),
 	}
 }

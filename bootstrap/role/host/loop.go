@@ -22,7 +22,7 @@ func (n *Node) live(ctx context.Context) error {
 	for {
 		began := n.opt.Clock()
 		err := n.master(ctx, retry.Reset)
-		if ctx.Err() != nil || errors.Is(err, errNotStopped) {
+		if ctx.Err() != nil || errors.Is(err, ErrNotStopped) {
 			return err
 		}
 		if err == nil {

@@ -99,6 +99,8 @@ type ElectionOptions struct {
 	Preempt bool
 	// Delay is the heartbeat interval. Patience is the detection time: how long a master may be silent before it is considered down.
 	Delay, Patience time.Duration
+	// ShortLease is the lease to ask for in place of Patience; 0 for none.
+	ShortLease time.Duration
 	// Beat is the interval at which the other nodes show that they are alive; 0 means Delay.
 	Beat time.Duration
 	// Unnamed is set if the election and the mirror use different node ids, so that a peer of the election cannot be looked up in the
@@ -122,8 +124,8 @@ type loggedError struct{ error }
 
 func (e loggedError) Unwrap() error { return e.error }
 
-// errNotStopped means that the workload could not be stopped.
-var errNotStopped = errors.New("the work could not be stopped; this process ends, so that it does")
+// ErrNotStopped means that the workload could not be stopped.
+var ErrNotStopped = errors.New("the work could not be stopped; this process ends, so that it does")
 
 // shutdownTimeout limits calls to the plugins and the closing of the workload at the end of a term.
 const shutdownTimeout = 5 * time.Second
@@ -186,6 +188,8 @@ const (
 const (
 	reportsPerDelay = 4
 	minReportEvery  = 10 * time.Millisecond
+	// reportsPerShortLease applies instead to a master with a short lease.
+	reportsPerShortLease = 10
 	// minPingEvery is the lower limit of both the interval and the timeout of the mirror's ping.
 	minPingEvery = 250 * time.Millisecond
 )
@@ -201,6 +205,7 @@ func New(opt Options) *Node {
 		gateLog: gate.NewEventLog(opt.Log, opt.Clock, opt.Election.Patience),
 	}
 	n.election.leased, n.election.restorer = opt.Election.Leased, opt.Restorer
+	n.election.shortLease = opt.Election.ShortLease
 	n.reports = &reporter{opt: &n.opt, election: n.election, changes: make(chan Change, maxWaitingReports)}
 	n.gate = gate.New(gate.Config{
 		Clock: opt.Clock, MaxGap: max(opt.Election.Delay, minReportEvery), Grace: opt.Election.Patience, Ask: n.election.ask, OnEvent: n.gateLog.Add,
@@ -228,6 +233,9 @@ func (n *Node) FailoverUp(plugin contract.Failover) { n.election.link.set(plugin
 
 // FailoverDown is called when the failover plugin has died. If this node is master, its term ends.
 func (n *Node) FailoverDown(err error) { n.election.down(err) }
+
+// NeedFullLease ends the use of ElectionOptions.ShortLease, for work that a lapse would destroy.
+func (n *Node) NeedFullLease() { n.election.set(func(h *health) { h.needsFullLease = true }) }
 
 // Reloaded is called after a new adapter file has taken effect. The digest is reported to the other nodes, and a workload that failed to
 // start with the old file is retried immediately.
@@ -265,7 +273,7 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		n.holdLiveness(watched)
 		defer func() {
 			// If the workload could not be stopped, the liveness socket must stay open until the process exits.
-			if watched != nil && !errors.Is(ended, errNotStopped) {
+			if watched != nil && !errors.Is(ended, ErrNotStopped) {
 				ended = errors.Join(ended, watched.close())
 			}
 		}()

@@ -133,7 +133,7 @@ func (m *masterTerm) seal(ctx context.Context, run *ports.Run) (takenFrom string
 // standDown ends a term, in this order: it drains the workload (or aborts it, if the gate is closed), releases the mirror while the
 // workload closes its resources, closes the gate, and only then resigns.
 //
-// If the workload cannot be stopped, standDown returns errNotStopped without resigning: no other node may start until this process has
+// If the workload cannot be stopped, standDown returns ErrNotStopped without resigning: no other node may start until this process has
 // exited.
 func (m *masterTerm) standDown(ctx context.Context, d departure) error {
 	background := context.WithoutCancel(ctx)
@@ -153,10 +153,10 @@ func (m *masterTerm) standDown(ctx context.Context, d departure) error {
 		d.reply(HandoverResult{}, err)
 		if m.opt.Part != Alone {
 			c := m.reports.change(Demotion, m.term, d.reason)
-			c.Ended = &EndReport{Fate: "the work could not be stopped, so the process ends without giving the role up: " + err.Error()}
+			c.Ended = &EndReport{Fate: "the work could not be stopped, so the role is given up only when the process has exited: " + err.Error()}
 			m.reports.add(c)
 		}
-		return fmt.Errorf("%w: %w", errNotStopped, err)
+		return fmt.Errorf("%w: %w", ErrNotStopped, err)
 	}
 	if m.opt.Part == Alone {
 		m.adopting.Wait()

@@ -24,6 +24,9 @@ var ErrTermOver = errors.New("the program was killed, because the term or its le
 //
 // Start and Stop are called in turn by one goroutine, and Close last.
 type Jobs struct {
+	// OnUse, if not nil, is called before a shim is started. It must be set before the first call of a method.
+	OnUse func()
+
 	opt Options
 	// life ends with Close, which waits for background.
 	life       context.Context
@@ -74,6 +77,9 @@ func (j *Jobs) connect() (*jobsClient, error) {
 	defer j.launching.Unlock()
 	if c := j.current(); c != nil && c.alive() {
 		return c, nil
+	}
+	if j.OnUse != nil {
+		j.OnUse()
 	}
 	shim, err := launchLocked(j.life, j.opt, jobsShim)
 	if err != nil {

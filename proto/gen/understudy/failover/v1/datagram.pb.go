@@ -1159,9 +1159,11 @@ type Heartbeat struct {
 	Liveness *Liveness `protobuf:"bytes,4,opt,name=liveness,proto3" json:"liveness,omitempty"`
 	// The mirror's in-sync set: a voter has it on disk before it acknowledges this heartbeat. Absent if there is none in this
 	// term yet.
-	InSyncSet     *v1.InSyncSet `protobuf:"bytes,5,opt,name=in_sync_set,json=inSyncSet,proto3" json:"in_sync_set,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	InSyncSet *v1.InSyncSet `protobuf:"bytes,5,opt,name=in_sync_set,json=inSyncSet,proto3" json:"in_sync_set,omitempty"`
+	// How long the promise of a voter has to last; 0 means the detection time. A voter that ignores it only promises more.
+	ShortLeaseMillis uint32 `protobuf:"varint,6,opt,name=short_lease_millis,json=shortLeaseMillis,proto3" json:"short_lease_millis,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Heartbeat) Reset() {
@@ -1227,6 +1229,13 @@ func (x *Heartbeat) GetInSyncSet() *v1.InSyncSet {
 		return x.InSyncSet
 	}
 	return nil
+}
+
+func (x *Heartbeat) GetShortLeaseMillis() uint32 {
+	if x != nil {
+		return x.ShortLeaseMillis
+	}
+	return 0
 }
 
 // Presence is everybody else's, once per delay.
@@ -1718,13 +1727,14 @@ const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\x05stamp\x18\x01 \x01(\v2\x1d.understudy.failover.v1.StampR\x05stamp\x12\x19\n" +
 	"\bnode_ids\x18\x02 \x03(\tR\anodeIds\x12\x18\n" +
 	"\asettled\x18\x03 \x01(\bR\asettled\x12\x14\n" +
-	"\x05disks\x18\x06 \x03(\x04R\x05disksJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06\"\xf2\x01\n" +
+	"\x05disks\x18\x06 \x03(\x04R\x05disksJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06\"\xa0\x02\n" +
 	"\tHeartbeat\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x18\n" +
 	"\amembers\x18\x03 \x03(\tR\amembers\x12<\n" +
 	"\bliveness\x18\x04 \x01(\v2 .understudy.failover.v1.LivenessR\bliveness\x12@\n" +
-	"\vin_sync_set\x18\x05 \x01(\v2 .understudy.cluster.v1.InSyncSetR\tinSyncSet\"6\n" +
+	"\vin_sync_set\x18\x05 \x01(\v2 .understudy.cluster.v1.InSyncSetR\tinSyncSet\x12,\n" +
+	"\x12short_lease_millis\x18\x06 \x01(\rR\x10shortLeaseMillis\"6\n" +
 	"\bPresence\x12\x12\n" +
 	"\x04asks\x18\x01 \x01(\bR\x04asks\x12\x16\n" +
 	"\x06leaves\x18\x02 \x01(\bR\x06leaves\"\x85\x03\n" +

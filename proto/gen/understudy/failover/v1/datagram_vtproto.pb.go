@@ -1178,6 +1178,11 @@ func (m *Heartbeat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ShortLeaseMillis != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ShortLeaseMillis))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.InSyncSet != nil {
 		if vtmsg, ok := interface{}(m.InSyncSet).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -2210,6 +2215,9 @@ func (m *Heartbeat) SizeVT() (n int) {
 			l = proto.Size(m.InSyncSet)
 		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ShortLeaseMillis != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ShortLeaseMillis))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5201,6 +5209,25 @@ func (m *Heartbeat) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ShortLeaseMillis", wireType)
+			}
+			m.ShortLeaseMillis = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ShortLeaseMillis |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

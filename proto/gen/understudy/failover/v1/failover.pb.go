@@ -117,9 +117,11 @@ type SessionRequest struct {
 	// Among nodes with equally complete mirrors, the lowest handicap leads, whatever the priorities are.
 	Handicap uint32 `protobuf:"varint,18,opt,name=handicap,proto3" json:"handicap,omitempty"`
 	// At most 1024 bytes that the election passes to the other hosts unread, as PeerStatus.fitness. A change is sent at once.
-	Fitness       []byte `protobuf:"bytes,19,opt,name=fitness,proto3" json:"fitness,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Fitness []byte `protobuf:"bytes,19,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	// Asks for a lease of only this length, so that a lost machine is replaced sooner; 0 for the full one. An election may ignore it.
+	ShortLeaseNanos int64 `protobuf:"varint,20,opt,name=short_lease_nanos,json=shortLeaseNanos,proto3" json:"short_lease_nanos,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SessionRequest) Reset() {
@@ -283,6 +285,13 @@ func (x *SessionRequest) GetFitness() []byte {
 		return x.Fitness
 	}
 	return nil
+}
+
+func (x *SessionRequest) GetShortLeaseNanos() int64 {
+	if x != nil {
+		return x.ShortLeaseNanos
+	}
+	return 0
 }
 
 // SessionResponse is the plugin's report of the role.
@@ -1747,7 +1756,7 @@ var File_understudy_failover_v1_failover_proto protoreflect.FileDescriptor
 
 const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\n" +
-	"%understudy/failover/v1/failover.proto\x12\x16understudy.failover.v1\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/liveness.proto\"\xfc\x05\n" +
+	"%understudy/failover/v1/failover.proto\x12\x16understudy.failover.v1\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/liveness.proto\"\xa8\x06\n" +
 	"\x0eSessionRequest\x12\x1f\n" +
 	"\vclock_nanos\x18\x01 \x01(\x03R\n" +
 	"clockNanos\x12\x1b\n" +
@@ -1771,7 +1780,8 @@ const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"heard_term\x18\x10 \x01(\v2\x1b.understudy.cluster.v1.TermR\theardTerm\x12\x14\n" +
 	"\x05forms\x18\x11 \x01(\rR\x05forms\x12\x1a\n" +
 	"\bhandicap\x18\x12 \x01(\rR\bhandicap\x12\x18\n" +
-	"\afitness\x18\x13 \x01(\fR\afitness\"\xd9\x04\n" +
+	"\afitness\x18\x13 \x01(\fR\afitness\x12*\n" +
+	"\x11short_lease_nanos\x18\x14 \x01(\x03R\x0fshortLeaseNanos\"\xd9\x04\n" +
 	"\x0fSessionResponse\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.understudy.failover.v1.RoleR\x04role\x12/\n" +
 	"\x04term\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
