@@ -222,7 +222,7 @@ soak-netns: ## as root: every network fault for every cluster size, and random f
 soak-deployments: ## 50 deployments during outages and takeovers
 	go test -count=1 -vet=off -timeout=40m -run=TestDeploymentsUnderFaults ./test/e2e -deployments=50
 
-soak-saturated: ## as root: a detection time of 0.5 s causes no takeover in 30 minutes of saturated processors and disk
+soak-saturated: ## as root: what bootstrap init writes causes no takeover in 30 minutes of saturated processors and disk
 	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=50m -run=TestSaturated -v ./test/e2e/netns -saturated.time=30m
 
 soak-takeovers: ## the master is killed 40 times while files flow, and 20 times while messages of JetStream do

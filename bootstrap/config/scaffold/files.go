@@ -13,6 +13,9 @@ import (
 // electionPort is the TCP port at which the nodes talk to each other.
 const electionPort = 2710
 
+// machineTimeout is the failover.machine.timeout of workflows with a quorum. make soak-saturated checks it.
+const machineTimeout = "500ms"
+
 // PageAddress is where a node serves its web page and probes.
 const PageAddress = "127.0.0.1:9180"
 
@@ -61,8 +64,12 @@ func workload(written Written, options Options) string {
 	case len(options.Program) > 0:
 		return "# The master runs this program.\nworkload.command=" + escape(JoinWords(options.Program)) + "\n"
 	}
-	return "adapter.config=" + adapterFile + "\n# bootstrap deploy on any node changes the workflows of all.\nadapter.deploy=true\n" +
+	text := "adapter.config=" + adapterFile + "\n# bootstrap deploy on any node changes the workflows of all.\nadapter.deploy=true\n" +
 		"# Messages in flight survive a power cut of all nodes.\ncachesync.store=disk\n"
+	if options.Members > 0 {
+		text += "# A lost machine is replaced after this time. A master that is only busy has 5 s.\nfailover.machine.timeout=" + machineTimeout + "\n"
+	}
+	return text
 }
 
 func quorum(members int) string {

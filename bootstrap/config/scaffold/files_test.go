@@ -41,6 +41,24 @@ func TestRecommendedCluster(t *testing.T) {
 	}
 }
 
+func TestOnlyWorkflowsWithAQuorumGetAShortLease(t *testing.T) {
+	t.Parallel()
+	if load(t, networks, scaffold.Options{Members: 3}).ShortLease() == 0 {
+		t.Error("workflows with a quorum have the full lease")
+	}
+	for edit, change := range map[string]func(*config.Config){
+		"a program":   func(c *config.Config) { c.Workload.Command = []string{"run"} },
+		"a role hook": func(c *config.Config) { c.RoleHook = []string{"run"} },
+		"no quorum":   func(c *config.Config) { c.FailoverMembers = 0 },
+		"etcd":        func(c *config.Config) { c.Factories = []string{"etcd"} },
+	} {
+		cfg := load(t, networks, scaffold.Options{Members: 3})
+		if change(cfg); cfg.ShortLease() != 0 {
+			t.Errorf("with %s the lease is %v", edit, cfg.ShortLease())
+		}
+	}
+}
+
 func TestProgramKeepsItsArguments(t *testing.T) {
 	t.Parallel()
 	program := []string{"/opt/my app/run", "-Dx=1", "", `it's "quoted"`, `C:\new\table`, "${HOME} $1", "größe", "#", " "}

@@ -17,24 +17,18 @@ import (
 
 var saturatedTime = flag.Duration("saturated.time", 0, "how long TestSaturated runs; 0 skips it")
 
-// quickDelay is the failover.delay that gives a detection time of 0.5 s.
-const quickDelay = "100"
-
-// newQuickStage starts three nodes as bootstrap init sets them up, but with quickDelay.
+// newQuickStage starts three nodes as bootstrap init sets them up.
 func newQuickStage(t testing.TB) *stage {
 	t.Helper()
 	s := layOut(t, 3, nil)
 	s.initialise("10.77.0.1", func(string) []string { return []string{"--members", "3"} })
-	for _, node := range s.Nodes {
-		s.configure(node, "failover.delay="+quickDelay)
-	}
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// TestSaturated checks that short times cause no takeover while other programs use all processors and the disk.
+// TestSaturated checks that the times of bootstrap init cause no takeover while other programs use all processors and the disk.
 func TestSaturated(t *testing.T) {
 	if *saturatedTime == 0 {
 		t.Skip("it takes the whole machine: make soak-saturated")
@@ -84,8 +78,8 @@ func BenchmarkLostMachine(b *testing.B) {
 		})
 		s.end()
 	}
-	b.Run("understudy", func(b *testing.B) { unplug(b, newMeasuredStage(b, "failover", "failover.delay="+quickDelay)) })
-	b.Run("etcd", func(b *testing.B) { unplug(b, newMeasuredStage(b, "etcd", "failover.delay="+quickDelay)) })
+	b.Run("understudy", func(b *testing.B) { unplug(b, newMeasuredStage(b, "failover")) })
+	b.Run("etcd", func(b *testing.B) { unplug(b, newMeasuredStage(b, "etcd", "failover.delay=100")) })
 	b.Run("keepalived", func(b *testing.B) {
 		n := newFloatingNetwork(b)
 		measureOutage(b, n, "machine", keepalived(b, n, "0.1"))
