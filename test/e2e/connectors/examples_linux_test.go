@@ -98,7 +98,7 @@ func TestExampleWarmRedis(t *testing.T) {
 	fresh, stale := client[standbys[0].ID], client[standbys[1].ID]
 	e.await(stale+"role | grep -x connected", "connected")
 	e.run(stale + "config set masterauth wrong; " + stale + "client kill type master")
-	e.run(e.block("send"))
+	e.await(e.block("send"), "") // a payment may be booked again
 	e.await(stale+"hlen payments", "0")
 
 	first.Kill()
@@ -106,7 +106,7 @@ func TestExampleWarmRedis(t *testing.T) {
 	e.await(e.block("check"), e.block("result"))
 
 	e.run(stale + "config set masterauth ''")
-	e.run("echo 1004 8.70 | ./ctl book")
+	e.await("echo 1004 8.70 | ./ctl book", "")
 	e.start()
 	for _, redis := range client {
 		e.await(redis+"hlen payments", "4")
