@@ -36,10 +36,11 @@ func (s *stage) checkSettings(t *testing.T, page string) {
 var (
 	commandList = regexp.MustCompile(`there are: (.*)`)
 	subcommands = regexp.MustCompile(`(?s)Available Commands:\n(.*?)\n\n`)
-	flag        = regexp.MustCompile(`--[a-z-]+`)
+	// bareFlag matches a line of the help with a flag, and at most its type and its default.
+	bareFlag = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--[a-z-]+)(?: \S+)? *(?:\(default .*\))?$`)
 )
 
-// checkHelp looks for each command and flag that the program has on the page about them.
+// checkHelp looks for each command on the page about them, and for a description of each flag in the command's help.
 func (s *stage) checkHelp(t *testing.T, page string) {
 	t.Helper()
 	out, _ := shell(t, s.scratch, "bin/bootstrap no-such-command")
@@ -61,10 +62,8 @@ func (s *stage) checkHelp(t *testing.T, page string) {
 				waiting = append(waiting, name+" "+strings.Fields(line)[0])
 			}
 		}
-		for _, flag := range flag.FindAllString(help, -1) {
-			if flag != "--help" && flag != "--output" && !strings.Contains(page, flag) {
-				t.Errorf("docs/reference/commands.md: %s of bootstrap %s is missing", flag, name)
-			}
+		for _, flag := range bareFlag.FindAllStringSubmatch(help, -1) {
+			t.Errorf("%s of bootstrap %s has no help text", flag[1], name)
 		}
 	}
 }
