@@ -237,7 +237,7 @@ bench: ## benchmarks, in the format that benchstat reads
 	go test -run='^$$' -bench=. -benchmem -timeout=120m ./...
 
 ROUNDS ?= 5
-FAULT_FIGURES := Engines/^failover$$|Engines/etcd/(crash|machine)|Engines/(nats|kubernetes)/crash|LostMachine|FloatingAddress/./keepalived
+FAULT_FIGURES := Engines/^failover$$/(crash|handover)|Engines/etcd/(crash|machine)|Engines/(nats|kubernetes)/crash|LostMachine|FloatingAddress/./keepalived
 # $(call measure,PACKAGE,BENCHMARKS,ITERATIONS,FLAGS)
 measure = UNDERSTUDY_NETNS=1 UNDERSTUDY_CONNECTORS=1 go test -vet=off $(1) -run='^$$' -bench='$(2)' -benchtime=$(3)x $(4) | tee -a dist/figures.txt
 .PHONY: figures
