@@ -10,7 +10,7 @@ const (
 	// maxAutomatic and maxAutomaticBytes bound a window whose size the adapter file does not set.
 	maxAutomatic      = 2 * maxGroup
 	maxAutomaticBytes = 4 * maxGroupBytes
-	// maxStay is how long a message should stay in such a window. It is about what the window adds to a stop.
+	// maxStay is how long a message should stay in such a window, beyond two passes: its own, and that of the group ahead.
 	maxStay = time.Second
 )
 
@@ -26,12 +26,16 @@ type window struct {
 	size, used int
 	bytes      int64
 	waiting    bool
+	// pass is the shortest stay since the size was last smallest. No smaller window shortens it, and a slow disk needs groups most.
+	pass time.Duration
 }
 
 // place is what a message has of a window.
 type place struct {
 	since time.Time
 	bytes int64
+	// unqueued says that the window had its smallest size.
+	unqueued bool
 }
 
 func newWindow(smallest, largest int) *window {
@@ -46,7 +50,7 @@ func (w *window) enter(ctx context.Context, bytes int64) *place {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.used, w.bytes = w.used+1, w.bytes+bytes
-	return &place{since: time.Now(), bytes: bytes}
+	return &place{since: time.Now(), bytes: bytes, unqueued: w.size == w.smallest}
 }
 
 // awaitEmpty returns false if ctx ends first.
@@ -74,11 +78,15 @@ func (w *window) await(ctx context.Context, reached func() bool) bool {
 
 // leave frees the places of tasks.
 func (w *window) leave(tasks ...*task) {
-	late := time.Now().Add(-maxStay)
+	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range tasks {
-		if t.place.since.Before(late) {
+		stay := now.Sub(t.place.since)
+		if t.place.unqueued || stay < w.pass {
+			w.pass = stay
+		}
+		if stay > maxStay+2*w.pass {
 			w.size = max(w.size-1, w.smallest)
 		} else if w.waiting {
 			w.size = min(w.size+1, w.largest)
