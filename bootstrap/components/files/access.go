@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -32,17 +33,19 @@ func (l lock) acquire(ctx context.Context) error {
 func (l lock) release() { <-l }
 
 // nameLocks has a lock for each name. Some names share one.
-type nameLocks [64]lock
-
-func newNameLocks() *nameLocks {
-	var locks nameLocks
-	for i := range locks {
-		locks[i] = newLock()
-	}
-	return &locks
+type nameLocks struct {
+	made  sync.Once // most producers never need them
+	locks []lock
 }
 
-func (l *nameLocks) lockOf(name string) lock { return l[hash64(name)%uint64(len(l))] }
+func (l *nameLocks) lockOf(name string) lock {
+	l.made.Do(func() {
+		for range 64 {
+			l.locks = append(l.locks, newLock())
+		}
+	})
+	return l.locks[hash64(name)%uint64(len(l.locks))]
+}
 
 // signal wakes the goroutine that waits for a channel with room for one element.
 func signal(wake chan<- struct{}) {

@@ -35,7 +35,7 @@ type owners struct {
 }
 
 func newOwners(storage Storage, dir string) *owners {
-	return &owners{storage: storage, dir: join(dir, ownersFolder), nameLocks: newNameLocks()}
+	return &owners{storage: storage, dir: join(dir, ownersFolder), nameLocks: &nameLocks{}}
 }
 
 // note is named after the path below the output folder, which nodes may have mounted in different places.

@@ -31,7 +31,7 @@ type publisher struct {
 
 // newPublisher returns that of a producer. root is the folder for its staging folders.
 func newPublisher(at Location, features Features, temporary TemporaryName, root string) *publisher {
-	p := &publisher{storage: at.Storage, features: features, dir: at.Directory, temporary: temporary, names: newNameLocks(), remote: at.isRemote()}
+	p := &publisher{storage: at.Storage, features: features, dir: at.Directory, temporary: temporary, names: &nameLocks{}, remote: at.isRemote()}
 	if fences(features) && temporary == "" {
 		p.fence = &fence{storage: at.Storage, folder: at.Directory, root: root, lock: newLock()}
 	}
