@@ -81,8 +81,9 @@ func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
 	var reasons []health.Reason
 	if status.GetMirror().GetDamaged() {
 		reasons = []health.Reason{{
-			Code: code, Level: health.Degraded, Text: "the mirror of " + m.runner.nodeID + " is intact in memory, but damaged on disk",
-			Remedy: "Run `bootstrap backup` and check the disk. While another node is in sync, restart this node without the folder mirror in its data.dir.",
+			Code: code, Level: health.Degraded, Text: "the mirror of " + m.runner.nodeID + " is damaged on disk",
+			Remedy: "Check the disk. A node that cannot lead copies the mirror from the next master; if there is none, see its log. Otherwise run " +
+				"`bootstrap backup` and, while another node is in sync, restart this node without the folder mirror in its data.dir.",
 		}}
 	}
 	m.runner.problems.Set(code, reasons)

@@ -43,8 +43,8 @@ func openCounter(db *pebble.DB, fs vfs.FS, dir string) (*counter, error) {
 		return nil, errors.Join(err, c.file.Close())
 	}
 	if written := binary.BigEndian.Uint64(content[:]); written == ^binary.BigEndian.Uint64(content[8:]) && written > c.commits {
-		lost := damage(fmt.Errorf("its log is damaged, and the last %d of %d commits are missing", written-c.commits, written))
-		return nil, errors.Join(fmt.Errorf("%w; otherwise delete %s to continue without them", lost, path), c.file.Close())
+		lost := damage(fmt.Errorf("its log lacks the last %d of %d commits", written-c.commits, written))
+		return nil, errors.Join(lost, c.file.Close())
 	}
 	return c, nil
 }

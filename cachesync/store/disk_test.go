@@ -305,7 +305,7 @@ func TestDamagedFile(t *testing.T) {
 			_, _, err = load(s)
 			closeStore(t, s)
 		}
-		if err == nil || !strings.Contains(err.Error(), "move the folder away") || strings.Contains(err.Error(), "\n") {
+		if !errors.Is(err, store.ErrDamaged) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("byte %d has changed: %v", at, err)
 		}
 	}
@@ -313,7 +313,7 @@ func TestDamagedFile(t *testing.T) {
 	for _, name := range names {
 		if strings.Contains(name, "/MANIFEST-") {
 			_, err := tryOpen(copyFS(t, disk, name, append([]byte("damaged"), data[name]...)))
-			if err == nil || !strings.Contains(err.Error(), "move the folder away") {
+			if !errors.Is(err, store.ErrDamaged) {
 				t.Errorf("%s has changed: %v", name, err)
 			}
 		}

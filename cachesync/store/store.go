@@ -22,7 +22,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -124,12 +123,6 @@ func Open(options Options) (*Store, error) {
 	s.db = db
 	s.disk.opened.Store(true)
 	return s, nil
-}
-
-// damage adds advice to the error of an unreadable store. It keeps only the first line, because Pebble's further lines repeat it.
-func damage(err error) error {
-	text, _, _ := strings.Cut(err.Error(), "\n")
-	return errors.New(text + ": if another node has the messages, move the folder away and start again")
 }
 
 // damaged is Pebble's callback for a corrupt file. During Load, corruption fails the load; afterwards the complete table is in memory.

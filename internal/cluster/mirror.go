@@ -210,7 +210,7 @@ type MirrorState struct {
 	Async bool
 	// MinInSyncStandbys is how many standbys should be in sync; 0 if the mirror does not report it.
 	MinInSyncStandbys int
-	// Stalled is set if the mirror's disk does not respond, so that this node cannot commit. A master must then step down.
+	// Stalled is set if the mirror's disk does not respond or its data awaits a repair, so that this node cannot commit. A master must then step down.
 	Stalled bool
 }
 

@@ -74,7 +74,7 @@ func (l *MirrorLink) updateHealth(replaced <-chan struct{}, change func(*health)
 }
 
 // mirrorStalled is why a node whose mirror cannot write does not lead: it would send heartbeats without doing any work.
-const mirrorStalled = "the disk of its mirror does not answer"
+const mirrorStalled = "the disk of its mirror does not answer, or has damaged data"
 
 // watch reports the position of the mirror to the election, and closes the gate when the mirror detects a higher term.
 func (l *MirrorLink) watch(ctx context.Context) {

@@ -49,6 +49,8 @@ type running struct {
 	replicator *cachesync.Replicator
 	store      *store.Store // nil in memory
 	recorder   *recorder    // nil without a quorum
+	// lost is set if a damaged store has been set aside.
+	lost error
 
 	endReplicator, endHub context.CancelFunc
 	replicatorEnded       chan error
@@ -88,7 +90,7 @@ func (m *mirror) Configure(_ context.Context, from contract.MirrorConfig) (contr
 	if m.running != nil {
 		return contract.MirrorInfo{}, errConfigured
 	}
-	m.running, err = start(config, m.log) //nolint:contextcheck // what is started outlives this call
+	m.running, err = startOrRepair(config, m.log) //nolint:contextcheck // what is started outlives this call
 	if err != nil {
 		return contract.MirrorInfo{}, err
 	}
@@ -213,16 +215,15 @@ func (r *running) run(config Config, advertised string, log *slog.Logger) {
 
 // Lead implements contract.CacheSync.
 func (m *mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, error) {
-	r, err := m.current()
-	if err != nil {
-		return contract.Lead{}, err
-	}
-	return r.replicator.Lead(ctx, term)
+	return m.LeadWithBacklog(ctx, term, "")
 }
 
 // LeadWithBacklog implements contract.BacklogLeader.
 func (m *mirror) LeadWithBacklog(ctx context.Context, term contract.Term, reason string) (contract.Lead, error) {
 	r, err := m.current()
+	if err == nil {
+		err = r.unrepaired(r.replicator.State())
+	}
 	if err != nil {
 		return contract.Lead{}, err
 	}
@@ -260,6 +261,7 @@ func (m *mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) 
 }
 
 func (r *running) state(s cluster.MirrorState) contract.MirrorState {
+	s.Stalled = s.Stalled || r.unrepaired(s) != nil
 	if r.introduced {
 		s.Address = r.hub.Address()
 	}
@@ -296,7 +298,7 @@ func (m *mirror) Status(context.Context) (contract.MirrorStatus, error) {
 		NodeID: r.nodeID, Address: r.hub.Address(), State: r.state(s.State), MasterID: s.Master,
 		Entries: uint64(s.Entries), Bytes: uint64(s.Bytes), DedupeIDs: uint64(s.DedupeIDs), Dropped: r.hub.Dropped(),
 		InSyncSet: s.Record.Members, Store: s.Store, Fault: s.Fault, DedupeReach: s.DedupeReach,
-		Group: r.group, Ehcache: r.ehcache, Damaged: r.store != nil && r.store.Damaged(),
+		Group: r.group, Ehcache: r.ehcache, Damaged: r.store != nil && r.store.Damaged() || r.unrepaired(s.State) != nil,
 	}
 	if s.Heard >= 0 {
 		status.Heard = &s.Heard

@@ -151,7 +151,7 @@ func (p payments) restore(file string) {
 	p.expect("200/card true")
 }
 
-// replaceDamagedMirror flips a bit in the log of a standby's mirror, and follows the advice of the error.
+// replaceDamagedMirror flips a bit in the log of a standby's mirror, which the node then copies from the master.
 func (p payments) replaceDamagedMirror(node *cluster.Node) {
 	must := func(_ any, err error) {
 		if p.t.Helper(); err != nil {
@@ -166,9 +166,7 @@ func (p payments) replaceDamagedMirror(node *cluster.Node) {
 	must(nil, err)
 	content[len(content)/2] ^= 1
 	must(nil, errors.Join(os.WriteFile(logs[len(logs)-1], content, 0o600), node.Start()))
-	must(node.Log.Await(p.within(), 0, "move the folder away"))
-	must(node.Wait(p.within()))
-	must(nil, errors.Join(os.RemoveAll(mirror), node.Start()))
+	must(node.Log.Await(p.within(), 0, "is damaged and is set aside"))
 }
 
 // TestRestore destroys all nodes that init has set up, and restores their backup on new machines, with each kind of election and mirror.
