@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
@@ -64,6 +65,9 @@ type releases struct {
 	store   release.Store
 	state   atomic.Pointer[release.State]
 	running *release.Loaded
+	// replaced are the versions before the latest reloads, the newest last. oldVariables is set while one of them overrides the files.
+	replaced     []reloaded
+	oldVariables atomic.Bool
 }
 
 // start takes the snapshot that the node starts with. The caller has the lock of the data folder. A full disk does not prevent the start.
@@ -90,28 +94,31 @@ func (r *releases) save(state release.State) error {
 func (r *releases) commit(next *release.Loaded, record rollout.Record, amended bool) error {
 	own, _ := r.setup.readOwn() // it may have errors, which is a reason for a rollback
 	state := r.state.Load().With(record, own, time.Now())
-	r.running, state.Amended = next, state.Amended || amended
+	r.oldVariables.Store(r.oldVariables.Load() && next == r.running)
+	r.running, r.replaced, state.Amended = next, nil, state.Amended || amended
 	if err := r.save(state); err != nil {
 		return fmt.Errorf("the release is in use, but was not recorded, so a restart may use another: %w", err)
 	}
 	return nil
 }
 
-// load parses a kept release with the current variables.
-func (r *releases) load(digest string) (*release.Loaded, error) {
+// load parses a kept release with the given files of variables, or else the current ones.
+func (r *releases) load(digest string, variables ...spec.Source) (*release.Loaded, error) {
 	kept, err := r.store.Get(digest)
 	if err != nil {
 		return nil, err
 	}
-	return kept.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
+	return kept.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties(), variables...)
 }
+
+var errAmended = errors.New("the last change was to variables or files that are not part of a release, so --previous would undo an older " +
+	"change; restore them and reload, or add --force")
 
 // previous returns the release before the one in use.
 func (r *releases) previous(force bool) (*release.Loaded, error) {
 	switch state := r.state.Load(); {
 	case state.Amended && !force:
-		return nil, errors.New("the last change was to variables or files that are not part of a release, so --previous would undo an older " +
-			"change; restore them and reload, or add --force")
+		return nil, errAmended
 	case len(state.Earlier) == 0:
 		return nil, errors.New("this node has kept no earlier version of the adapter file")
 	default:
@@ -126,7 +133,7 @@ func (r *releases) previous(force bool) (*release.Loaded, error) {
 func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Loaded, record rollout.Record, err error) {
 	state := r.state.Load()
 	if request.Previous {
-		next, err = r.previous(request.Force)
+		next, err = r.beforeReload(request.Force)
 	} else if next, err = r.setup.readOwn(); state.Current.Deployed && state.Overrides(next) && !request.Force {
 		next, err = r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
 	}
@@ -140,6 +147,9 @@ func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Lo
 func (r *releases) warning() string {
 	if r == nil {
 		return ""
+	}
+	if r.oldVariables.Load() {
+		return "after reload --previous this node uses earlier values of its variables, but only until it restarts; correct its files and reload"
 	}
 	state := r.state.Load()
 	if state.InsteadOf == "" || state.Current.Deployed {

@@ -39,9 +39,16 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	if request.DryRun {
 		activate = nil
 	}
+	earlier, before := e.setup.releases.replaced, e.setup.releases.version()
 	out, err := e.change(ctx, next, invalid, activate)
+	if err == nil && !request.DryRun {
+		e.setup.releases.noteReload(earlier, before, request.Previous)
+	}
 	if err == nil && request.Previous {
 		out.KeptIn = control.Text(e.setup.releases.store.Path(out.Digest))
+		if !request.DryRun && e.setup.releases.oldVariables.Load() {
+			out.Forecast = append(out.Forecast, e.setup.releases.warning())
+		}
 	}
 	return out, err
 }

@@ -16,16 +16,25 @@ import (
 func TestReloadAll(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
+	variables := filepath.Join(dir, "site.properties")
+	define := func(suffix string) {
+		t.Helper()
+		if err := os.WriteFile(variables, []byte("SUFFIX="+suffix), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	define("")
 	adapter := func(stamp string) string {
 		return fmt.Sprintf(`adapter:
   id: e2e
+  variables: [%q]
   channels:
     - workflows:
         - id: orders
           consumer: {fs: {directory: %q, poll: 20ms}}
-          services: [{mapping: 'root = %q'}]
+          services: [{mapping: 'root = %q'}, {mapping: 'root = content().string() + "${SUFFIX}"'}]
           producer: {fs: {directory: %q, name: '${! @fs_name }'}}
-`, filepath.Join(dir, "in"), stamp, filepath.Join(dir, "out"))
+`, variables, filepath.Join(dir, "in"), stamp, filepath.Join(dir, "out"))
 	}
 	key := filepath.Join(dir, "key")
 	c := newCluster(t, cluster.Options{Nodes: 2, Dir: dir, Adapter: adapter("old"), Properties: map[string]string{"failover.key.file": key}})
@@ -69,8 +78,15 @@ func TestReloadAll(t *testing.T) {
 	stamps("1", "old")
 	reload("changed: orders")
 	stamps("2", "new")
+	define("er")
+	reload("changed: orders")
+	stamps("2a", "newer")
+	reload("changed: orders", "--previous")
+	stamps("2b", "new")
+	expectCommand(t, master, true, "earlier values of its variables", "status")
 	reload("also after a restart", "--previous")
 	stamps("3", "old")
+	define("")
 
 	settled(t, c)
 	stop(t, c)

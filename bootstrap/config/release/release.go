@@ -72,8 +72,8 @@ func ofSources(sources []spec.Source) *Release {
 	return r
 }
 
-// Load parses the release as if it were the adapter file at this path.
-func (r *Release) Load(path string, properties spec.SystemProperties) (*Loaded, error) {
+// Load parses the release as if it were the adapter file at this path. variables replace the files of the node.
+func (r *Release) Load(path string, properties spec.SystemProperties, variables ...spec.Source) (*Loaded, error) {
 	system, err := properties.Source(r.Sources[0].Text)
 	if err != nil {
 		return nil, fmt.Errorf("release %.12s: %w", r.Digest(), err)
@@ -82,7 +82,7 @@ func (r *Release) Load(path string, properties spec.SystemProperties) (*Loaded, 
 	for _, f := range r.Sources {
 		sources = append(sources, spec.Source{Path: f.Name, Text: f.Text})
 	}
-	cfg, err := spec.LoadSources(path, append(sources, system))
+	cfg, err := spec.LoadSources(path, append(append(sources, system), variables...))
 	if err != nil {
 		return nil, fmt.Errorf("release %.12s: %w", r.Digest(), err)
 	}

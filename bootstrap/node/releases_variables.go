@@ -1,0 +1,60 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+)
+
+// reloaded is a version that a reload has replaced. Below level 0.4, reload --previous restores its files of variables too. They have
+// passwords, so they are kept in memory only.
+type reloaded struct {
+	digest    string
+	variables []spec.Source
+	// amended is its release.State.Amended.
+	amended bool
+}
+
+func variablesOf(l *release.Loaded) []spec.Source {
+	return slices.DeleteFunc(slices.Clone(l.Config.Sources[1:]), func(s spec.Source) bool { return !s.Variables() || s.Path == spec.SystemFile })
+}
+
+// version returns the one that runs.
+func (r *releases) version() reloaded {
+	return reloaded{r.running.Config.Digest, variablesOf(r.running), r.state.Load().Amended}
+}
+
+func sameVariables(a, b []spec.Source) bool {
+	return slices.EqualFunc(a, b, func(a, b spec.Source) bool { return slices.Equal(a.Text, b.Text) })
+}
+
+// beforeReload returns what reload --previous changes to.
+func (r *releases) beforeReload(force bool) (*release.Loaded, error) {
+	if len(r.replaced) == 0 {
+		return r.previous(force)
+	}
+	last, state := r.replaced[len(r.replaced)-1], r.state.Load()
+	if state.Amended && !force && last.digest != state.Current.Digest {
+		return nil, errAmended
+	}
+	return r.load(last.digest, last.variables...)
+}
+
+// noteReload follows the commit of a reload, which has cleared replaced. earlier is what it had, and before the version that ran.
+func (r *releases) noteReload(earlier []reloaded, before reloaded, back bool) {
+	switch now := r.version(); {
+	case r.running.Config.Compatibility.Level.AtLeast(compatibility.V04), back && len(earlier) == 0:
+	case back:
+		state := *r.state.Load()
+		r.replaced, state.Amended = earlier[:len(earlier)-1], earlier[len(earlier)-1].amended
+		r.state.Store(&state) // not on disk, because a restart ends the use of these variables
+		fromFiles, err := r.load(now.digest)
+		r.oldVariables.Store(err != nil || !sameVariables(variablesOf(fromFiles), now.variables))
+	case now.digest == before.digest && sameVariables(now.variables, before.variables):
+		r.replaced = earlier
+	default:
+		r.replaced = slices.Concat(earlier[max(0, len(earlier)-release.Kept+2):], []reloaded{before})
+	}
+}
