@@ -3,9 +3,11 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -63,6 +65,15 @@ func (p SystemProperties) Source(adapter []byte) (Source, error) {
 			return source, fmt.Errorf("the system property %s is not set on this node; set sysprop.%s and restart the node", name, name)
 		}
 		source.Text = fmt.Appendf(source.Text, "%s%s=%s\n", SystemPrefix, name, propertyEscape.Replace(value))
+	}
+	pieces := Variables{}
+	for key := range p {
+		name := strings.TrimPrefix(key, "sysprop.")
+		value, _ := p.Lookup(name)
+		pieces.addPieces(adapter, SystemPrefix+name, value)
+	}
+	for _, name := range slices.Sorted(maps.Keys(pieces)) {
+		source.Text = fmt.Appendf(source.Text, "%s=%s\n", name, propertyEscape.Replace(pieces[name]))
 	}
 	return source, nil
 }

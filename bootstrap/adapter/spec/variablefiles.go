@@ -118,10 +118,12 @@ func (r *reader) applyVariableFiles(root *yaml.Node, overrides Variables) {
 			variables[name] = value
 		}
 	}
+	pieces := variables.pieces(r.sources[0].Text)
 	if err := variables.Expand(); err != nil {
 		r.fault(files, path, "%v", err)
 		return
 	}
+	maps.Copy(variables, pieces)
 	for name, value := range variables {
 		r.secrets = append(r.secrets, redact.InVariable(name, value)...)
 	}

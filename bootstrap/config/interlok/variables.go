@@ -2,21 +2,20 @@ package interlok
 
 import (
 	"cmp"
-	"html"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 var (
 	fileName        = regexp.MustCompile(`^[\w.-]+$`)
 	environmentName = regexp.MustCompile(`^[\w.]+$`)
-	entity          = regexp.MustCompile(`&(?:amp|lt|gt|quot|apos|#\d+|#x[[:xdigit:]]+);`)
 	// interpreted matches what the translation must see in the value of a variable.
-	interpreted = regexp.MustCompile(`[%$]\w*\{|\$[A-Z_]+\$|` + entity.String())
+	interpreted = regexp.MustCompile(`[%$]\w*\{|\$[A-Z_]+\$|` + spec.XMLEntity.String())
 	markup      = regexp.MustCompile(`</[\w-]+>|<[\w-]+[^<>]*/>|<!\[CDATA\[`)
 	encoded     = regexp.MustCompile(`^\{password\}|\{password\}[A-Z_]+:`)
 	nonASCII    = regexp.MustCompile(`[^[:ascii:]]+`)
@@ -117,20 +116,29 @@ func (p *preprocessor) fromFile(e *element, name string) (string, bool) {
 	case fileName.MatchString(name) && value == p.variables[name] && !interpreted.MatchString(value) && !p.pattern.MatchString(value):
 		return reference(name), true
 	}
+	if p.mayBeSecret(e, name, value) && (p.pattern.MatchString("${a}") || !p.pattern.MatchString(p.variables[name])) { // a node expands only ${}
+		value = spec.ReplacePieces(name, value, p.inCDATA, p.define)
+	} else {
+		value = spec.ParsedAsXML(value, p.inCDATA)
+	}
 	// Within a value, Interlok needs no pre-processor for the other sources.
-	value = p.parsed(value)
 	for _, a := range p.systemPasses(p.pattern) {
 		value = a.replace(e, value)
 	}
 	return pass{p.pattern, p.fromEnvironment}.replace(e, value), true
 }
 
-// parsed returns a value as the XML parser reads it: Interlok replaces variables before it parses the file.
-func (p *preprocessor) parsed(value string) string {
-	if p.inCDATA {
-		return value
-	}
-	return entity.ReplaceAllStringFunc(value, html.UnescapeString)
+// mayBeSecret reports whether a value must stay out of a release, even if the translation has to interpret it.
+func (p *preprocessor) mayBeSecret(e *element, name, value string) bool {
+	_, local := spec.LocalPath(value)
+	return p.options.forNode && (!local && !strings.HasPrefix(value, "file:") || redact.InVariable(name, value) != nil ||
+		e != nil && redact.InSetting(e.name, value) != nil)
+}
+
+// define returns a reference to a variable that a node derives itself.
+func (p *preprocessor) define(name, value string) string {
+	p.variables[name] = value
+	return reference(name)
 }
 
 // refuseValue records a gap for a value that Interlok would decode or parse, and reports whether it did.
@@ -148,7 +156,7 @@ func (p *preprocessor) refuseValue(e *element, name, value string) bool {
 
 func (p *preprocessor) fromEnvironment(e *element, name string) (string, bool) {
 	value, found := os.LookupEnv(name)
-	if p.parsed(value) != value {
+	if spec.ParsedAsXML(value, p.inCDATA) != value {
 		e.differs("the environment variable %s is used as it is; Interlok decodes the XML entities in it", name)
 	}
 	if _, inFile := p.variables[name]; inFile || !environmentName.MatchString(name) { // a reference would not reach the environment
@@ -167,12 +175,15 @@ func (p *preprocessor) fromSystem(e *element, name string) (string, bool) {
 	if name == "user.dir" && !p.options.forNode {
 		e.differs("user.dir is the folder in which the import runs, %s", value)
 	}
-	if !p.options.forNode || value == "" || !fileName.MatchString(name) || interpreted.MatchString(value) {
-		return p.parsed(value), true
+	whole := fileName.MatchString(name) && !interpreted.MatchString(value)
+	if !p.options.forNode || value == "" || !whole && !p.mayBeSecret(e, name, value) {
+		return spec.ParsedAsXML(value, p.inCDATA), true
 	}
 	if !slices.Contains(p.files, spec.SystemFile) {
 		p.files = append(p.files, spec.SystemFile)
 	}
-	p.variables[spec.SystemPrefix+name] = value
-	return reference(spec.SystemPrefix + name), true
+	if !whole {
+		return spec.ReplacePieces(spec.SystemPrefix+name, value, p.inCDATA, p.define), true
+	}
+	return p.define(spec.SystemPrefix+name, value), true
 }

@@ -244,3 +244,43 @@ func TestSystemPropertiesStayOutside(t *testing.T) {
 		t.Errorf("a node without the property: %v", err)
 	}
 }
+
+// Interlok trims values, and resolves entities and placeholders in them, so the translation cannot refer to these variables as they are.
+func TestInterpretedVariablesStayOutside(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("SHOP_HOST", "127.0.0.1")
+	const inURL, inLogin = `<url>${v}</url>`, `<url>http://127.0.0.1/</url><authenticator class="http-configured-username-password">
+		<username>shop</username><password>${v}</password></authenticator>`
+	for _, test := range []struct{ producer, source, value, want string }{
+		{inURL, "variableSubstitution", "http://shop:PIN@127.0.0.1/", "shop:PIN@127.0.0.1/"},
+		{inURL, "variableSubstitution", "http://shop:PIN@127.0.0.1/?a=1&amp;b=2", "shop:PIN@127.0.0.1/?a=1&b=2"},
+		{inURL, "variableSubstitution", "http://shop:PIN@${SHOP_HOST}/", "shop:PIN@${SHOP_HOST}/"},
+		{inURL, "variableSubstitution", "http://127.0.0.1/%message{id}?k=PIN", "?k=PIN"},
+		{inURL, "systemProperties", "http://shop:PIN@127.0.0.1/%message{id}", "shop:PIN@127.0.0.1/"},
+		{`<url><![CDATA[${v}]]></url>`, "variableSubstitution", "http://127.0.0.1/?k=PIN&amp;b", "?k=PIN&amp;b"},
+		{inLogin, "variableSubstitution", "PIN&lt;x ", "PIN<x"},
+	} {
+		write(t, "adapter.xml", `<adapter><unique-id>a</unique-id><channel-list><channel><unique-id>c</unique-id><workflow-list><standard-workflow>
+			<unique-id>w</unique-id><consumer class="fs-consumer"><base-directory-url>in</base-directory-url></consumer>
+			<producer class="standard-http-producer">`+test.producer+`</producer></standard-workflow></workflow-list></channel></channel-list></adapter>`)
+		node := func(password string) map[string]string {
+			value := strings.Replace(test.value, "PIN", password, 1)
+			write(t, "site.properties", "v="+value)
+			return map[string]string{"preProcessors": test.source, "sysprop.v": value, "variable-substitution.properties.url": "file:///./site.properties"}
+		}
+		cfg, err := interlok.Load("adapter.xml", node("tulip"))
+		must(t, err)
+		here := Capture(cfg)
+		if len(here.Sources) != 1 || strings.Contains(string(here.Sources[0].Text), "tulip") {
+			t.Errorf("the release has the password: %s", here.Sources[0].Text)
+		}
+		there, err := here.Load("adapter.xml", node("daisy"))
+		must(t, err)
+		for password, l := range map[string]*Loaded{"tulip": here, "daisy": there} {
+			text, _ := yaml.Marshal(l.Config.Channels[0].Workflows[0].Producer.Node)
+			if want := strings.Replace(test.want, "PIN", password, 1); !strings.Contains(string(text), want) {
+				t.Errorf("want %s in %s", want, text)
+			}
+		}
+	}
+}
