@@ -63,6 +63,7 @@ var table = []Default{
 	{V04, Consumer, "http http_server", "sync_response.metadata_headers.encode", "true", nil},
 	{V04, Producer, "fs jetstream", "groups", "true", nil},
 	{V04, Consumer | Producer, "sql", "groups", "true", nil},
+	{V04, Producer, "sql", "key-form", "unique", nil},
 	{V04, Producer, "fs", "track-offsets", "true", is("if-exists", "append")},
 	{V04, Producer, "file", "track_offsets", "true", nil},
 	{V04, Service, "xslt", "strict", "true", nil},

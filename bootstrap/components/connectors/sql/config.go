@@ -52,6 +52,8 @@ type ProducerConfig struct {
 	WriterConfig
 	statement string
 	groups    bool
+	// byPosition is set by key-form: position.
+	byPosition bool
 }
 
 // ServiceConfig is what a service is made from.
@@ -118,7 +120,7 @@ func readWriter(options *component.Config, env component.Env) WriterConfig {
 
 func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
 	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env), groups: options.Bool("groups")}
-	c.statement = readStatement(options, c.dialect)
+	c.statement, c.byPosition = readStatement(options, c.dialect), options.String("key-form") == "position"
 	c.updates().record(&c.connectionConfig, c.statement)
 	return c
 }

@@ -85,7 +85,9 @@ var producerSpec = component.Spec{
 	Options: slices.Concat(connectionOptions, []component.Option{
 		{Name: "statement", Type: component.TypeString, Required: true, Example: "insert into orders (id, content) values ($1, $2)",
 			Doc: "Any statement that changes rows. It runs once for each part."},
-		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` is the idempotency key of the part."},
+		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` identifies the part."},
+		{Name: "key-form", Type: component.TypeString, Default: "position", Choices: []string{"position", "unique"},
+			Doc: "`sql_key` is the message id with the number of the part, or its idempotency key, which survives edits and deployments. `unique` at compatibility level 0.4."},
 		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write a group of messages in one transaction. `true` at compatibility level 0.4."},
 	}, writerOptions),
 }

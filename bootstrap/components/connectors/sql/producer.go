@@ -96,6 +96,9 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 // metaKey is the metadata by which expressions find the name of a part, another one for each part of each message.
 const metaKey = "sql_key"
 
+// ShowsPositions reports whether metaKey has the form that keys had up to 0.3.0.
+func (p *Producer) ShowsPositions() bool { return p.config.byPosition }
+
 func (p *Producer) parts(messages []*component.Message) (parts []*part, term string, err error) {
 	seen := make(map[string]int, len(messages))
 	for i, m := range messages {

@@ -189,6 +189,6 @@ func (c *groupCall) batchOf(parts []*component.Message) (ports.Batch, error) {
 	} else if own.Meta(ports.MetaPossibleDuplicate) != "" {
 		own.RemoveMeta(ports.MetaPossibleDuplicate)
 	}
-	own.ExtendKeys(suffixes)
+	own.ExtendKeys(suffixes, suffixes)
 	return own, nil
 }

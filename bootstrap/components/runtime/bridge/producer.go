@@ -97,7 +97,9 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 			metadata = metadataOf(m)
 		}
 		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, component.FormatNewest)
-		if name := p.in.Spec.KeyMetadata; name != "" {
+		if name := p.in.Spec.KeyMetadata; name != "" && in.showsPositions() {
+			m.MetaSetMut(name, message.PositionalID(messages, i))
+		} else if name != "" {
 			m.MetaSetMut(name, key)
 		}
 		part.Key, part.PossibleDuplicate = key, message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
@@ -121,6 +123,12 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 	}
 	p.in.evaluate(messages, parts)
 	return component.Write{Context: in.newHost(ctx, messages).attach(ctx), Parts: parts}, nil
+}
+
+// showsPositions reports whether Spec.KeyMetadata is the message.PositionalID, because users keep it in their own data.
+func (in *Instance) showsPositions() bool {
+	producer, can := in.Component.(interface{ ShowsPositions() bool })
+	return can && producer.ShowsPositions()
 }
 
 // Streams reports whether the producer accepts a component.Stream.

@@ -17,11 +17,20 @@ import (
 // the key of its ports.KeyScope, with a suffix for what the producer has made of the part, and "!error" for an on-error, which may have the
 // same receiver. Before component.FormatKeys it begins with the message id and the number of the part. It is empty without a message id.
 func PartID(messages service.MessageBatch, i int, format ports.FormatVersion) string {
+	return partID(messages, i, format, false)
+}
+
+// PositionalID returns the PartID that a part would have had before component.FormatKeys.
+func PositionalID(messages service.MessageBatch, i int) string {
+	return partID(messages, i, component.FormatRows, true)
+}
+
+func partID(messages service.MessageBatch, i int, format ports.FormatVersion, positional bool) string {
 	id := MetaText(messages[i], ports.MetaMessageID)
 	if id == "" {
 		return ""
 	}
-	if scope, found := messages[i].Context().Value(scopeKey{}).(ports.KeyScope); found {
+	if scope, found := messages[i].Context().Value(scopeKey{}).(ports.KeyScope); found && !positional {
 		id = scope.Key(nameOf(messages[i]))
 	} else if place, _ := PlaceOf(messages, i); place > 0 {
 		id += filename.PartSeparator(id, format) + strconv.Itoa(place+1)
@@ -29,8 +38,10 @@ func PartID(messages service.MessageBatch, i int, format ports.FormatVersion) st
 	if members, joined := messages[i].Context().Value(joinedKey{}).(string); joined {
 		id += members
 	}
-	if extension, extended := messages[i].Context().Value(extensionKey{}).(string); extended {
-		id += extension
+	if added, _ := messages[i].Context().Value(extensionKey{}).(extension); positional {
+		id += added.positional
+	} else {
+		id += added.key
 	}
 	if MetaText(messages[i], ports.MetaErrorStep) != "" {
 		id += "!error"
@@ -44,13 +55,15 @@ type joinedKey struct{}
 // extensionKey is the key of what ExtendKeys adds to the PartID of a part.
 type extensionKey struct{}
 
-// ExtendKeys adds its suffix to the PartID of each part.
-func (b *Batch) ExtendKeys(suffixes []string) {
+type extension struct{ key, positional string }
+
+// ExtendKeys adds its suffix to the PartID of each part, and another to its PositionalID.
+func (b *Batch) ExtendKeys(suffixes, positional []string) {
 	b.messages = slices.Clone(b.messages)
 	for i, suffix := range suffixes {
 		if suffix != "" {
-			before, _ := b.messages[i].Context().Value(extensionKey{}).(string)
-			b.messages[i] = withValue(b.messages[i], extensionKey{}, before+suffix)
+			before, _ := b.messages[i].Context().Value(extensionKey{}).(extension)
+			b.messages[i] = withValue(b.messages[i], extensionKey{}, extension{before.key + suffix, before.positional + positional[i]})
 		}
 	}
 }

@@ -86,6 +86,11 @@ func (a *attempt) keySuffix(index int) string {
 			position++
 		}
 	}
+	return KeySuffix(position)
+}
+
+// KeySuffix returns the suffix that a member has before component.FormatKeys. position counts the members of its type, from 1.
+func KeySuffix(position int) string {
 	if position == 1 {
 		return ""
 	}

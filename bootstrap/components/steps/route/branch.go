@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/steps/fanout"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -25,7 +26,20 @@ func AsBranch(producer ports.Producer, leaf *steptree.Step, unopened func(error)
 		return producer
 	}
 	sum := sha256.Sum256([]byte(leaf.Key))
-	return keyed{producer, "+" + hex.EncodeToString(sum[:16]), wasPossibleBefore(leaf)}
+	k := keyed{Producer: producer, suffix: "+" + hex.EncodeToString(sum[:16]), keepsOldKeys: wasPossibleBefore(leaf)}
+	if k.positional = k.suffix; k.keepsOldKeys {
+		k.positional = formerSuffix(leaf)
+	}
+	return k
+}
+
+// formerSuffix returns what 0.3.0 added to the keys of a leaf.
+func formerSuffix(leaf *steptree.Step) string {
+	if leaf.Parent.Type != fanout.Definition().Spec.Name {
+		return ""
+	}
+	alike := slices.DeleteFunc(slices.Clone(leaf.Parent.Branches), func(s *steptree.Step) bool { return s.Type != leaf.Type })
+	return fanout.KeySuffix(slices.Index(alike, leaf) + 1)
 }
 
 // HasOwnKeys reports whether the Key of a leaf is in the keys of its parts.
@@ -54,7 +68,7 @@ func wasPossibleBefore(leaf *steptree.Step) bool {
 // repeat of the first, so it extends the keys. Receivers store the suffix, so it must never change.
 type keyed struct {
 	ports.Producer
-	suffix string
+	suffix, positional string
 	// keepsOldKeys is set if an older release may have begun a message with this producer.
 	keepsOldKeys bool
 }
@@ -66,7 +80,7 @@ func (k keyed) Produce(ctx context.Context, batch ports.Batch) error {
 		return err
 	}
 	if !k.keepsOldKeys || ports.CallOf(ctx).Format() >= component.FormatKeys {
-		own.ExtendKeys(slices.Repeat([]string{k.suffix}, own.Parts()))
+		own.ExtendKeys(slices.Repeat([]string{k.suffix}, own.Parts()), slices.Repeat([]string{k.positional}, own.Parts()))
 	}
 	return k.Producer.Produce(ctx, own)
 }
