@@ -215,6 +215,9 @@ func (c *collector) flush(ctx context.Context, term component.Term) error {
 		c.prune(end)
 		return nil
 	}
+	if err := c.ledger.checkLast(ctx, term); err != nil {
+		return unless(err, errOvertaken)
+	}
 	first := records[0]
 	entry, tickets := &ledgerEntry{Name: first.name, Since: first.ticket.since}, map[*ticket]struct{}{}
 	var pieces [][]byte

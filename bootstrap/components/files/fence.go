@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/fencing"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -23,6 +24,8 @@ const (
 	// unfenced is the staging folder of nodes that run without an election. They have no term, so they neither fence other nodes nor are
 	// fenced.
 	unfenced = "unfenced"
+	// ended is in the name of an empty folder that remembers the last term without a cluster.
+	ended = "ended"
 	// abandonedAfter is the age at which a file in that folder is taken for the leftover of a crash.
 	abandonedAfter = 24 * time.Hour
 )
@@ -30,7 +33,7 @@ const (
 // ErrFenced is returned for a produce of a term that is older than the last one that has written to the folder.
 var ErrFenced = fmt.Errorf("%w, which has written to this folder", component.ErrFenced)
 
-// fence lets only the highest term that a folder has seen put files into it.
+// fence lets only the highest term of each cluster put files into a folder; see package fencing.
 //
 // Each producer writes its files in a staging folder of its own, whose name has the term, and renames them into the output folder. A higher
 // term makes its staging folder first, and then takes those of lower terms away: from that instant the rename of an old master fails, even
@@ -50,23 +53,24 @@ type fence struct {
 	staging string         // guarded by lock: the folder of current, or ""
 }
 
-// newFolderName is a name that every file system takes, and that has never been used.
-func newFolderName(t component.Term) string {
-	return strconv.FormatUint(t.Number, 10) + "=" + url.QueryEscape(t.Node) + "=" + RandomName()
+// folderName returns a name that every file system takes. Versions up to 0.3.0 read only its term.
+func folderName(t component.Term, unique string, cluster fencing.Cluster) string {
+	return strconv.FormatUint(t.Number, 10) + "=" + url.QueryEscape(t.Node) + "=" + strings.TrimSuffix(unique+"-"+string(cluster), "-")
 }
 
 // parseFolderName is false for a name that is not a staging folder's.
-func parseFolderName(name string) (component.Term, bool) {
+func parseFolderName(name string) (component.Term, fencing.Cluster, bool) {
 	parts := strings.Split(name, "=")
 	if len(parts) != 3 {
-		return component.Term{}, false
+		return component.Term{}, "", false
 	}
 	number, err := strconv.ParseUint(parts[0], 10, 64)
 	if err != nil {
-		return component.Term{}, false
+		return component.Term{}, "", false
 	}
 	node, err := url.QueryUnescape(parts[1])
-	return component.Term{Number: number, Node: node}, err == nil && node != ""
+	_, cluster, _ := strings.Cut(parts[2], "-")
+	return component.Term{Number: number, Node: node}, fencing.Cluster(cluster), err == nil && node != ""
 }
 
 // enter returns the staging folder of a term, or of no term.
@@ -80,7 +84,7 @@ func (f *fence) enter(ctx context.Context, term component.Term) (string, error) 
 	}
 	name := unfenced
 	if !term.IsZero() {
-		name = newFolderName(term)
+		name = folderName(term, RandomName(), fencing.ClusterOf(ctx))
 	}
 	staging := join(f.root, name)
 	if err := f.storage.MakeDir(ctx, staging); err != nil {
@@ -114,7 +118,7 @@ func (f *fence) check(ctx context.Context, mine component.Term) ([]Entry, error)
 		return nil, fmt.Errorf("list staging folders: %w", err)
 	}
 	for _, entry := range entries {
-		if other, ok := parseFolderName(entry.Name); ok && mine.Less(other) {
+		if other, cluster, ok := parseFolderName(entry.Name); ok && cluster.MayBe(fencing.ClusterOf(ctx)) && mine.Less(other) {
 			return nil, &component.FencedError{
 				By:  other,
 				Err: fmt.Errorf("%w: its term is %s, that of this produce %s; %s", ErrFenced, other, mine, f.folder),
@@ -144,9 +148,19 @@ func (f *fence) raise(ctx context.Context, mine component.Term) error {
 // takeAway ends an older term: the rename does it in one step, what lies there is then removed at leisure.
 func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) error {
 	path := join(f.root, name)
-	if other, ok := parseFolderName(name); ok {
-		if !other.Less(mine) {
+	if other, cluster, ok := parseFolderName(name); ok {
+		own := fencing.ClusterOf(ctx)
+		if !other.Less(mine) || !cluster.MayBe(own) {
 			return nil
+		}
+		if cluster == fencing.Unnamed && own != fencing.Unnamed { // that term must still fence the older masters of other clusters
+			memo := folderName(other, ended, cluster)
+			if name == memo {
+				return nil
+			}
+			if err := f.storage.MakeDir(ctx, join(f.root, memo)); err != nil {
+				return err
+			}
 		}
 		fenced := join(f.root, fencedPrefix+RandomName())
 		if err := f.storage.Rename(ctx, path, fenced, false); err != nil {

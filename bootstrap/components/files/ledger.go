@@ -134,6 +134,24 @@ func (l *ledger) update(ctx context.Context, term component.Term) error {
 	return nil
 }
 
+// checkLast returns errOvertaken if another cluster has written so many files that it has removed the last entry that this process has. The
+// next number would be free, but no master would complete that entry after a crash.
+func (l *ledger) checkLast(ctx context.Context, term component.Term) error {
+	if len(l.entries) == 0 {
+		return nil
+	}
+	if found, err := exists(ctx, l.out.storage, l.entryName(l.last())); found || err != nil {
+		return err
+	}
+	before := l.last()
+	l.current = false
+	if err := l.update(ctx, term); err != nil || l.last() == before {
+		return err
+	}
+	l.current = false
+	return errOvertaken
+}
+
 func (l *ledger) read(ctx context.Context, number uint64) error {
 	name, entry := l.entryName(number), &ledgerEntry{number: number}
 	text, err := readNote(ctx, l.out.storage, name)

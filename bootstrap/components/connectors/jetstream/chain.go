@@ -31,7 +31,7 @@ func (p *publisher) chain(ctx context.Context, previous outgoing, parts []outgoi
 	fence.mu.Lock() // also without a fence, because concurrent chains would break each other
 	defer fence.mu.Unlock()
 	if term := previous.part.Term.String(); fence.subject != "" && term != "" {
-		if fence.term != term || info.Config.MaxMsgs > 0 || info.Config.MaxBytes > 0 { // a chain could push the term out of the stream
+		if fence.term != term || fence.sequence == 0 || info.Config.MaxMsgs > 0 || info.Config.MaxBytes > 0 { // a chain could push the term out of the stream
 			return 0
 		}
 		options = append(options, jetstream.WithExpectLastSequenceForSubject(fence.sequence, fence.subject))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/fencing"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -21,12 +23,18 @@ var ErrFenced = fmt.Errorf("%w, which has written to this stream", component.Err
 // condition.
 const codeSequencePending jetstream.ErrorCode = 10164
 
+// headerTerms has the fencing.Terms, in the form of the query of a URL.
+const headerTerms = "Understudy-Terms"
+
 // fence lets only the newest term that a stream has seen publish to it.
 //
 // The last message of the fence's subject is the newest term. A master puts its own there, on the condition that the last message is still
 // the one it has read (Nats-Expected-Last-Subject-Sequence), and then publishes each message on the condition that its own term is still
 // the last one there (and Nats-Expected-Last-Subject-Sequence-Subject). The server checks the condition as it stores the message, so an old
 // master cannot freeze between the check and the write. This is what NATS's key-value buckets call a compare with the revision.
+//
+// The terms of all clusters are in a header of that message, whose content is their common term; see package fencing. When another cluster
+// replaces the message, a master finds its own term in the new one, and continues with that.
 //
 // A stream with limits may have removed the newest term. So a node that has put a term there asks whether it still leads before it relies
 // on that: an older master that wakes up finds the fence empty, and is stopped by its own gate.
@@ -36,7 +44,8 @@ type fence struct {
 	subject string
 
 	mu sync.Mutex // locked during a publish
-	// term is the term that this producer put there last, at sequence; "" before the first. Guarded by mu.
+	// term is the term that this producer put there last, at sequence; "" before the first. sequence is 0 once that has been replaced.
+	// Guarded by mu.
 	term     string
 	sequence uint64
 	// put is when that was, newest the newest sequence of the stream since then, and written how many bytes went there from here.
@@ -88,7 +97,7 @@ func (f *fence) publish(
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for try := 1; ; try++ {
-		if f.ages(&stream.CachedInfo().Config) {
+		if f.sequence != 0 && f.ages(&stream.CachedInfo().Config) {
 			f.term = ""
 		}
 		if err := f.enter(ctx, js, stream, term); err != nil {
@@ -102,7 +111,7 @@ func (f *fence) publish(
 		if !wrongSequence(err) {
 			return nil, err
 		}
-		f.term = ""
+		f.sequence = 0
 		if try == attempts {
 			return nil, fmt.Errorf("fence %s changes again and again: %w", f.subject, err)
 		}
@@ -111,27 +120,28 @@ func (f *fence) publish(
 
 // enter puts a term on the fence, unless a newer one is there.
 func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstream.Stream, text string) error {
-	if f.term == text {
+	if f.term == text && f.sequence != 0 {
 		return nil
 	}
 	mine, err := component.ParseTerm(text)
 	if err != nil {
 		return unfit("%v", err)
 	}
+	cluster := fencing.ClusterOf(ctx)
 	for try := 1; ; try++ {
-		sequence, found, err := f.last(ctx, stream)
-		switch {
+		sequence, terms, err := f.last(ctx, stream)
+		switch found := terms.Newest(cluster); {
 		case err != nil:
 			return err
-		case found == mine && evicts(&stream.CachedInfo().Config) == "":
-			f.term, f.sequence = text, sequence
+		case found == mine && (f.term == text || evicts(&stream.CachedInfo().Config) == ""):
+			f.term, f.sequence, f.newest = text, sequence, max(f.newest, sequence)
 			return nil
 		case mine.Less(found):
 			return &component.FencedError{By: found,
 				Err: fmt.Errorf("%w: its term is %s, that of this produce %s", ErrFenced, found, mine)}
 		}
-		msg := &nats.Msg{Subject: f.subject, Data: []byte(text), Header: nats.Header{HeaderTerm: {text}}}
-		ack, err := js.PublishMsg(ctx, msg, jetstream.WithRetryAttempts(0), jetstream.WithExpectLastSequencePerSubject(sequence),
+		terms[cluster] = mine
+		ack, err := js.PublishMsg(ctx, f.message(terms), jetstream.WithRetryAttempts(0), jetstream.WithExpectLastSequencePerSubject(sequence),
 			jetstream.WithExpectStream(stream.CachedInfo().Config.Name))
 		if err == nil {
 			if err := component.HostFrom(ctx).Leads(); err != nil {
@@ -147,20 +157,34 @@ func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstr
 	}
 }
 
-// last is the newest term, and where it is; the zero values if there is none.
-func (f *fence) last(ctx context.Context, stream jetstream.Stream) (uint64, component.Term, error) {
+func (f *fence) message(terms fencing.Terms) *nats.Msg {
+	common, all := terms.Newest(fencing.Unnamed).String(), url.Values{}
+	for cluster, term := range terms {
+		all.Set(string(cluster), term.String())
+	}
+	return &nats.Msg{Subject: f.subject, Data: []byte(common), Header: nats.Header{HeaderTerm: {common}, headerTerms: {all.Encode()}}}
+}
+
+// last returns the sequence of the fence's last message, or 0, and its terms.
+func (f *fence) last(ctx context.Context, stream jetstream.Stream) (uint64, fencing.Terms, error) {
 	msg, err := stream.GetLastMsgForSubject(ctx, f.subject)
 	if errors.Is(err, jetstream.ErrMsgNotFound) {
-		return 0, component.Term{}, nil
+		return 0, fencing.Terms{}, nil
 	}
 	if err != nil {
-		return 0, component.Term{}, err
+		return 0, nil, err
 	}
 	found, err := component.ParseTerm(string(msg.Data))
 	if err != nil {
-		return 0, component.Term{}, unfit("it contains no term (%v): use a subject that nothing else writes to", err)
+		return 0, nil, unfit("it contains no term (%v): use a subject that nothing else writes to", err)
 	}
-	return msg.Sequence, found, nil
+	terms := fencing.Terms{}
+	all, _ := url.ParseQuery(msg.Header.Get(headerTerms)) // only message writes it
+	for cluster := range all {
+		terms[fencing.Cluster(cluster)], _ = component.ParseTerm(all.Get(cluster))
+	}
+	terms.AddCommon(found)
+	return msg.Sequence, terms, nil
 }
 
 func wrongSequence(err error) bool {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -431,5 +432,17 @@ func TestChainedPartsDoNotOvertake(t *testing.T) {
 	})
 	if stored := b.stored("DONE"); len(stored) != 4 || stored[3].Header.Get(natsjs.ExpectedLastMsgIDHeader) == "" {
 		t.Errorf("%d messages are stored, want 4, the last of them from a chain", len(stored))
+	}
+}
+
+func TestSharedFence(t *testing.T) {
+	for _, maxAge := range []time.Duration{0, time.Hour} {
+		b := newBroker(t)
+		b.client(natsjs.StreamConfig{Name: "DONE", MaxAge: maxAge})
+		bridgetest.CheckSharedFence(t, func() ports.Producer {
+			p := newProducer(t, &logBuffer{}, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "fence: DONE.term")
+			open(t, p)
+			return p
+		})
 	}
 }

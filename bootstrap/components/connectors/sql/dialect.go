@@ -23,7 +23,7 @@ type dialect struct {
 	forUpdate string
 	// tables creates understudy_fence and understudy_done.
 	tables []string
-	// readTerm keeps the term as it is until the transaction ends; holdTerm locks it against all other transactions.
+	// readTerm keeps two rows as they are until the transaction ends; holdTerm locks one against all other transactions.
 	readTerm, holdTerm, addTerm, setTerm string
 	// limitWait limits the wait for locks in a transaction. evict ends the transactions of older terms. Both may be empty.
 	limitWait, evict string
@@ -72,14 +72,14 @@ var postgres = dialect{
 		"create table if not exists understudy_done (id char(64) primary key, at timestamptz not null default now(), result text)",
 		"create index if not exists understudy_done_at on understudy_done (at)",
 	},
-	readTerm: "select number, node, pg_try_advisory_xact_lock_shared(" + termLockClass + ", " + termLock + ") " +
-		"from understudy_fence f where adapter = $1 for share",
+	readTerm: "select adapter, number, node, pg_try_advisory_xact_lock_shared(" + termLockClass + ", " + termLock + ") " +
+		"from understudy_fence f where adapter in ($1, $2) order by adapter for share",
 	holdTerm:  "select number, node from understudy_fence where adapter = $1 for update",
 	addTerm:   "insert into understudy_fence (number, node, adapter) values ($1, $2, $3) on conflict do nothing",
 	setTerm:   "update understudy_fence set number = $1, node = $2 where adapter = $3",
 	limitWait: "set local lock_timeout = " + strconv.FormatInt(silence.Milliseconds(), 10),
 	evict: "select pg_terminate_backend(l.pid) from understudy_fence f, pg_locks l, pg_database d " +
-		`where (f.number, f.node collate "C") < ($1::bigint, $2::text) and f.adapter = $3 and d.datname = current_database() and l.database = d.oid ` +
+		`where (f.number, f.node collate "C") < ($1::bigint, $2::text) and f.adapter in ($3, $4) and d.datname = current_database() and l.database = d.oid ` +
 		"and l.locktype = 'advisory' and l.objsubid = 2 and l.classid = " + termLockClass + " and l.objid = (" + termLock + ")::oid",
 	unlessKnown: " on conflict do nothing",
 	keep:        "update understudy_done set result = $1 where id = $2",
@@ -101,7 +101,7 @@ var mysqlDialect = dialect{
 		"create table if not exists understudy_done (id char(64) character set ascii collate ascii_bin primary key, " +
 			"at timestamp not null default current_timestamp, result longtext character set utf8mb4, index (at)) engine=InnoDB",
 	},
-	readTerm:    "select number, node from understudy_fence where adapter = ? lock in share mode",
+	readTerm:    "(" + allTerms + " where adapter = ? lock in share mode) union all (" + allTerms + " where adapter = ? lock in share mode)",
 	holdTerm:    "select number, node from understudy_fence where adapter = ? for update",
 	addTerm:     "insert into understudy_fence (number, node, adapter) values (?, ?, ?) on duplicate key update adapter = adapter",
 	setTerm:     "update understudy_fence set number = ?, node = ? where adapter = ?",

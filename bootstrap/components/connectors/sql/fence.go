@@ -5,65 +5,133 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/fencing"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// fence lets only the newest term write to a database.
+// fence lets only the newest term of each cluster write to a database.
 //
-// A row for each adapter has that term. A master stores its own term there when it first writes, and each of its transactions takes a shared
-// lock on the row. A newer master has to change the row, so it waits for the transactions of the older one; later transactions find another
-// term. Transactions of one term do not wait for each other.
+// The row ADAPTER/CLUSTER has that term, and the row ADAPTER the common term; see package fencing. A master stores its term when it first
+// writes, and each of its transactions takes a shared lock on both rows. A newer master has to change one of them, so it waits for the
+// transactions of the older one; later transactions find another term. Transactions of one term do not wait for each other.
 type fence struct {
 	dialect *dialect
 	adapter literal
 
 	mu sync.Mutex
-	// entered is the term that this fence stored last; guarded by mu.
-	entered string
+	// entered is the latest admission; guarded by mu.
+	entered admission
 }
 
-// errMoved means that the row no longer has the term that this fence stored.
+// admission permits a term to write while the fence is unchanged. The zero value is that of a write without a fence.
+type admission struct {
+	term, common component.Term
+	// row is that of the cluster.
+	row literal
+}
+
+// errMoved means that the rows no longer have the terms of an admission.
 var errMoved = errors.New("the term of the fence has changed")
 
+func (f *fence) rowOf(cluster fencing.Cluster) literal { return f.adapter + "/" + literal(cluster) }
+
+func termRow(term component.Term, row literal) []any {
+	return []any{literal(strconv.FormatUint(term.Number, 10)), literal(term.Node), row}
+}
+
 // enter stores a term, unless a newer one is there.
-func (f *fence) enter(ctx context.Context, l *link, text string) error {
+func (f *fence) enter(ctx context.Context, l *link, text string) (a admission, err error) {
+	if a.term, err = component.ParseTerm(text); err != nil || a.term.IsZero() {
+		return a, err
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.entered == text {
-		return nil
+	if f.entered.term == a.term {
+		return f.entered, nil
 	}
-	mine, err := component.ParseTerm(text)
+	before, err := readTerms(ctx, l, allTerms)
+	if err != nil {
+		return a, err
+	}
+	a.row, a.common = f.rowOf(fencing.ClusterOf(ctx)), before[f.adapter]
+	if err = l.transact(ctx, txWrite, func() error { return f.raise(ctx, l, &a) }); err == nil {
+		f.entered = a
+	} else if sqlState(err) == "55P03" && f.dialect.evict != "" { // the lock timeout
+		if _, failure := l.exec(ctx, f.dialect.evict, append(termRow(a.term, a.row), f.adapter)...); failure != nil {
+			return a, fmt.Errorf("%w; the transactions of the previous master could not be ended: %w", err, failure)
+		}
+	}
+	return a, err
+}
+
+// raise is the transaction of enter. It locks the common row only to change it, because that waits for the transactions of all clusters.
+func (f *fence) raise(ctx context.Context, l *link, a *admission) error {
+	if f.dialect.limitWait != "" {
+		if _, err := l.exec(ctx, f.dialect.limitWait); err != nil {
+			return err
+		}
+	}
+	rows := []literal{a.row}
+	if a.common.Less(a.term) {
+		rows = []literal{f.adapter, a.row} // the order in which hold locks them
+	}
+	if err := f.lock(ctx, l, rows...); err != nil {
+		return err
+	}
+	stored, err := readTerms(ctx, l, allTerms)
 	if err != nil {
 		return err
 	}
-	row := []any{literal(strconv.FormatUint(mine.Number, 10)), literal(mine.Node), f.adapter}
-	err = l.transact(ctx, txWrite, func() error {
-		if f.dialect.limitWait != "" {
-			if _, err := l.exec(ctx, f.dialect.limitWait); err != nil {
+	if stored[f.adapter] != a.common {
+		return errMoved
+	}
+	terms := fencing.Terms{}
+	for row, term := range stored {
+		if cluster, is := strings.CutPrefix(string(row), string(f.rowOf(fencing.Unnamed))); is {
+			terms[fencing.Cluster(cluster)] = term
+		}
+	}
+	unnamed := terms.AddCommon(a.common)
+	if newest := terms.Newest(fencing.ClusterOf(ctx)); a.term.Less(newest) {
+		return fenced(newest, a.term)
+	}
+	if a.common.Less(a.term) {
+		if unnamed {
+			err = f.store(ctx, l, a.common, f.rowOf(fencing.Unnamed))
+		}
+		a.common = a.term
+	}
+	if err != nil {
+		return err
+	}
+	return f.store(ctx, l, a.term, rows...)
+}
+
+// lock creates missing rows, and locks them against all other transactions.
+func (f *fence) lock(ctx context.Context, l *link, rows ...literal) error {
+	for _, row := range rows {
+		if _, err := l.exec(ctx, f.dialect.addTerm, int64(0), literal(""), row); err != nil {
+			return err
+		}
+		if _, err := l.query(ctx, f.dialect.holdTerm, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *fence) store(ctx context.Context, l *link, term component.Term, rows ...literal) error {
+	for _, row := range rows {
+		for _, statement := range []string{f.dialect.addTerm, f.dialect.setTerm} {
+			if _, err := l.exec(ctx, statement, termRow(term, row)...); err != nil {
 				return err
 			}
 		}
-		if _, err := l.exec(ctx, f.dialect.addTerm, int64(0), literal(""), f.adapter); err != nil {
-			return err
-		}
-		newest, err := f.term(ctx, l, f.dialect.holdTerm)
-		if err == nil && mine.Less(newest) {
-			err = fenced(newest, mine)
-		} else if err == nil && newest != mine {
-			_, err = l.exec(ctx, f.dialect.setTerm, row...)
-		}
-		return err
-	})
-	if err == nil {
-		f.entered = text
-	} else if sqlState(err) == "55P03" && f.dialect.evict != "" { // the lock timeout
-		if _, failure := l.exec(ctx, f.dialect.evict, row...); failure != nil {
-			return fmt.Errorf("%w; the transactions of the previous master could not be ended: %w", err, failure)
-		}
 	}
-	return err
+	return nil
 }
 
 func fenced(newest, mine component.Term) error {
@@ -73,9 +141,12 @@ func fenced(newest, mine component.Term) error {
 
 // hold keeps the term as it is until the transaction ends. After an errMoved the transaction has to end before leave is called: enter may
 // wait for it.
-func (f *fence) hold(ctx context.Context, l *link, text string) error {
-	newest, err := f.term(ctx, l, f.dialect.readTerm)
-	if err != nil || newest.String() == text {
+func (f *fence) hold(ctx context.Context, l *link, a admission) error {
+	if a.term.IsZero() {
+		return nil
+	}
+	stored, err := readTerms(ctx, l, f.dialect.readTerm, f.adapter, a.row)
+	if err != nil || stored[a.row] == a.term && stored[f.adapter] == a.common {
 		return err
 	}
 	return errMoved
@@ -85,15 +156,18 @@ func (f *fence) hold(ctx context.Context, l *link, text string) error {
 func (f *fence) leave() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.entered = ""
+	f.entered = admission{}
 }
 
-// term returns the zero term if the row was deleted.
-func (f *fence) term(ctx context.Context, l *link, query string) (component.Term, error) {
-	rows, err := l.query(ctx, query, f.adapter)
-	if err != nil || len(rows) == 0 {
-		return component.Term{}, err
+const allTerms = "select adapter, number, node from understudy_fence"
+
+// readTerms returns the terms by their rows.
+func readTerms(ctx context.Context, l *link, query string, values ...any) (map[literal]component.Term, error) {
+	rows, err := l.query(ctx, query, values...)
+	terms := make(map[literal]component.Term, len(rows))
+	for _, row := range rows {
+		number, _ := strconv.ParseUint(row[1], 10, 64) // a negative number is below every term
+		terms[literal(row[0])] = component.Term{Number: number, Node: row[2]}
 	}
-	number, err := strconv.ParseUint(rows[0][0], 10, 64)
-	return component.Term{Number: number, Node: rows[0][1]}, err
+	return terms, err
 }

@@ -122,3 +122,30 @@ func TestFaults(t *testing.T) {
 		})
 	}
 }
+
+func TestSharedFence(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists notes")
+		query("create table notes (customer varchar(40), total int, content varchar(40))")
+		bridgetest.CheckSharedFence(t, func() ports.Producer {
+			return producer(t, "url: "+s.url, insert(s, "notes"), `values: ['meta("term")', '1', '"x"']`)
+		})
+	})
+}
+
+func TestFormOfSQLKey(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists notes")
+		query("create table notes (customer varchar(40), total int, content varchar(40))")
+		for _, form := range []string{"position", "unique"} {
+			b, scope := batch("m", "", "first", form), ports.KeyScope{MessageID: "m", Occurrence: form}
+			b.SetNames([]ports.PartName{1, 2})
+			b.SetKeyScope(scope)
+			must(t, producer(t, "url: "+s.url, insert(s, "notes"), `values: ['meta("sql_key")', '1', content().string()]`, "key-form: "+form).Produce(t.Context(), b))
+			want := map[string]string{"position": "m!/2", "unique": scope.Key(2)}[form]
+			if got := query("select customer from notes where content = '" + form + "'"); got != want {
+				t.Errorf("key-form: %s gives %s, want %s", form, got, want)
+			}
+		}
+	})
+}

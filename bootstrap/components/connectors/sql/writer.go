@@ -120,12 +120,11 @@ func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term str
 	if !w.fenced {
 		term = "" // as for a node without an election
 	}
-	if term != "" {
-		if err := w.fence.enter(ctx, l, term); err != nil {
-			return err
-		}
+	admitted, err := w.fence.enter(ctx, l, term)
+	if err != nil {
+		return err
 	}
-	err := w.transact(ctx, l, parts, term, len(parts) > 1)
+	err = w.transact(ctx, l, parts, admitted, len(parts) > 1)
 	if !errors.Is(err, errKnown) {
 		return err
 	}
@@ -137,16 +136,14 @@ func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term str
 	if len(missing) == 0 {
 		return nil
 	}
-	return w.transact(ctx, l, missing, term, true)
+	return w.transact(ctx, l, missing, admitted, true)
 }
 
 // transact writes parts in one transaction. It returns errKnown if the database has one of them. numbered says that an error names its part.
-func (w *writer) transact(ctx context.Context, l *link, parts []*part, term string, numbered bool) error {
+func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted admission, numbered bool) error {
 	return l.transact(ctx, txWrite, func() error {
-		if term != "" {
-			if err := w.fence.hold(ctx, l, term); err != nil {
-				return err
-			}
+		if err := w.fence.hold(ctx, l, admitted); err != nil {
+			return err
 		}
 		if err := w.done.add(ctx, l, parts); err != nil {
 			return err

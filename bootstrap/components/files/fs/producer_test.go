@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -371,4 +372,9 @@ func TestNamesOfPartsMeetNoOtherMessage(t *testing.T) {
 	released := ports.WithCall(t.Context(), func(call *ports.Call) { call.Format = func() ports.FormatVersion { return component.FormatInitial } })
 	must(t, producer.Produce(released, outgoing("1000", "1:a", "first", "second")))
 	expectNames(t, dir, "1000-1", "1000-2", "1001!%2F1", "1001!%2F2", "1001-2")
+}
+
+func TestSharedFence(t *testing.T) {
+	dir := t.TempDir()
+	bridgetest.CheckSharedFence(t, func() ports.Producer { return openProducer(t, producerConfig(dir)) })
 }
