@@ -46,6 +46,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	}
 	w.Policy.Route, w.Policy.Writers = flow.NewRoute(w.Policy.Services), b.writers(cfg)
 	w.Policy.Agents = w.Producer.IsHooked() || len(w.Services) == 0 && w.Step.Hook != nil
+	w.Policy.Layout = b.factory.Inspect(cfg.Producer).Layout
 	consumer := cfg.Consumer
 	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
 	if w.Consumer = b.consumer(n, consumer, counts.ReportLoss); w.Consumer != nil {

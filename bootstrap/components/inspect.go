@@ -39,6 +39,9 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 		}
 	}
 	for step := range s.All {
+		if step.Kind == profiler.KindProducer {
+			found.Layout = ports.DigestOf(found.Layout, step.Name, step.Receiver, writerOf(step).Key).String()[:8]
+		}
 		if sendsKeys(step) {
 			found.Writers = append(found.Writers, writerOf(step))
 		}

@@ -384,8 +384,9 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/adapter/simulation"},
-		ours:     []string{"bootstrap/adapter/...", "cachesync/ledger", "plugins/component"},
-		why:      "the model of the mirror uses the real ledger, and everything else is its own",
+		ours:     []string{"bootstrap/adapter/...", "cachesync/ledger", "plugins/component", "bootstrap/components", "bootstrap/components/runtime/message"},
+		third:    []string{"github.com/redpanda-data/benthos/v4/public/service"},
+		why:      "the model uses the real ledger and the real routing producers, and everything else is its own",
 	},
 	{
 		packages: []string{"bootstrap/adapter/flow", "bootstrap/adapter/recovery"},

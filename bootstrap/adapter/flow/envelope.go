@@ -17,6 +17,8 @@ type Envelope struct {
 	Route string `json:"route,omitempty"`
 	// Writers are those of the workflow when it received the message.
 	Writers []ports.Writer `json:"writers,omitempty"`
+	// Layout is the Policy.Layout of that time, if the producer removed duplicates. Only that producer may get the message without a record.
+	Layout string `json:"layout,omitempty"`
 	// Occurrence and Edit are those of ports.KeyScope.
 	Occurrence string `json:"occurrence,omitempty"`
 	Edit       string `json:"edit,omitempty"`
@@ -97,6 +99,8 @@ type keys struct {
 	scope  ports.KeyScope
 	exact  bool
 	past   Past
+	// otherProducer is set if the producer is not that of Envelope.Layout.
+	otherProducer bool
 }
 
 func newKeys(id string, c *Content) keys {

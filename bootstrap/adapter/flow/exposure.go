@@ -25,7 +25,7 @@ func (e Exposure) marks(toOnError bool) bool { return e == MaybeSent || e == Ded
 // reach is the exposure after a produce that may have arrived. A receiver identifies parts by their numbers, which can differ when a
 // message starts over, so it only recognises the repeat of a message with one part.
 func (m *Message) reach(toOnError bool) Exposure {
-	if m.facts.Idempotent && !m.payload.multipart && !toOnError {
+	if m.facts.Idempotent && !m.payload.multipart && !m.keys.otherProducer && !toOnError {
 		return Deduplicated
 	}
 	return MaybeSent

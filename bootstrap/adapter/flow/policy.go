@@ -35,6 +35,8 @@ type Policy struct {
 	MaxTakeovers int
 	// Writers has those of each service, and then those of the producer.
 	Writers [][]ports.Writer
+	// Layout is the ports.Inspection.Layout of the producer.
+	Layout string
 }
 
 // Service is one service of a workflow.

@@ -125,6 +125,9 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		}
 		m.expose(MaybeSent)
 	}
+	if m.keys.otherProducer = b.Route != "" && c.Envelope.Layout != p.Layout; m.keys.otherProducer && c.Envelope.Layout != "" {
+		m.expose(MaybeSent)
+	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	if failed && c.Envelope.Edit != "" && len(m.children.known) > 0 { // the edit may have moved other parts to their positions
 		m.at.route = m.at.route.renumber(m.at.next, m.at.route.unusedNumber(c.Envelope.Edit))

@@ -87,6 +87,8 @@ type Inspection struct {
 	Outline Outline
 	// Writers are the steps in the component whose receivers may remove duplicates.
 	Writers []Writer
+	// Layout is a digest of the branches of a producer, with their receivers and keys.
+	Layout string
 	// SelfContained is set if the component works on the message alone, without a server, a database, a cache or a program.
 	SelfContained bool
 	// Names has, in lower case, every name by which the component may read metadata. For a consumer they are those that its answer reads.

@@ -41,6 +41,10 @@ func (w *world) check() {
 	for _, a := range w.arrivals {
 		byOrder[a.name] = append(byOrder[a.name], a)
 	}
+	if w.producers != nil {
+		w.checkBranches(byOrder)
+		return
+	}
 	if w.releases != nil {
 		w.checkReceiver(byOrder)
 		return

@@ -115,15 +115,18 @@ func (w *world) deploy(t *testing.T, cfg *spec.Config) {
 	if w.drawLocked("rollback")%5 == 0 {
 		release = max(w.release-1, 0)
 	}
-	unlock := w.lock()
-	w.logf(w.master, "DEPLOY %s", servicesOf(w.releases[release]))
-	unlock()
 	if w.drawLocked("how")%3 > 0 {
 		w.reload(t, release)
 		return
 	}
-	w.release = release
+	w.changeFile(release)
 	w.act(t, cfg, "handover")
+}
+
+func (w *world) changeFile(release int) {
+	defer w.lock()()
+	w.release, w.deployments = release, append(w.deployments, release)
+	w.logf(w.master, "DEPLOY %s", w.file(release))
 }
 
 func (w *world) reload(t *testing.T, release int) {
@@ -131,9 +134,11 @@ func (w *world) reload(t *testing.T, release int) {
 	m := w.master
 	ctx, cancel := context.WithTimeout(m.ctx, 3*time.Millisecond)
 	defer cancel()
-	w.release = release
-	if _, _, err := m.adapter.Reload(ctx, w.load(t, w.path, release), factory{m}); err != nil && m.ctx.Err() == nil {
-		defer w.lock()()
+	w.changeFile(release)
+	_, _, err := m.adapter.Reload(ctx, w.load(t, w.path, release), m.factory)
+	defer w.lock()()
+	w.logf(m, "RELOADED %d: %v", release, err)
+	if err != nil && m.ctx.Err() == nil && (w.producers == nil || !strings.Contains(err.Error(), "under another key")) {
 		w.violate("reload: %v", err)
 	}
 }
@@ -207,6 +212,12 @@ func (r *receiver) has(wanted row) bool {
 	return slices.Contains(slices.Collect(maps.Values(r.byKey)), wanted)
 }
 
+// startsOver is true for an operator's retry and the repeat of a failed message. An edit or a deployment may give them other keys, but at
+// most one copy is unmarked.
+func (w *world) startsOver(message string) bool {
+	return w.operated[message] || w.givenBack[message] && (w.source == sender || w.onError == "source")
+}
+
 // write gives the receiver an order.
 func (w *world) write(step string, p part, key, position string, marked bool) {
 	if w.mutation == positionalKeys {
@@ -214,15 +225,12 @@ func (w *world) write(step string, p part, key, position string, marked bool) {
 	}
 	own, message := row{w.site, step, p.Name}, messageOf(p.Name)
 	w.logf(w.master, "write %v as %s, marked %t", own, key, marked)
-	// Only an operator's retry and the repeat of a failed message start over. An edit or a deployment may give them other keys then, but at
-	// most one copy is unmarked.
-	startsOver := w.operated[message] || w.givenBack[message] && (w.source == sender || w.onError == "source")
 	switch first, known := w.receiver.byKey[key]; {
 	case known && first.site != own.site:
 		w.violate("other site: %v was dropped as a duplicate of %v", own, first)
 	case known && first != own:
 		w.violate("collision: %v was dropped as a duplicate of %v", own, first)
-	case !known && w.receiver.has(own) && (!startsOver || !marked && w.receiver.unmarked[own]) && (step == "producer" || w.isInAllReleases(step)):
+	case !known && w.receiver.has(own) && (!w.startsOver(message) || !marked && w.receiver.unmarked[own]) && (step == "producer" || w.isInAllReleases(step)):
 		w.violate("doubled: %v was written again under a new key, marked %t", own, marked)
 	default:
 		w.receiver.byKey[key], w.receiver.unmarked[own] = own, w.receiver.unmarked[own] || !marked

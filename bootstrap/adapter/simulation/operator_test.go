@@ -3,6 +3,7 @@ package simulation_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -123,7 +124,9 @@ func (w *world) correctAll(m *master) {
 	var corrected []string
 	items := w.stores[m.term.Number%2]
 	for id, f := range items {
-		edited := badContent.ReplaceAll(f.Payload, []byte(`"Bad":""`))
+		edited := badContent.ReplaceAllFunc(f.Payload, func(bad []byte) []byte {
+			return fmt.Appendf(nil, "%*s", len(bad), `"Bad":""`) // the real codec records lengths
+		})
 		if flights[id].Activity != adapter.ActivityFailed || bytes.Equal(edited, f.Payload) {
 			continue
 		}

@@ -53,6 +53,8 @@ type plan struct {
 	releases [][]deployed
 	receiver *receiver
 	site     string
+	// producers has the producer of each release, for a plan with branches. Its services do not change.
+	producers []*branch
 	// memory is the memory budget; 0 for none.
 	memory int64
 	// mutation is the fault that the model has put back in, if any.
@@ -118,11 +120,16 @@ func (p *plan) drawMessages(r *rand.Rand) {
 
 // file returns the adapter file.
 func (p *plan) file(release int) string {
-	settings := p.settings
-	if p.releases != nil {
-		settings = append(slices.Clone(settings), servicesOf(p.releases[release]))
+	steps := "producer: {out: {}}"
+	switch {
+	case p.producers != nil:
+		if steps = "producer: " + p.producers[release].yaml(release); p.services != nil {
+			steps += ", services: [{split: {}}]"
+		}
+	case p.releases != nil:
+		steps += ", " + servicesOf(p.releases[release])
 	}
-	return "adapter: {id: sim, channels: [{workflows: [{id: w, consumer: {in: {}}, producer: {out: {}}, " + strings.Join(settings, ", ") + "}]}]}"
+	return "adapter: {id: sim, channels: [{workflows: [{id: w, consumer: {in: {}}, " + steps + ", " + strings.Join(p.settings, ", ") + "}]}]}"
 }
 
 // isFiltered reports whether the workflow removes an order.

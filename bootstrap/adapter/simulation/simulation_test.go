@@ -20,6 +20,9 @@ func TestSimulation(t *testing.T) { runSchedules(t, newPlan) }
 func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 	t.Helper()
 	from, count := *firstSeed, cmp.Or(*schedules, map[bool]uint64{true: 200, false: 1000}[testing.Short()])
+	if *schedules == 0 && newPlan(from).producers != nil { // real components take longer to build
+		count /= 10
+	}
 	if *seed != 0 {
 		from, count = *seed, 1
 	}
@@ -27,7 +30,7 @@ func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 	for s := from; s < from+count && failures < 10; s++ {
 		p := newPlan(s)
 		w := simulate(t, p, file)
-		arrivals += len(w.arrivals)
+		arrivals += len(w.arrivals) + len(w.copies)
 		if *seed != 0 {
 			t.Logf("%s\n%+v\n%s", p.file(0), *p, strings.Join(w.trace, "\n"))
 		}

@@ -29,6 +29,8 @@ type world struct {
 	// path is that of the adapter file, and release the index of the one that is deployed.
 	path    string
 	release int
+	// deployments has the releases that the operator has tried to deploy, in order.
+	deployments []int
 	// sharing is the cluster around a broker.
 	sharing sharing
 	// operators counts the goroutines that act as operators, and those that stop a master which has crashed.
@@ -48,6 +50,8 @@ type world struct {
 	// What has happened, for the invariants. The maps have the names of messages or of orders.
 	acknowledged, givenBack, dropped, operated, failed map[string]bool
 	arrivals                                           []arrival
+	// copies are what the receivers of branches hold.
+	copies []keptCopy
 	// largestGroup is the most messages that the producer has got in one call.
 	largestGroup int
 	stored       []storedMessage
@@ -66,6 +70,7 @@ type master struct {
 	world   *world
 	term    cluster.Term
 	adapter *adapter.Adapter
+	factory ports.Factory
 	ctx     context.Context // the lifetime of the gate
 	cancel  context.CancelFunc
 	// dead says that the node has crashed: nothing that it does has an effect.
@@ -232,7 +237,8 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	if w.release > 0 {
 		cfg = w.load(t, w.path, w.release)
 	}
-	a, err := adapter.New(cfg, factory{m}, nil, log, options)
+	m.factory = m.newFactory(t)
+	a, err := adapter.New(cfg, m.factory, nil, log, options)
 	if err == nil {
 		err = a.Init(t.Context())
 	}

@@ -75,6 +75,7 @@ func (t *task) load(r flow.Load) flow.Event {
 		return failed(err)
 	}
 	loaded.Envelope = c.envelope
+	loaded.Envelope.Writers = t.knownWriters()
 	return flow.Event{Content: loaded}
 }
 

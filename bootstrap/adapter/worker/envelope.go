@@ -17,6 +17,9 @@ import (
 func (t *task) newEnvelope(format ports.FormatVersion, earlier *returnedMessage) (e flow.Envelope, exact bool) {
 	w, term := t.loop.Workflow, t.loop.term
 	e.Route, e.Writers = w.Policy.Route.String(), slices.Concat(w.Policy.Writers...)
+	if w.Producer.Idempotent() {
+		e.Layout = w.Policy.Layout
+	}
 	if format < component.FormatKeys || isGenerated(t.id) {
 		return e, false
 	}

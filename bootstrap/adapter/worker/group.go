@@ -99,7 +99,7 @@ func (t *task) mayRunAhead() bool {
 func (t *task) waitsForGroup() bool {
 	r, produces := t.request.(flow.Produce)
 	b := t.content.batches
-	return produces && r.Cause == nil && !t.alone && len(b) == 1 && !b[0].ByReference() &&
+	return produces && r.Cause == nil && !t.alone && len(b) == 1 && !b[0].ByReference() && len(t.newWriters(len(t.loop.Workflow.Services))) == 0 &&
 		t.checkCredentials(t.loop.Workflow.Credentials.readBy[t.producer.ID], b[0]) == nil
 }
 

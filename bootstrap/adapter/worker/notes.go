@@ -35,9 +35,8 @@ func lineage(id string) []string {
 	return []string{id}
 }
 
-func (n *noteTable) put(id, key, text string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// setLocked returns the notes of a message that is about to write one.
+func (n *noteTable) setLocked(id string) noteSet {
 	if n.byMessage == nil {
 		n.byMessage = map[string]noteSet{}
 	}
@@ -45,7 +44,26 @@ func (n *noteTable) put(id, key, text string) {
 	if !found {
 		set = noteSet{map[string]string{}, map[string]bool{}}
 	}
-	if n.byMessage[id], set.readers[id], set.texts[key] = set, true, text; text == "" {
+	n.byMessage[id], set.readers[id] = set, true
+	return set
+}
+
+// reserve records that the mirror may have a note from now on, even if its write is interrupted. It reports whether that was so before.
+func (n *noteTable) reserve(id, key string) (known bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	texts := n.setLocked(id).texts
+	if _, known = texts[key]; !known {
+		texts[key] = ""
+	}
+	return known
+}
+
+func (n *noteTable) put(id, key, text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	set := n.setLocked(id)
+	if set.texts[key] = text; text == "" {
 		delete(set.texts, key)
 	}
 	if len(set.texts) == 0 {
@@ -151,7 +169,7 @@ func (m messageNotes) Set(key, text string) (err error) {
 		err = l.writer.Release(l.ctx, mark)
 	default:
 		err = l.writer.Write(l.ctx, mark, "noted", func(ctx context.Context) error {
-			if l.term.notes.get(key, m.id) != "" {
+			if l.term.notes.reserve(m.id, key) {
 				return ports.WriteMark(ctx, l.term.Mirror, mark, text)
 			}
 			entry := cluster.Entry{MessageID: mark, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()}

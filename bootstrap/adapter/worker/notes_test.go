@@ -28,3 +28,13 @@ func TestInheritedNotesLastAsLongAsTheirReaders(t *testing.T) {
 		t.Error("left:", term.notes.byMessage)
 	}
 }
+
+func TestInterruptedNoteIsReplacedAndRemoved(t *testing.T) {
+	term := &Term{}
+	if term.notes.reserve("m", "branch") || term.notes.get("branch", "m") != "" {
+		t.Error("a note counts before it is committed")
+	}
+	if !term.notes.reserve("m", "branch") || term.ForgetNotes("m") == nil {
+		t.Error("the mirror keeps the note of the interrupted write")
+	}
+}

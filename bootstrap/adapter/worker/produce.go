@@ -112,6 +112,8 @@ func (p produceCall) callProducer(ctx context.Context, b ports.Batch) error {
 	read := p.loop.Workflow.Credentials.readBy[p.producer.ID]
 	if p.order.Cause != nil {
 		read = p.loop.Workflow.Credentials.readOnError
+	} else if err := p.noteWriters(len(p.loop.Workflow.Services)); err != nil {
+		return err
 	}
 	if err := p.checkCredentials(read, b); err != nil {
 		return err

@@ -27,6 +27,9 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	if err := t.checkCredentials(w.Credentials.readBy[s.ID], c.batches...); err != nil {
 		return failed(&flow.Failure{Step: s.ID, Err: err})
 	}
+	if err := t.noteWriters(r.Service); err != nil {
+		return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err}))
+	}
 	t.progress.setStep(&s.ID)
 	t.serveStart = t.watch.Start(&s.Probe)
 	undivided := r.Naming.ByContent && c.batches[0].Name(0) == 0

@@ -15,7 +15,7 @@ import (
 )
 
 // choices are the branches that one router has chosen for the parts of one batch, as the notes of the message have them. The note has a
-// line for each branch: its Name, its Receiver, and PLACE:DIGEST for each part. Other versions read it.
+// line for each branch: its names, its Receiver, and PLACE:DIGEST for each part. Other versions read it.
 type choices struct {
 	// notes is nil outside of a workflow.
 	notes    ports.Notes
@@ -33,7 +33,28 @@ type choice struct {
 }
 
 // reference identifies a branch, possibly one of an earlier configuration.
-type reference struct{ name, receiver string }
+type reference struct{ names, receiver string }
+
+func referenceTo(branch *steptree.Step) reference {
+	return reference{strings.Join(namesIn(branch), ","), branch.Receiver}
+}
+
+// namesIn returns the names by which a branch is recognised. That of a router without a label is left out: it depends on the other routers.
+func namesIn(branch *steptree.Step) (names []string) {
+	if branch.Label != "" || len(branch.Branches) == 0 {
+		names = []string{branch.Name}
+	}
+	for _, inner := range branch.Branches {
+		names = append(names, namesIn(inner)...)
+	}
+	return names
+}
+
+// isIn reports whether a branch has one of the producers of r.
+func (r reference) isIn(branch *steptree.Step) bool {
+	names := strings.Split(r.names, ",")
+	return slices.ContainsFunc(namesIn(branch), func(name string) bool { return slices.Contains(names, name) })
+}
 
 func loadChoices(notes ports.Notes, step *steptree.Step, batch *message.Batch) *choices {
 	c := &choices{notes: notes, key: step.ID + " " + batch.Meta(ports.MetaMessageID), branches: step.Branches, batch: batch, byPlace: map[int]choice{}}
@@ -62,12 +83,12 @@ func (c *choices) get(part int) (branches []int, changed bool) {
 	}
 	for _, wanted := range before.branches {
 		// An edited check may change the name of a branch, and a corrected URL changes its receiver.
-		index := slices.IndexFunc(c.branches, func(b *steptree.Step) bool { return reference{b.Name, b.Receiver} == wanted })
+		index := slices.IndexFunc(c.branches, func(b *steptree.Step) bool { return referenceTo(b) == wanted })
 		if index < 0 {
-			changed, index = true, c.onlyBranchOf(wanted.receiver)
+			changed, index = true, c.onlyBranch(func(b *steptree.Step) bool { return b.Receiver == wanted.receiver })
 		}
 		if index < 0 {
-			index = slices.IndexFunc(c.branches, func(b *steptree.Step) bool { return b.Name == wanted.name })
+			index = c.onlyBranch(wanted.isIn)
 		}
 		if index < 0 || slices.Contains(branches, index) {
 			return nil, true
@@ -77,9 +98,8 @@ func (c *choices) get(part int) (branches []int, changed bool) {
 	return branches, changed
 }
 
-// onlyBranchOf returns the index of the branch with this Receiver, or -1 if there is none or more than one.
-func (c *choices) onlyBranchOf(receiver string) int {
-	matches := func(b *steptree.Step) bool { return b.Receiver == receiver }
+// onlyBranch returns the index of the branch that matches, or -1 if there is none or more than one.
+func (c *choices) onlyBranch(matches func(*steptree.Step) bool) int {
 	if index := slices.IndexFunc(c.branches, matches); !slices.ContainsFunc(c.branches[index+1:], matches) {
 		return index
 	}
@@ -90,7 +110,7 @@ func (c *choices) set(part int, branches []int) {
 	place, _ := c.batch.Place(part)
 	var now choice
 	for _, index := range branches {
-		now.branches = append(now.branches, reference{c.branches[index].Name, c.branches[index].Receiver})
+		now.branches = append(now.branches, referenceTo(c.branches[index]))
 	}
 	if len(branches) > 0 {
 		now.digest = c.digest(part)
@@ -120,7 +140,7 @@ func (c *choices) commit() error {
 	}
 	var text strings.Builder
 	for branch, list := range parts {
-		fmt.Fprintf(&text, "%s %s%s\n", branch.name, branch.receiver, list)
+		fmt.Fprintf(&text, "%s %s%s\n", branch.names, branch.receiver, list)
 	}
 	err := c.notes.Set(c.key, text.String())
 	c.dirty = err != nil
