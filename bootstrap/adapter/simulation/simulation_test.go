@@ -20,8 +20,8 @@ func TestSimulation(t *testing.T) { runSchedules(t, newPlan) }
 func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 	t.Helper()
 	from, count := *firstSeed, cmp.Or(*schedules, map[bool]uint64{true: 200, false: 1000}[testing.Short()])
-	if *schedules == 0 && newPlan(from).producers != nil { // real components take longer to build
-		count /= 10
+	if newPlan(from).producers != nil { // real components take longer to build
+		count = (count + 9) / 10
 	}
 	if *seed != 0 {
 		from, count = *seed, 1
