@@ -191,38 +191,39 @@ func TestRabbitMQCount(t *testing.T) {
 	client, proxy := amqpClient{broker.Address}, testserver.NewProxy(t, broker.Address)
 	count{
 		Cluster: cluster.Options{Adapter: amqpAdapter(proxy.Address(), "orders", 4)}, Proxy: proxy, Duplicates: markedDuplicates,
-		Put: client.put("/queues/orders.in", true), Received: client.consume("/queues/orders.out"),
+		Put: client.put("/queues/orders.in", true), Received: client.consume(t, "/queues/orders.out"),
 	}.run(t)
 }
 
-// consume is browse for a broker that cannot browse. It reads up to a message of its own.
-func (c amqpClient) consume(queue string) func(context.Context) ([]arrival, error) {
+// consume is browse for a broker that cannot browse. It reads up to a message of its own. It keeps one connection, because the broker
+// would redeliver the messages whose acknowledgements are lost in a close.
+func (c amqpClient) consume(t *testing.T, queue string) func(context.Context) ([]arrival, error) {
+	t.Helper()
+	conn, err := amqp.Dial(within(t), "amqp://"+c.address, &amqp.ConnOptions{SASLType: amqp.SASLTypePlain(testserver.AMQPAdmin, testserver.AMQPPassword)})
+	must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	session, err := conn.NewSession(within(t), nil)
+	must(t, err)
+	receiver, err := session.NewReceiver(within(t), queue, &amqp.ReceiverOptions{Credit: 100})
+	must(t, err)
+	sender, err := session.NewSender(within(t), queue, nil)
+	must(t, err)
 	var known []arrival
-	calls := 0
 	return func(ctx context.Context) ([]arrival, error) {
-		calls++
-		end := fmt.Sprint("end-", calls)
-		if err := c.put(queue, true)(ctx, []string{end}); err != nil {
-			return nil, err
-		}
-		err := c.with(ctx, func(session *amqp.Session) error {
-			receiver, err := session.NewReceiver(ctx, queue, &amqp.ReceiverOptions{Credit: 100})
-			for content := ""; err == nil && content != end; {
-				var message *amqp.Message
-				if message, err = receiver.Receive(ctx, nil); err != nil {
-					return err
-				}
-				text, _ := message.Value.(string)
-				if content = text + string(message.GetData()); !strings.HasPrefix(content, "end-") {
-					known = append(known, arrival{
-						Content: content, Key: fmt.Sprint(message.Properties.MessageID), Marked: message.ApplicationProperties["UnderstudyPossibleDuplicate"] == true,
-					})
-				}
-				err = receiver.AcceptMessage(ctx, message)
+		must(t, sender.Send(ctx, &amqp.Message{Header: &amqp.MessageHeader{Durable: true, Priority: 4}, Value: "end"}, nil))
+		for {
+			message, err := receiver.Receive(ctx, nil)
+			must(t, err)
+			must(t, receiver.AcceptMessage(ctx, message))
+			text, _ := message.Value.(string)
+			if text == "end" {
+				return known, nil
 			}
-			return err
-		})
-		return known, err
+			known = append(known, arrival{
+				Content: text + string(message.GetData()), Key: fmt.Sprint(message.Properties.MessageID),
+				Marked: message.ApplicationProperties["UnderstudyPossibleDuplicate"] == true,
+			})
+		}
 	}
 }
 
