@@ -64,7 +64,7 @@ func (r *replica) commit(ctx context.Context, term cluster.Term, op cluster.Op, 
 		refuse(cluster.NotLeading, errNotLeading(term))
 		return
 	}
-	if op.Kind == cluster.OpReceived && (r.full || r.writer.Full(op.Size())) {
+	if op.Kind == cluster.OpReceived && (r.full || !r.writer.Admits(&op)) {
 		err := fmt.Errorf("the NATS stream %s has no room for another message; its --max-bytes (nats stream edit), its account or its disks are too small%s",
 			r.config.stream, strings.TrimSuffix(": "+r.fault, ": "))
 		r.mu.Unlock()

@@ -95,3 +95,38 @@ func TestNothingToDiscard(t *testing.T) {
 		t.Errorf("the messages before %d are to be dropped", before)
 	}
 }
+
+// A window can fill the stream, and its first message may need another entry before any of them finishes.
+func TestReserveForMessagesInFlight(t *testing.T) {
+	s, r := &servers{first: 1}, streamlog.NewReader(ledger.Limits{})
+	s.store(r.Fence(cluster.Term{Number: 1, Node: "n"}, time.UnixMilli(1e12)))
+	s.feed(t, r)
+	w := streamlog.NewWriter(r, s.first, 10<<10, 512<<10)
+	receive := func(workflow, id string, size int) bool {
+		op := cluster.Op{Kind: cluster.OpReceived, WorkflowID: workflow, MessageID: id, Payload: make([]byte, size), Time: time.UnixMilli(1e12)}
+		if !w.Admits(&op) {
+			return false
+		}
+		_, err := w.Write(&op)
+		return err == nil
+	}
+	for n := 0; receive("w", fmt.Sprint("m", n), 100); {
+		n++
+	}
+	for _, test := range []struct {
+		workflow, id string
+		size         int
+		want         bool
+	}{
+		{"w", "new", 200, false},
+		{"w", "new!1.1", 200, false},
+		{"w", "m0", 100, true},
+		{"w", "m0!1.1", 200, true},
+		{"", "mark", 200, true},
+		{"w", "m0!1.2", 10 << 10, false},
+	} {
+		if got := receive(test.workflow, test.id, test.size); got != test.want {
+			t.Errorf("%+v: admitted %t", test, got)
+		}
+	}
+}
