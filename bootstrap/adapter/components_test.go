@@ -229,10 +229,18 @@ type consumer struct {
 	again bool
 	// opening is done by Open, if it is set.
 	opening func(ctx context.Context)
+	// connectsAt is the time until which it has no connection.
+	connectsAt time.Time
 }
 
 func (*consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
-func (*consumer) Unconnected() error                 { return nil }
+
+func (c *consumer) Unconnected() error {
+	if time.Now().Before(c.connectsAt) {
+		return errUnconnected
+	}
+	return nil
+}
 
 func newConsumer(w *world) *consumer {
 	return &consumer{world: w, input: make(chan *ports.Delivery, 100)}

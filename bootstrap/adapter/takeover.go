@@ -198,6 +198,10 @@ func (t *takeover) holdOnTrial(ctx context.Context) error {
 		if !found || e.State == cluster.EntryHeld || e.FinishedElsewhere {
 			continue
 		}
+		if strings.HasPrefix(reason, flow.ProvisionalTrial) {
+			t.records[i].Retrial = true
+			continue
+		}
 		t.Log.Error("a message is held for an operator", "workflow", e.WorkflowID, "message-id", e.MessageID, "reason", reason)
 		if err := t.writer().Hold(ctx, e.MessageID, reason); err != nil {
 			return err

@@ -40,6 +40,8 @@ func applyEach(ctx context.Context, m ports.Mirror, receive func(context.Context
 			r.Done, r.Err = receive(ctx, ports.Entry{Entry: e})
 		case cluster.OpStepped:
 			r.Err = m.Step(ctx, op.MessageID, op.Step, op.Payload, true)
+		case cluster.OpProducing:
+			r.Err = m.Producing(ctx, op.MessageID)
 		case cluster.OpDone:
 			r.Err = m.Done(ctx, op.MessageID)
 		case cluster.OpReleased:

@@ -18,8 +18,8 @@ type Record struct {
 	Parts int
 	// SentHere says that a producer was given the message in this term.
 	SentHere bool
-	// Suspect says that the message may be what crashes nodes.
-	Suspect bool
+	// Suspect says that the message may be what crashes nodes. Retrial says that the last master crashed during its ProvisionalTrial.
+	Suspect, Retrial bool
 	// Correction is not 0 if the payload is that of an operator's correction, which the mirror has as a mark. It identifies the edit.
 	Correction int64
 	mirrored   mirroredPayload

@@ -92,10 +92,14 @@ func IsHalfInserted(e *ports.Entry, mark string) bool {
 // PoisonReason ends the reason for which such a message is held.
 const PoisonReason = "it may be what ends them"
 
+// ProvisionalTrial begins the text of a mark that does not suffice to hold its message. The trials of a whole group take so long that a
+// crash with another cause can interrupt one. The next master repeats that trial with a final mark.
+const ProvisionalTrial = "in a group: "
+
 // IsSuspect reports whether a message may be poison: by the workflow's max-takeovers, or because it was held for that reason before.
 func (p *Policy) IsSuspect(r *Record) bool {
 	return p.MaxTakeovers > 0 &&
-		(r.Suspect || r.State != cluster.EntryHeld && r.Takeovers >= p.MaxTakeovers || strings.HasSuffix(r.Reason, PoisonReason))
+		(r.Suspect || r.Retrial || r.State != cluster.EntryHeld && r.Takeovers >= p.MaxTakeovers || strings.HasSuffix(r.Reason, PoisonReason))
 }
 
 // beginTrial is called before a component gets the message.

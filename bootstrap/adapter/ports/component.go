@@ -38,6 +38,8 @@ type Delivery struct {
 	Revoked func() bool
 	// Parked, if not nil, is called if the delivery stays unsettled until an operator decides. The consumer may then revoke later ones.
 	Parked func()
+	// Ungrouped keeps the message out of groups, unless its workflow sets a window.
+	Ungrouped bool
 	// Memory is what the consumer has reserved before it read the message; the engine releases it. If it is nil, the engine reserves
 	// the size of Batch, and receives nothing more until the budget has room for that.
 	Memory *budget.Reservation

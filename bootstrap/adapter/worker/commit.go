@@ -3,6 +3,7 @@ package worker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -15,6 +16,9 @@ import (
 
 // commitTogether performs the requests of those tasks that wait for the commit of their reception or their end. A request that fails stays
 // with its task. withProducing allows flow.Receive.Producing.
+//
+// Receptions behind one that has to be repeated are withdrawn. In a nearly full mirror they would keep the room that it waits for, and
+// the next master would resume them before it.
 func (l *Loop) commitTogether(tasks []*task, withProducing bool) {
 	if !l.term.Mirror.Pipelines() || l.term.Halted() != nil {
 		return
@@ -28,15 +32,33 @@ func (l *Loop) commitTogether(tasks []*task, withProducing bool) {
 		return
 	}
 	results := l.term.Mirror.Commit(l.committing, ops)(l.committing)
+	var postponing bool
+	var withdrawals []cluster.Op
 	for i, t := range tasks {
+		_, receives := t.request.(flow.Receive)
 		switch own := results[starts[i]:starts[i+1]]; {
 		case len(own) == 0:
 		case own[0].Done:
 			t.mirror.repeat = true
 			t.step(flow.Event{Result: flow.Repeat})
-		case own[0].Err == nil && own[len(own)-1].Err == nil:
+		case errors.Is(own[0].Err, ports.ErrRefused):
+		case receives && (postponing || own[0].Err != nil):
+			if postponing, t.mirror.postponed = true, true; own[0].Err == nil {
+				withdrawals = append(withdrawals, cluster.Op{Kind: cluster.OpReleased, MessageID: t.id})
+			}
+		case firstError(own) == nil:
 			t.step(flow.Event{Ahead: true, Producing: len(own) > 1})
 		}
+	}
+	l.withdrawTogether(withdrawals)
+}
+
+// withdrawTogether commits releases. It gives up only if the loop is halted, which the next request of each message detects.
+func (l *Loop) withdrawTogether(releases []cluster.Op) {
+	if len(releases) > 0 {
+		_, _ = l.term.Writer(l.Workflow.Log).Try(l.committing, releases[0].MessageID, "released", func(ctx context.Context) error {
+			return firstError(l.term.Mirror.Commit(ctx, releases)(ctx))
+		})
 	}
 }
 

@@ -16,6 +16,8 @@ type mirrorEntry struct {
 	id   string
 	// attempted says that a shared commit had its reception, repeat that it has found the id finished.
 	attempted, repeat bool
+	// postponed says that the shared commit has failed for it or for an earlier message, and that a later attempt may succeed.
+	postponed bool
 	// deferred are changes that the state machine takes for done, and that Loop.commitDeferred sends before the message has any effect.
 	// defers is set while the message is prepared for a group.
 	deferred []cluster.Op

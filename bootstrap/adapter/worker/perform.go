@@ -147,7 +147,7 @@ func (t *task) beginSpan(e flow.Begin) {
 		t.progress.setStep(&t.producer.ID)
 		t.produceStart = t.watch.Start(&t.producer.Probe)
 	case flow.SpanTrial:
-		t.endTrial = t.worker.beginTrial(t.id, e.Step, t.producer)
+		t.endTrial = t.worker.beginTrial(t.id, e.Step, t.producer, t.isTrialProvisional())
 	}
 }
 

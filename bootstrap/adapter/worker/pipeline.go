@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -33,6 +34,8 @@ type pipeline struct {
 	// entered leads to the first stage, queue.ready to the second and finishing to the last. Each has room for the whole window.
 	entered, finishing chan *task
 	admitter, finisher sync.WaitGroup
+	// suspects counts the messages that have begun a trial.
+	suspects atomic.Int64
 }
 
 // newPipeline returns nil if the workflow commits each message alone.
@@ -106,10 +109,11 @@ func (p *pipeline) sharesProduce() bool {
 }
 
 // takes reports whether a task goes through the pipeline. By default a message does not if its source would redeliver it under a new id,
-// which no receiver recognises.
+// which no receiver recognises, or if its source must not be read ahead.
 func (p *pipeline) takes(t *task) bool {
 	policy := &t.loop.Workflow.Policy
-	return p.isOpen() && (policy.Windowed || !t.anonymous || policy.Source.Waits() || policy.Source.Transient)
+	byDefault := (!t.anonymous || policy.Source.Waits() || policy.Source.Transient) && (t.delivery == nil || !t.delivery.Ungrouped)
+	return p.isOpen() && (policy.Windowed || byDefault)
 }
 
 // enter waits for a place and claims the id. It returns false if ctx or receiving ends first.
@@ -155,16 +159,32 @@ func groupsOf(tasks <-chan *task) iter.Seq[[]*task] {
 func (p *pipeline) admit() {
 	for group := range groupsOf(p.entered) {
 		p.loop.commitTogether(group, !p.sharesProduce())
-		acks := acknowledgements{loop: p.loop}
-		for _, t := range group {
-			if _, early := t.request.(flow.Acknowledge); early && !t.mirror.repeat {
-				acks.perform(t)
+		passed := 0
+		for i, t := range group {
+			if !t.mirror.postponed {
+				continue
+			}
+			p.passOn(group[passed:i]) // they make room when they finish
+			passed = i
+			if t.mirror.receive(t.entry()).Result == flow.OK { // otherwise its worker repeats the request, and handles the result
+				t.step(flow.Event{Ahead: true})
 			}
 		}
-		acks.flush()
-		for _, t := range group {
-			p.loop.queue.ready <- t
+		p.passOn(group[passed:])
+	}
+}
+
+// passOn ends the first stage for tasks.
+func (p *pipeline) passOn(tasks []*task) {
+	acks := acknowledgements{loop: p.loop}
+	for _, t := range tasks {
+		if _, early := t.request.(flow.Acknowledge); early && !t.mirror.repeat {
+			acks.perform(t)
 		}
+	}
+	acks.flush()
+	for _, t := range tasks {
+		p.loop.queue.ready <- t
 	}
 }
 

@@ -124,7 +124,8 @@ func (l *Loop) awaitSource(ctx context.Context) {
 		return
 	}
 	delay, reason := l.term.RedeliveryWait, "the source has not delivered it again within "+l.term.RedeliveryWait.String()
-	if rescanned := l.Workflow.Consumer.Rescanned(); rescanned != nil {
+	rescanned := l.Workflow.Consumer.Rescanned()
+	if rescanned != nil {
 		delay, reason = arrivalDelay, "the source has offered everything it has, but not this"
 		select {
 		case <-rescanned:
@@ -132,12 +133,23 @@ func (l *Loop) awaitSource(ctx context.Context) {
 			return
 		}
 	}
-	for rest := delay; rest > 0; rest = delay - l.resuming.idle() {
-		if !wait.Sleep(ctx, rest) {
+	for rest, since := delay, time.Now(); rest > 0; rest = delay - min(time.Since(since), l.resuming.idle()) {
+		if !wait.Sleep(ctx, min(rest, time.Second)) {
 			return
+		}
+		if rescanned == nil && l.mayBeBlocked() {
+			since = time.Now()
 		}
 	}
 	l.ReplayLater(l.giveUpWaiting(reason)...)
+}
+
+// mayBeBlocked reports whether the awaited messages of an ordered window may be behind a held one. That is known only when the source has
+// delivered the held message, for which it needs a connection.
+func (l *Loop) mayBeBlocked() bool {
+	w := l.Workflow
+	return w.Config.Pool == 1 && (w.Policy.Windowed || w.groupsByDefault()) &&
+		l.term.Table.Count(w.Config.ID, flow.OnHold) > 0 && w.Consumer.Unconnected() != nil
 }
 
 // resumptions tracks the resumed messages in the pipeline of an ordered workflow, and the held ones that block their source. While they

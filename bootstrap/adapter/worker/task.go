@@ -40,6 +40,8 @@ type task struct {
 	anonymous, alone, diverted bool
 	// resumes says that Loop.resuming counts it.
 	resumes bool
+	// suspectNumber is its number among the suspects of the pipeline, from 1; 0 before its first trial.
+	suspectNumber int
 
 	source   source
 	mirror   mirrorEntry

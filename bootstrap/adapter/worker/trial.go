@@ -60,9 +60,22 @@ func (w *worker) awaitStandby(id string) {
 	}
 }
 
+// isTrialProvisional reports whether a suspect gets a flow.ProvisionalTrial. The first ones of a workflow do not: as many as it would have
+// had in flight without automatic groups.
+func (t *task) isTrialProvisional() bool {
+	if t.place == nil || t.record == nil || t.record.Retrial {
+		return false
+	}
+	p := t.loop.pipeline
+	if t.suspectNumber == 0 {
+		t.suspectNumber = int(p.suspects.Add(1))
+	}
+	return t.suspectNumber > p.window.smallest+1
+}
+
 // beginTrial is called before a component works on a suspect, and before the gate is asked for that. Call end afterwards.
 // producer is nil for a service.
-func (w *worker) beginTrial(id, step string, producer *Producer) (end func()) {
+func (w *worker) beginTrial(id, step string, producer *Producer, provisional bool) (end func()) {
 	l, trials := w.loop, &w.loop.term.trials
 	// Without a connection the message cannot crash the node, and other suspects can have their trial. It may not need the missing one.
 	if producer != nil && w.acquireSlot(w.ctx, true) {
@@ -81,6 +94,9 @@ func (w *worker) beginTrial(id, step string, producer *Producer) (end func()) {
 		MessageID: ports.TrialPrefix + id, State: cluster.EntryReceived, Received: time.Now(),
 		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, flow.PoisonReason),
 	}}
+	if provisional {
+		mark.Payload = append([]byte(flow.ProvisionalTrial), mark.Payload...)
+	}
 	marked := false
 	// Without the mark the message continues like any other. If the mirror may not be written any more, the next check of the gate detects
 	// that.

@@ -1,0 +1,172 @@
+package adapter_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// appending builds producers for which a workflow commits groups by default.
+type appending struct{ *factory }
+
+func (f appending) Producer(spec ports.Spec) (ports.Producer, error) {
+	p, err := f.factory.Producer(spec)
+	return appender{p}, err
+}
+
+type appender struct{ ports.Producer }
+
+func (appender) Grouping() ports.Grouping { return ports.Appends }
+
+func (p appender) ProduceGroup(ctx context.Context, g ports.Group) (results []error) {
+	for _, write := range g.Writes {
+		results = append(results, p.Produce(ctx, write.Batch))
+	}
+	return results
+}
+
+// startGrouping starts a workflow that commits groups by default.
+func (w *world) startGrouping(t *testing.T, m ports.Mirror, inFlight []ports.Entry, settings ...string) *adapter.Adapter {
+	t.Helper()
+	w.failed, w.factory.pure = newFailedStore(w), true
+	cfg, err := load(t, workflowText(append(settings, "on-error: store")...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range inFlight {
+		w.entries[e.MessageID] = e
+	}
+	a, err := adapter.New(cfg, appending{w.factory}, nil, slog.New(slog.DiscardHandler), w.options())
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := ports.Run{Gate: w, Mirror: m, InFlight: inFlight, Shared: func() bool { return true }}
+	if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// limited is a mirror that has room for messages whose ids have so many bytes together.
+type limited struct {
+	mirror
+	room int
+}
+
+func (limited) Pipelines() bool { return true }
+
+func (m limited) Receive(ctx context.Context, e ports.Entry) (bool, error) {
+	used := len(e.MessageID)
+	for _, other := range m.mirrored() {
+		used += len(other.MessageID)
+	}
+	if used > m.room {
+		return false, errors.New("no room")
+	}
+	return m.mirror.Receive(ctx, e)
+}
+
+func (m limited) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	time.Sleep(time.Millisecond) // meanwhile the next group forms
+	results := applyEach(ctx, m.mirror, m.Receive, ops)
+	return func(context.Context) []ports.CommitResult { return results }
+}
+
+// Later messages must not take the room that an earlier one waits for: they cannot finish before it.
+func TestGroupsInANearlyFullMirror(t *testing.T) {
+	for _, input := range []string{"a b large c d e f g h", "a b c d e f g h i j k l m n o p"} {
+		scenario(t, func(t *testing.T, w *world) {
+			w.source().put(strings.Fields(input)...)
+			a := w.startGrouping(t, limited{mirror{w}, len("large")}, nil, "window: 8")
+			time.Sleep(time.Minute)
+			if got := w.sequence(toProducer); got != input || len(w.mirrored()) > 0 {
+				t.Errorf("produced %q of %q, and the mirror has %d", got, input, len(w.mirrored()))
+			}
+			stop(t, a)
+		})
+	}
+}
+
+// A source without a connection cannot report that a held message blocks those behind it.
+func TestGroupStaysBehindAHeldMessageWhileItsSourceIsDown(t *testing.T) {
+	for state, want := range map[cluster.EntryState]string{cluster.EntryHeld: "", cluster.EntryReceived: "a b"} {
+		scenario(t, func(t *testing.T, w *world) {
+			w.source().redelivers, w.source().connectsAt = true, time.Now().Add(time.Hour)
+			a := w.startGrouping(t, limited{mirror{w}, 100}, []ports.Entry{entry("a", state, "", "a"), entry("b", cluster.EntryReceived, "", "b")})
+			time.Sleep(time.Hour + 20*time.Second)
+			if got := w.sequence(toProducer); got != want {
+				t.Errorf("a is %v: produced %q, want %q", state, got, want)
+			}
+			time.Sleep(20 * time.Second)
+			if !strings.HasSuffix(w.sequence(toProducer), "b") {
+				t.Error("b still waits, although the source is connected and has not delivered it")
+			}
+			stop(t, a)
+		})
+	}
+}
+
+// Each master crashes during the trial of one message of an inherited group.
+func TestTrialsOfAGroup(t *testing.T) {
+	for crashes, want := range map[string]string{"m3 m7": "", "m5 m5": "m5", "m0": "m0"} {
+		var inFlight []ports.Entry
+		for i := range 10 {
+			inFlight = append(inFlight, taken(2, fmt.Sprint("m", i), cluster.EntryReceived, ""))
+		}
+		for _, fatal := range append(strings.Fields(crashes), "none") {
+			scenario(t, func(t *testing.T, w *world) {
+				w.factory.services = map[string]serviceFunc{"s": func(_ context.Context, b *batch) ([]ports.Batch, error) {
+					if time.Sleep(time.Second); b.Text == fatal {
+						w.shutGate()
+					}
+					return []ports.Batch{b}, nil
+				}}
+				a := w.startGrouping(t, limited{mirror{w}, 100}, inFlight, "services: [{id: s, do: x}]")
+				time.Sleep(time.Minute)
+				stop(t, a)
+				inFlight = slices.Collect(maps.Values(w.entries))
+			})
+		}
+		var left []string
+		for _, e := range inFlight {
+			left = append(left, e.MessageID)
+		}
+		if strings.Join(left, " ") != want || want != "" && inFlight[0].State != cluster.EntryHeld {
+			t.Errorf("after crashes at %s the mirror has %v, want %q on hold", crashes, left, want)
+		}
+	}
+}
+
+func TestUngroupedSourceIsNotReadAhead(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		const total, stalled = 60, 30
+		for i := range total {
+			d := w.source().delivery(fmt.Sprint("m", i))
+			d.Ungrouped = true
+			w.source().input <- d
+		}
+		w.factory.services = map[string]serviceFunc{"s": func(_ context.Context, b *batch) ([]ports.Batch, error) {
+			if b.Text == fmt.Sprint("m", stalled) {
+				time.Sleep(time.Second)
+			}
+			return []ports.Batch{b}, nil
+		}}
+		a := w.startGrouping(t, limited{mirror{w}, 1000}, nil, "services: [{id: s, do: x}]")
+		time.Sleep(time.Second / 2)
+		if read := total - len(w.source().input); read != stalled+2 {
+			t.Errorf("%d messages were read while number %d was processed", read, stalled+1)
+		}
+		time.Sleep(time.Minute)
+		stop(t, a)
+	})
+}
