@@ -73,6 +73,9 @@ type Delivery struct {
 	Revoked func() bool
 	// Parked is called if the delivery stays unsettled until an operator decides, before any later message is produced.
 	Parked func()
+	// Ungrouped keeps the message out of groups, unless its workflow sets a window. Set it if reading far ahead changes what the source
+	// delivers, as with rows that can still be updated.
+	Ungrouped bool
 }
 
 // Service changes, splits or filters messages.

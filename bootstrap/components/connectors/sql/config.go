@@ -74,6 +74,8 @@ type ConsumerConfig struct {
 	remove, groups                 bool
 	poll                           time.Duration
 	prefetch                       int
+	// fillsGroups lets a poll read more rows than the default of prefetch.
+	fillsGroups bool
 	// compare are the columns that identify a row together with its key; all if it is empty.
 	compare []string
 }
@@ -150,6 +152,8 @@ func readConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		prefetch: options.Int("prefetch"),
 		compare:  options.Strings("compare"),
 		groups:   options.Bool("groups"),
+
+		fillsGroups: options.Bool("groups") && !options.Has("prefetch"),
 	}
 	if c.order = c.key; options.Has("order") {
 		c.order = options.String("order")

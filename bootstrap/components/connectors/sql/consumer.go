@@ -92,9 +92,10 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	part.Metadata["sql_table"] = c.config.table
 	part.Metadata[metaKey] = next.key
 	delivery := &component.Delivery{
-		ID:     named.id,
-		Parts:  []*component.Message{part},
-		Settle: func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
+		ID:        named.id,
+		Ungrouped: !c.config.groups,
+		Parts:     []*component.Message{part},
+		Settle:    func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
 	}
 	if c.config.groups {
 		delivery.Defer = func() { p.done.Add(next) }

@@ -100,3 +100,26 @@ func TestWithoutGroupsEachRowIsMarkedAlone(t *testing.T) {
 		}
 	})
 }
+
+// A row that is cancelled before it has been read is not delivered, so prefetch decides how late a row can be cancelled.
+func TestPrefetchInAWorkflowWithGroups(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		ahead := ports.WithCall(t.Context(), func(c *ports.Call) { c.Ahead = 1024 })
+		for _, groups := range []bool{false, true} {
+			query("drop table if exists grouped")
+			query("create table grouped (id int primary key)")
+			query("insert into grouped values (1), (2), (3), (4)")
+			c := consumer(t.Context(), t, "url: "+s.url, "table: grouped", "where: id > 0", "when-done: delete", "prefetch: 1", "groups: "+strconv.FormatBool(groups))
+			for _, want := range []string{"1", "2", "4"} {
+				d, err := c.Receive(ahead)
+				must(t, err)
+				if got := d.Batch.Meta("sql_key"); got != want || d.Ungrouped == groups {
+					t.Errorf("groups %t: got row %s, want %s; ungrouped %t", groups, got, want, d.Ungrouped)
+				}
+				if must(t, d.Settle(t.Context(), nil)); want == "2" {
+					query("delete from grouped where id = 3")
+				}
+			}
+		}
+	})
+}

@@ -58,8 +58,8 @@ var consumerSpec = component.Spec{
 		{Name: "when-done", Type: component.TypeString, Default: "mark", Choices: []string{"mark", "delete"}, Doc: "What happens to a row whose message is done."},
 		{Name: "order", Type: component.TypeString, Doc: "The order of the rows; by default the key."},
 		{Name: "poll", Type: component.TypeDuration, Default: "1s", Min: "10ms", Doc: "How long to wait when there is nothing to do."},
-		{Name: "prefetch", Type: component.TypeInt, Default: "100", Min: "1", Max: maxNumber, Doc: "How many rows are read at a time; more to fill a group, and fewer once they have 8 MiB."},
-		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Mark the rows of a group in one transaction. `true` at compatibility level 0.4."},
+		{Name: "prefetch", Type: component.TypeInt, Default: "100", Min: "1", Max: maxNumber, Doc: "How many rows are read at a time; fewer once they have 8 MiB. With `groups`, the default grows to fill a group."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Let the workflow have up to 1,024 rows in flight, and mark those of a group in one transaction. `true` at compatibility level 0.4."},
 	}),
 }
 

@@ -117,7 +117,11 @@ func (p *poller) poll(ctx context.Context) error {
 			}
 		}
 	}
-	if p.want = min(2*p.want, max(p.config.prefetch, component.ReadAheadFrom(ctx).Messages)); size >= maxReadAhead {
+	most := p.config.prefetch
+	if p.config.fillsGroups {
+		most = max(most, component.ReadAheadFrom(ctx).Messages)
+	}
+	if p.want = min(2*p.want, most); size >= maxReadAhead {
 		p.want = len(p.next)
 	}
 	return err

@@ -45,7 +45,7 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		return nil, c.misuse("returned neither a delivery nor an error")
 	}
 	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from)}
-	delivery.Redelivered, delivery.Revoked, delivery.Parked = from.Redelivered, from.Revoked, from.Parked
+	delivery.Redelivered, delivery.Revoked, delivery.Parked, delivery.Ungrouped = from.Redelivered, from.Revoked, from.Parked, from.Ungrouped
 	if len(from.Parts) > 0 && from.Parts[0] != nil {
 		delivery.Trace = from.Parts[0].Trace
 	}
