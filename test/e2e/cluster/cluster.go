@@ -51,11 +51,11 @@ type Options struct {
 	Interface string
 }
 
-// Recommended returns the options with three nodes, a quorum, a key and the mirror on disk.
+// Recommended returns the options with three nodes, a quorum, a key, the mirror on disk, and their adapter file at the newest level.
 func (o Options) Recommended() Options {
 	properties := map[string]string{"failover.members": "3", "cachesync.store": "disk"}
 	maps.Copy(properties, o.Properties)
-	o.Nodes, o.Keyed, o.Properties = 3, true, properties
+	o.Nodes, o.Keyed, o.Properties, o.Adapter = 3, true, properties, AtNewestLevel(o.Adapter)
 	return o
 }
 

@@ -57,6 +57,14 @@ func Adapter(dir string, options AdapterOptions) string {
 `, filepath.ToSlash(dir), pool, extra.String())
 }
 
+// AtNewestLevel gives an adapter file in block style the compatibility level that bootstrap init writes, unless it has a level.
+func AtNewestLevel(adapter string) string {
+	if strings.Contains(adapter, "compatibility:") {
+		return adapter
+	}
+	return strings.Replace(adapter, "adapter:\n", "adapter:\n  compatibility: \"0.4\"\n", 1)
+}
+
 // weaveFile weaves all four aspects, by their old names.
 const weaveFile = `<?xml version="1.0" encoding="UTF-8"?>
 <aspectj>

@@ -150,7 +150,7 @@ func TestAMQP(t *testing.T) {
 	counting := func(t *testing.T, name string, withIDs bool) count {
 		proxy := testserver.NewProxy(t, broker.Address)
 		return count{
-			Cluster: cluster.Options{Adapter: amqpAdapter(proxy.Address(), name, 4)}, Proxy: proxy,
+			Cluster: cluster.Options{Adapter: amqpAdapter(proxy.Address(), name, 4)}.Recommended(), Proxy: proxy,
 			Put: client.put(name+".in", withIDs), Received: client.browse(name+".out", withIDs),
 			Drained: func(ctx context.Context) error {
 				left, err := client.count(ctx, name+".in")

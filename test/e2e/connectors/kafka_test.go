@@ -29,8 +29,8 @@ func TestKafka(t *testing.T) {
 	server := testserver.StartKafka(t, 1)
 	t.Run("master", func(t *testing.T) {
 		topics := newKafkaTopics(t, server, "master")
-		counted := topics.count(topics.adapter("pool: 8", "", ""))
-		counted.Restart = server.Restart
+		counted := topics.count(topics.adapter("pool: 1", "", "")) // only one worker takes several records of a partition in a group
+		counted.Cluster, counted.Restart = counted.Cluster.Recommended(), server.Restart
 		topics.checkOrder(counted.run(t))
 	})
 	t.Run("all nodes", func(t *testing.T) {

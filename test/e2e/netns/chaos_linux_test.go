@@ -46,7 +46,7 @@ func chaosKinds() map[string]chaosKind {
 	}
 }
 
-// TestChaos: five flows of messages through three nodes, and every few seconds a fault, one at a time: the next one comes
+// TestChaos: seven flows of messages through three nodes, and every few seconds a fault, one at a time: the next one comes
 // when there is one master, both others follow it and are in sync, and it works. Afterwards everything has come to rest, and
 // the messages are counted: README.md says what is asserted.
 func TestChaos(t *testing.T) {
@@ -110,6 +110,8 @@ type chaos struct {
 	// parts are a flow of messages with several parts, some of them bad; refused are the errors of these, at the end.
 	parts   *cluster.Lines
 	refused []string
+	// grouped are the flows that commit groups, by the ids of their workflows.
+	grouped groupedFlows
 
 	// held are the other messages that wait for an operator at the end.
 	held     []*controlv1.FailedMessage
@@ -144,7 +146,8 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		chaosKind: kind, draw: rand.New(rand.NewPCG(seed, uint64(members))), data: map[string]volume{}, replaced: map[string]bool{},
 		posted: filepath.Join(dir, "posted"), sunk: filepath.Join(dir, "sink"), began: time.Now(),
 		lined: filepath.Join(dir, "lines"), appended: filepath.Join(dir, "appended"),
-		parts: &cluster.Lines{In: filepath.Join(dir, "parts"), Out: filepath.Join(dir, "taken"), Journal: "taken.log"},
+		parts:   &cluster.Lines{In: filepath.Join(dir, "parts"), Out: filepath.Join(dir, "taken"), Journal: "taken.log"},
+		grouped: newGroupedFlows(dir),
 	}
 	properties := map[string]string{
 		"failover.delay": "300", "failover.retries": "5", "cachesync.store": store, "cachesync.interface": "eth0", "stop.timeout": "20s",
@@ -154,7 +157,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		properties["failover.fitness"] = "true"
 	}
 	s := layOutWith(t, cluster.Options{
-		Dir: dir, Nodes: 3, Properties: properties, Adapter: chaosAdapter(dir, c.parts), Journal: "journal.log",
+		Dir: dir, Nodes: 3, Properties: properties, Adapter: chaosAdapter(dir, c.parts) + c.grouped.workflows(), Journal: "journal.log",
 	})
 	if kind.fromInit {
 		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", strconv.Itoa(members)} })
@@ -169,6 +172,9 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 	}
 	for _, out := range []string{s.Out, c.posted, c.appended, c.parts.Out} {
 		c.outs = append(c.outs, newDisk(t, out, outSize))
+	}
+	for _, flow := range c.grouped {
+		c.outs = append(c.outs, newDisk(t, flow.out, outSize))
 	}
 	for _, folder := range []string{c.sunk, c.lined, c.parts.In} {
 		if err := os.Mkdir(folder, 0o755); err != nil {
@@ -221,6 +227,7 @@ func (c *chaos) suffer() {
 
 	master := c.settled()
 	<-time.After(calm) // Faults come at any moment.
+	c.burst()
 	o := ordeal{name: b.name, master: master.ID, torn: c.members == 0 && b.apart, struck: time.Now()}
 	before, reopened := c.promoted(), c.reopened()
 	pids := c.pids()
@@ -305,9 +312,18 @@ func (c *chaos) drain() bool {
 	}
 }
 
+// inputs returns all input folders.
+func (c *chaos) inputs() []string {
+	folders := []string{c.In, c.sunk, c.lined, c.parts.In}
+	for _, flow := range c.grouped {
+		folders = append(folders, flow.in)
+	}
+	return folders
+}
+
 // waitingFiles counts the files in all input folders.
 func (c *chaos) waitingFiles() (total int) {
-	for _, folder := range []string{c.In, c.sunk, c.lined, c.parts.In} {
+	for _, folder := range c.inputs() {
 		waiting, _ := cluster.WaitingIn(folder) // rest reports the error
 		total += waiting
 	}
@@ -315,7 +331,7 @@ func (c *chaos) waitingFiles() (total int) {
 }
 
 func (c *chaos) rest() error {
-	for _, folder := range []string{c.In, c.sunk, c.lined, c.parts.In} {
+	for _, folder := range c.inputs() {
 		if waiting, err := cluster.WaitingIn(folder); err != nil || waiting > 0 {
 			return fmt.Errorf("%d files wait in %s: %w", waiting, folder, err)
 		}
@@ -330,7 +346,7 @@ func (c *chaos) rest() error {
 	}
 	all, err := waitingFor(c.t.Context(), master)
 	c.held, c.refused = nil, nil
-	for _, m := range all {
+	for _, m := range c.grouped.takeRefused(all) {
 		if m.GetWorkflow() == cluster.LinesWorkflow && !m.GetHeld() {
 			c.refused = append(c.refused, m.GetError())
 		} else {
@@ -395,6 +411,7 @@ func (c *chaos) count() {
 	concerned = append(concerned, s.concerned...)
 	concerned = append(concerned, c.countAppended()...)
 	c.countParts()
+	c.countGrouped()
 
 	c.read()
 	o := orderOf(c.writes)

@@ -35,6 +35,7 @@ func chaosAdapter(dir string, parts *cluster.Lines) string {
               sleep: {duration: 60ms}`
 	const adapter = `adapter:
   id: e2e
+  compatibility: "0.4"
   channels:
     - id: chaos
       workflows:
@@ -62,6 +63,7 @@ func chaosAdapter(dir string, parts *cluster.Lines) string {
             fs:
               directory: %[1]s/appended
               if-exists: append
+              track-offsets: false
               name: 'lines-${! meta("possible-duplicate").or("plain") }.log'
               journal: appended.log
         - id: sink
