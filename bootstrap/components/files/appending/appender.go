@@ -174,6 +174,10 @@ func (w write) perform(ctx context.Context, file File, index *index) (written in
 	if err := index.add(w.entries, w.offset); err != nil {
 		return 0, err
 	}
+	if err := component.HostFrom(ctx).Leads(); err != nil { // the write to the index may have outlasted the term
+		index.added = false // a withdrawal would also remove the records of the next master
+		return 0, err
+	}
 	written, err = file.Write(w.text)
 	if end, unknown := file.Seek(0, io.SeekCurrent); unknown == nil && end != w.offset+int64(written) {
 		_ = index.add(w.entries, end-int64(written)) // another process was faster; without these entries a repeat is appended

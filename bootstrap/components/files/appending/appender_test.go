@@ -1,6 +1,7 @@
 package appending
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -117,4 +118,31 @@ func TestIndexKeepsTheLatestParts(t *testing.T) {
 	if f.must(err); info.Size() != keptSize {
 		t.Errorf("the index has %d bytes", info.Size())
 	}
+}
+
+type gatedHost struct {
+	component.Host
+	leads func() error
+}
+
+func (h gatedHost) Leads() error { return h.leads() }
+
+// The next master appends while the old one waits for its write to the index.
+func TestTakeoverDuringTheWriteToTheIndex(t *testing.T) {
+	f, deposed := newTarget(t), errors.New("deposed")
+	old := New(Config{Template: filepath.Join("other-mount", "out"), Separator: "\n", Track: true})
+	var gate error
+	ctx := component.WithHost(t.Context(), gatedHost{component.HostFrom(t.Context()), func() error {
+		answer := gate
+		if gate == nil {
+			f.append("a=1", "b=2")
+			gate = deposed
+		}
+		return answer
+	}})
+	if _, err := old.Append(ctx, f, []Part{NewPart(ctx, &component.Message{Key: "a", Content: []byte("1")}, f.Name())}); !errors.Is(err, deposed) {
+		t.Errorf("the old master got %v", err)
+	}
+	f.append("a=1", "b=2")
+	f.expect("1\n2\n")
 }
