@@ -134,7 +134,7 @@ func TestTrialsOfAGroup(t *testing.T) {
 				a := w.startGrouping(t, limited{mirror{w}, 100}, inFlight, "services: [{id: s, do: x}]")
 				time.Sleep(time.Minute)
 				stop(t, a)
-				inFlight = slices.Collect(maps.Values(w.entries))
+				inFlight = slices.SortedFunc(maps.Values(w.entries), func(a, b ports.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
 			})
 		}
 		var left []string
