@@ -220,6 +220,12 @@ func nestedTotals(components []profiler.StepTotals) (out []*controlv1.StepTotals
 			byLabels[labels], out = sum, append(out, sum)
 		}
 		sum.Count, sum.Failed, sum.TotalNanos = sum.Count+c.Count, sum.Failed+c.Failed, sum.TotalNanos+int64(c.Took)
+		for i, b := range c.Buckets {
+			if i == len(sum.Buckets) {
+				sum.Buckets = append(sum.Buckets, &controlv1.StepBucket{MostNanos: int64(b.Most)})
+			}
+			sum.Buckets[i].Count += b.Count
+		}
 	}
 	return out
 }

@@ -120,7 +120,7 @@ func TestScrapeOfSteps(t *testing.T) {
 		StepName: "mapping", StepInstanceId: "stamp", WorkflowId: "w", StepType: "service", Count: 150, Failed: 25, TotalNanos: 400_002_000_000,
 		RecentAverageNanos: 20_000, Buckets: []*controlv1.StepBucket{{MostNanos: 25_000, Count: 100}, {MostNanos: 10_000_000_000, Count: 149}},
 	}}, NestedSteps: []*controlv1.StepTotals{{StepName: "http", StepInstanceId: "stamp/ask", WorkflowId: "w", StepType: "service", Count: 3, Failed: 1, TotalNanos: 2e9}}})
-	const nested = `{component="stamp/ask",name="http",type="service",workflow="w"}`
+	const nested = `{component="stamp/ask",name="http",type="nested-service",workflow="w"}`
 	const labels = `component="stamp",name="mapping",type="service",workflow="w"`
 	has(t, scrape(t, start(t, contract.Premain{DataDir: dir})),
 		`understudy_steps_total{`+labels+`} 150`,
@@ -131,9 +131,9 @@ func TestScrapeOfSteps(t *testing.T) {
 		`understudy_step_duration_seconds_bucket{`+labels+`,le="+Inf"} 150`,
 		`understudy_step_duration_seconds_count{`+labels+`} 150`,
 		`understudy_step_duration_seconds_sum{`+labels+`} 400.002`,
-		`understudy_steps_nested_total`+nested+` 3`,
-		`understudy_steps_failed_nested_total`+nested+` 1`,
-		`understudy_step_duration_seconds_sum_nested_total`+nested+` 2`,
+		`understudy_step_duration_seconds_count`+nested+` 3`,
+		`understudy_nested_steps_failed_total`+nested+` 1`,
+		`understudy_step_duration_seconds_sum`+nested+` 2`,
 		`understudy_step_events_delivered_total 9`,
 		`understudy_step_events_dropped_total 7`,
 	)

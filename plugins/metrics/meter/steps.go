@@ -14,10 +14,8 @@ var (
 	stepAverage  = desc("step_recent_average_seconds", "Average duration of the last 100 steps.", componentLabels...)
 	stepDuration = desc("step_duration_seconds", "How long steps took.", componentLabels...)
 
-	// Nested steps have metrics of their own, because a sum over those above would count their time twice.
-	nestedTotal    = desc("steps_nested_total", "Finished steps inside other steps.", componentLabels...)
-	nestedFailed   = desc("steps_failed_nested_total", "Steps inside other steps that failed.", componentLabels...)
-	nestedDuration = desc("step_duration_seconds_sum_nested_total", "The time spent in steps inside other steps.", componentLabels...)
+	// A failure of a nested step may be caught, so it must not raise an alert on stepsFailed.
+	nestedFailed = desc("nested_steps_failed_total", "Steps inside other steps that failed.", componentLabels...)
 
 	eventsDelivered = desc("step_events_delivered_total", "Step events that agents have taken, such as trace; this one needs none.")
 	eventsDropped   = desc("step_events_dropped_total", "Step events that agents have missed.")
@@ -26,23 +24,25 @@ var (
 func stepMetrics(status *controlv1.StatusResponse) []prometheus.Metric {
 	out := []prometheus.Metric{counter(eventsDelivered, status.GetStepEvents()), counter(eventsDropped, status.GetStepEventsDropped())}
 	for _, s := range status.GetSteps() {
-		labels := stepLabels(s)
-		buckets := make(map[float64]uint64, len(s.GetBuckets()))
-		for _, b := range s.GetBuckets() {
-			buckets[seconds(b.GetMostNanos())] = b.GetCount()
-		}
+		labels := stepLabels(s, s.GetStepType())
 		out = append(out, counter(stepsTotal, s.GetCount(), labels...), counter(stepsFailed, s.GetFailed(), labels...),
-			gauge(stepAverage, seconds(s.GetRecentAverageNanos()), labels...),
-			prometheus.MustNewConstHistogram(stepDuration, s.GetCount(), seconds(s.GetTotalNanos()), buckets, labels...))
+			gauge(stepAverage, seconds(s.GetRecentAverageNanos()), labels...), durations(s, labels))
 	}
 	for _, s := range status.GetNestedSteps() {
-		labels := stepLabels(s)
-		out = append(out, counter(nestedTotal, s.GetCount(), labels...), counter(nestedFailed, s.GetFailed(), labels...),
-			prometheus.MustNewConstMetric(nestedDuration, prometheus.CounterValue, seconds(s.GetTotalNanos()), labels...))
+		labels := stepLabels(s, "nested-"+s.GetStepType()) // so that a sum by type counts no time twice
+		out = append(out, counter(nestedFailed, s.GetFailed(), labels...), durations(s, labels))
 	}
 	return out
 }
 
-func stepLabels(s *controlv1.StepTotals) []string {
-	return []string{text(s.GetWorkflowId()), text(s.GetStepInstanceId()), text(s.GetStepType()), text(s.GetStepName())}
+func stepLabels(s *controlv1.StepTotals, stepType string) []string {
+	return []string{text(s.GetWorkflowId()), text(s.GetStepInstanceId()), text(stepType), text(s.GetStepName())}
+}
+
+func durations(s *controlv1.StepTotals, labels []string) prometheus.Metric {
+	buckets := make(map[float64]uint64, len(s.GetBuckets()))
+	for _, b := range s.GetBuckets() {
+		buckets[seconds(b.GetMostNanos())] = b.GetCount()
+	}
+	return prometheus.MustNewConstHistogram(stepDuration, s.GetCount(), seconds(s.GetTotalNanos()), buckets, labels...)
 }

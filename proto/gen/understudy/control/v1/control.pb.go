@@ -6530,7 +6530,7 @@ type StatusResponse struct {
 	Release *ReleaseStatus `protobuf:"bytes,47,opt,name=release,proto3" json:"release,omitempty"`
 	// The steps since the node has started, over all masterships, of the kinds that an agent asks for (understudy.profiler.v1.Interest.totals).
 	Steps []*StepTotals `protobuf:"bytes,42,rep,name=steps,proto3" json:"steps,omitempty"`
-	// The counts and total_nanos of the steps inside those, and of each step that has an alias, under that name. Their time is also part of steps.
+	// The counts and durations of the steps inside those, and of each step that has an alias, under that name. Their time is also part of steps.
 	NestedSteps []*StepTotals `protobuf:"bytes,80,rep,name=nested_steps,json=nestedSteps,proto3" json:"nested_steps,omitempty"`
 	// What the nodes that this one hears say of themselves, if the request was for the cluster.
 	Others []*NodeStatus `protobuf:"bytes,43,rep,name=others,proto3" json:"others,omitempty"`
