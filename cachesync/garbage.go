@@ -7,13 +7,13 @@ import (
 )
 
 // someGarbage is how much garbage is always allowed. A smaller heap is collected as in any Go program.
-const someGarbage = 64 << 20
+const someGarbage = 24 << 20
 
 // BoundGarbage lowers the process's GC percentage while the table is large, until ctx ends. The plugin does not call it if GOGC is set.
 //
 // Go lets the heap double before it collects. Master and standbys hold the same table, so they would all run out of memory at the same
-// time, and a table in memory would be lost. With 512 MiB in flight the plugin's peak is 600 MiB with this, and 950 to 1,060 MiB without;
-// with 31 MiB there is no difference. Collecting sooner is cheap, because payloads have no pointers and are not scanned. A fixed low
+// time, and a table in memory would be lost. With 512 MiB in flight the plugin's peak is 600 MiB with this, and 950 to 1,060 MiB without.
+// Collecting sooner is cheap, because payloads have no pointers and are not scanned. A fixed low
 // percentage would be costly for a table of many small messages, and a memory limit would need a figure from the user.
 func (r *Replicator) BoundGarbage(ctx context.Context) {
 	defer debug.SetGCPercent(usualPercent)

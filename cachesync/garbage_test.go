@@ -14,9 +14,9 @@ func TestGarbagePercent(t *testing.T) {
 		want          int
 	}{
 		{"a small table", 5 * mib, mib, 100},
-		{"as much as may gather anywhere", 64 * mib, mib, 100},
-		{"large messages", 256 * mib, mib, 25},
-		{"a full table of large messages", 1 << 30, 8 * mib, 6},
+		{"as much as may gather anywhere", 24 * mib, mib, 100},
+		{"large messages", 256 * mib, mib, 6},
+		{"a full table of large messages", 1 << 30, 8 * mib, 3},
 		{"small messages, which cost time to look at", 1 << 30, 1 << 30, 100},
 		{"more than there can be", 1 << 40, mib, 3},
 	} {
