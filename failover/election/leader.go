@@ -74,6 +74,9 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 		next.since, next.site, next.reach = current.since, current.site, current.reach
 		next.at = max(next.at, current.at)
 		next.direct = max(next.direct, current.direct)
+		if next.at >= next.direct+next.reach.lease {
+			next.reach.lease = 0 // Only peers report this master, and less often than once per short lease.
+		}
 	}
 	m.leader = next
 	if !m.fresh(&next) {

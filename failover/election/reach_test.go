@@ -1,6 +1,8 @@
 package election_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,5 +90,18 @@ func TestShortLeaseAfterAFullOne(t *testing.T) {
 		if c.run(6*simDelay - wait); !c.open(c.nodes[1]) || len(c.faults) > 0 {
 			t.Errorf("cut after %v: masters %v; faults %v", wait, c.masters(), c.faults)
 		}
+	}
+}
+
+// The reports of peers are further apart than a short lease.
+func TestShortLeaseWithAStandbyThatIsCutOffFromTheMaster(t *testing.T) {
+	t.Parallel()
+	c := newQuickVoters(0)
+	c.network.cut[[2]string{"a", "b"}], c.network.cut[[2]string{"b", "a"}] = true, true
+	c.run(3 * simDelay)
+	claims := 0
+	c.traceTo(func(format string, args ...any) { claims += strings.Count(fmt.Sprintf(format, args...), "claims term") })
+	if c.run(60 * simDelay); claims > 0 || !c.open(c.nodes[0]) || len(c.faults) > 0 {
+		t.Errorf("%d claims, masters %v; faults %v", claims, c.masters(), c.faults)
 	}
 }
