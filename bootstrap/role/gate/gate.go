@@ -168,8 +168,13 @@ func (g *Gate) Finish(term contract.Term) {
 	}
 }
 
-// steadyAfter is how long a lapse counts as recent.
-const steadyAfter = time.Minute
+// The first lapse of a pass counts as recent for steadyAfter, and each further one steadyGrowth times as long. A lapse can duplicate a
+// write, so a machine that is too slow for a short lease must not try one every minute.
+const (
+	steadyAfter    = time.Minute
+	steadyGrowth   = 4
+	maxSteadyAfter = 4 * time.Hour
+)
 
 // State is a snapshot of a gate.
 type State struct {
@@ -268,7 +273,8 @@ func (g *Gate) expireLocked(now time.Duration) {
 		return
 	}
 	if !p.lapsed {
-		p.lapsed, p.unsteadyUntil = true, now+steadyAfter
+		p.unsteadyFor = min(max(steadyGrowth*p.unsteadyFor, steadyAfter), maxSteadyAfter)
+		p.lapsed, p.unsteadyUntil = true, now+p.unsteadyFor
 		p.lease.Load().lapse(errLapsed)
 		g.emit(Event{Kind: Lapsed, Term: p.term, For: over})
 	}

@@ -266,12 +266,16 @@ func TestGateIsFragileAfterALapseAndWhileItFinishes(t *testing.T) {
 	}
 	gate.Open(term7, clock.read(), clock.until(time.Second))
 	expect("at first", false)
-	clock.advance(time.Second)
-	gate.tick()
-	gate.Renew(term7, clock.read(), clock.until(time.Hour))
-	expect("after a lapse", true)
-	clock.advance(steadyAfter)
-	expect("later", false)
+	for _, minutes := range []int{1, 4, 16, 64, 240, 240} {
+		fragile := time.Duration(minutes) * time.Minute
+		clock.advance(time.Second)
+		gate.tick()
+		gate.Renew(term7, clock.read(), clock.until(fragile+time.Second))
+		clock.advance(fragile - time.Second)
+		expect("just before "+fragile.String(), true)
+		clock.advance(time.Second)
+		expect("after "+fragile.String(), false)
+	}
 	gate.Finish(term7)
 	expect("while it finishes", true)
 }
