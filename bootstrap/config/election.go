@@ -91,6 +91,9 @@ func (l *loader) crossCheckElection() {
 	}
 	if timeout := l.config.machineTimeout; timeout > 0 && timeout < minMachineTimeout {
 		l.faultIn(l.config.settings[machineTimeoutKey], machineTimeoutKey, "%s is too short; want at least %s, or 0", timeout, minMachineTimeout)
+	} else if timeout > 0 && l.config.ShortLease() == 0 {
+		l.warnAt(l.config.settings[machineTimeoutKey].from, machineTimeoutKey, "has no effect: it needs the built-in election over TCP, "+
+			"failover.members, a longer detection time, and a node without workload.command and hooks.on.role")
 	}
 	if delay, given := l.given("failover.preempt.delay"); given && l.value("failover.preempt") != string(ToggleOn) {
 		l.warnAt(delay.from, "failover.preempt.delay", "counts with failover.preempt=true only")

@@ -403,9 +403,11 @@ func TestWarnings(t *testing.T) {
 			"bootstrap.properties:2: failover.evidence: with failover.members the promise of one master at any time now hangs on every " +
 				"firewall between the nodes: one that resets connections in a master's name can feign its death",
 		}},
-		{"keys that need others", props("failover.witness=w", "failover.preempt.delay=5s"), nil, []string{
+		{"keys that need others", props("failover.witness=w", "failover.preempt.delay=5s", "failover.machine.timeout=1s"), nil, []string{
 			"bootstrap.properties:1: failover.witness: there is nothing to vote on without failover.members",
 			"bootstrap.properties:2: failover.preempt.delay: counts with failover.preempt=true only",
+			"bootstrap.properties:3: failover.machine.timeout: has no effect: it needs the built-in election over TCP, " +
+				"failover.members, a longer detection time, and a node without workload.command and hooks.on.role",
 		}},
 		{"two profiler files", files{"config/interlok-profiler.properties": "", "adp-profiler.properties": "log.level=loud"}.with(), nil, []string{
 			"adp-profiler.properties: not read, because there is config/interlok-profiler.properties",
