@@ -177,6 +177,9 @@ func TestRestore(t *testing.T) {
 	initialised := func(t *testing.T, adapter string) payments {
 		s := layOutWith(t, cluster.Options{Dir: folder(t), Nodes: 3, Adapter: adapter})
 		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", "3"} })
+		for _, node := range s.Nodes {
+			s.configure(node, "failover.machine.timeout=0s") // The bank counts requests, and on a busy machine a lapse would repeat one.
+		}
 		return newPayments(s, b)
 	}
 	saved := t.Run("lost cluster", func(t *testing.T) { // its end kills the nodes, and removes their folders and their network
