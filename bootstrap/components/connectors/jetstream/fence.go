@@ -134,6 +134,9 @@ func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstr
 		case err != nil:
 			return err
 		case found == mine && (f.term == text || evicts(&stream.CachedInfo().Config) == ""):
+			if err := component.HostFrom(ctx).Leads(); err != nil {
+				return err // this node may have put its term there after the stream had removed a newer one
+			}
 			f.term, f.sequence, f.newest = text, sequence, max(f.newest, sequence)
 			return nil
 		case mine.Less(found):

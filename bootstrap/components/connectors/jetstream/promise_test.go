@@ -102,8 +102,10 @@ func TestFenceAfterARest(t *testing.T) {
 		t.Fatal(err)
 	}
 	rest()
-	if err := say(older, led, "late", "7:a"); !errors.Is(err, ports.ErrGateShut) {
-		t.Errorf("the older master: %v", err)
+	for range 2 { // the second finds the term that the first has put there
+		if err := say(older, led, "late", "7:a"); !errors.Is(err, ports.ErrGateShut) {
+			t.Errorf("the older master: %v", err)
+		}
 	}
 	if err := say(newer, leads, "3", "8:b"); err != nil {
 		t.Errorf("the newer master: %v", err)
