@@ -52,6 +52,10 @@ const termLock = "hashtext(f.tableoid::text || ' ' || f.adapter || ' ' || f.numb
 // termLockClass is the first half of that key; an arbitrary number.
 const termLockClass = "1970500724"
 
+// queueLock is the key of an advisory lock that is taken before the lock on the row f, in the same mode. PostgreSQL grants a shared row lock
+// even if an exclusive one is waiting, so the overlapping transactions of another cluster would keep a new master out indefinitely.
+const queueLock = "1970500725, hashtext(f.tableoid::text || ' ' || f.adapter)"
+
 var postgres = dialect{
 	dialer: postgresDialer,
 	mayCommit: func(statement string) bool {
@@ -72,9 +76,10 @@ var postgres = dialect{
 		"create table if not exists understudy_done (id char(64) primary key, at timestamptz not null default now(), result text)",
 		"create index if not exists understudy_done_at on understudy_done (at)",
 	},
-	readTerm: "select adapter, number, node, pg_try_advisory_xact_lock_shared(" + termLockClass + ", " + termLock + ") " +
+	readTerm: "select adapter, number, node, pg_advisory_xact_lock_shared(" + queueLock + "), " +
+		"pg_try_advisory_xact_lock_shared(" + termLockClass + ", " + termLock + ") " +
 		"from understudy_fence f where adapter in ($1, $2) order by adapter for share",
-	holdTerm:  "select number, node from understudy_fence where adapter = $1 for update",
+	holdTerm:  "select pg_advisory_xact_lock(" + queueLock + ") from understudy_fence f where adapter = $1 for update",
 	addTerm:   "insert into understudy_fence (number, node, adapter) values ($1, $2, $3) on conflict do nothing",
 	setTerm:   "update understudy_fence set number = $1, node = $2 where adapter = $3",
 	limitWait: "set local lock_timeout = " + strconv.FormatInt(silence.Milliseconds(), 10),

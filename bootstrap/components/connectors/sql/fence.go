@@ -57,7 +57,7 @@ func (f *fence) enter(ctx context.Context, l *link, text string) (a admission, e
 		return a, err
 	}
 	a.row, a.common = f.rowOf(fencing.ClusterOf(ctx)), before[f.adapter]
-	if err = l.transact(ctx, txWrite, func() error { return f.raise(ctx, l, &a) }); err == nil {
+	if err = l.transact(ctx, txWrite, func() error { return f.raise(ctx, l, &a, before[a.row]) }); err == nil {
 		f.entered = a
 	} else if sqlState(err) == "55P03" && f.dialect.evict != "" { // the lock timeout
 		if _, failure := l.exec(ctx, f.dialect.evict, append(termRow(a.term, a.row), f.adapter)...); failure != nil {
@@ -67,16 +67,18 @@ func (f *fence) enter(ctx context.Context, l *link, text string) (a admission, e
 	return a, err
 }
 
-// raise is the transaction of enter. It locks the common row only to change it, because that waits for the transactions of all clusters.
-func (f *fence) raise(ctx context.Context, l *link, a *admission) error {
+// raise is the transaction of enter. own was the term of the cluster's row. It locks a row only to change it, because that delays its writers.
+func (f *fence) raise(ctx context.Context, l *link, a *admission, own component.Term) error {
 	if f.dialect.limitWait != "" {
 		if _, err := l.exec(ctx, f.dialect.limitWait); err != nil {
 			return err
 		}
 	}
-	rows := []literal{a.row}
+	var rows []literal
 	if a.common.Less(a.term) {
 		rows = []literal{f.adapter, a.row} // the order in which hold locks them
+	} else if own.Less(a.term) {
+		rows = []literal{a.row}
 	}
 	if err := f.lock(ctx, l, rows...); err != nil {
 		return err

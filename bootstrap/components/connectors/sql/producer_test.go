@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,6 +122,39 @@ func TestFaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The transactions of the other cluster overlap, so the common row is never unlocked.
+func TestTakeoverBesideABusyCluster(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists notes")
+		query("create table notes (total int)")
+		sleep := map[string]string{"pgx": "1 from pg_sleep(0.1 + random() / 5)", "mysql": "sleep(0.1 + rand() / 5)"}[s.driver]
+		options := []string{"url: " + s.url, "statement: insert into notes select " + sleep, "connections: 4", "timeout: 30s"}
+		var sent atomic.Int64
+		write := func(p ports.Producer, cluster, term string) error {
+			ctx := ports.WithCall(t.Context(), func(c *ports.Call) { c.Cluster = func() string { return cluster } })
+			return p.Produce(ctx, batch(fmt.Sprint("m", sent.Add(1)), term, "x"))
+		}
+		south := producer(t, options...)
+		var busy sync.WaitGroup
+		var done atomic.Bool
+		defer busy.Wait()
+		defer done.Store(true)
+		for range 4 {
+			busy.Go(func() {
+				for !done.Load() {
+					if err := write(south, "south", "3:a"); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		eventually(t, "the other cluster writes", func() bool { return sent.Load() > 5 })
+		must(t, write(producer(t, options...), "north", "7:a"))
+		must(t, write(producer(t, options...), "south", "3:a"))
+	})
 }
 
 func TestSharedFence(t *testing.T) {
