@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -24,9 +25,10 @@ func damage(err error) error {
 // Aside returns where SetAside keeps the damaged store of a directory.
 func Aside(dir string) string { return filepath.Join(dir, "damaged") }
 
-// SetAside makes room for a new store, and replaces one that was set aside before. The store must be closed.
+// SetAside makes room for a new store. The store must be closed. One that was set aside before gets a suffix: it may have the only copy
+// of the messages.
 func SetAside(dir string) error {
-	if err := os.RemoveAll(Aside(dir)); err != nil {
+	if err := os.Rename(Aside(dir), Aside(dir)+"-"+rand.Text()[:8]); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return os.Rename(filepath.Join(dir, format), Aside(dir)) // Open syncs dir

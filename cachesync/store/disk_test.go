@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"reflect"
 	"runtime"
 	"strings"
@@ -317,5 +318,17 @@ func TestDamagedFile(t *testing.T) {
 				t.Errorf("%s has changed: %v", name, err)
 			}
 		}
+	}
+}
+
+func TestSetAsideKeepsEarlierStores(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"first", "second"} {
+		if err := errors.Join(os.MkdirAll(filepath.Join(dir, "v1", name), 0o700), store.SetAside(dir)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if kept, _ := filepath.Glob(filepath.Join(store.Aside(dir)+"*", "*")); len(kept) != 2 {
+		t.Errorf("kept: %v", kept)
 	}
 }
