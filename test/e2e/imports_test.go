@@ -402,7 +402,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable", "internal/diskspace"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable", "internal/diskspace", "internal/textfile"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
@@ -440,7 +440,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"test/e2e/connectors"},
-		ours:     []string{"test/e2e/cluster", "test/e2e/compat/released", "proto/gen/...", "internal/freeport", "internal/testserver"},
+		ours:     []string{"test/e2e/cluster", "test/e2e/compat/released", "test/e2e/compat/trial", "proto/gen/...", "internal/freeport", "internal/testserver"},
 		anyThird: true,
 		why:      "it drives the binary from outside, and counts with the client library of each server",
 	},
