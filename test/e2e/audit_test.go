@@ -144,7 +144,7 @@ func TestAuditErasureWithoutHistory(t *testing.T) {
 		}
 		ids = append(ids, awaitOutcome(t, node, "failed", order).Message.MessageId)
 	}
-	run("handover") // the next master has only the result of the service
+	run("handover", others(c, node)[0].ID) // the next master has only the result of the service
 	node = settled(t, c)
 	for _, order := range []string{"PO-1", "PO-2"} {
 		run("history", "erase", "--key", "order="+order)

@@ -157,35 +157,43 @@ func (d database) number(tb testing.TB, query string) int {
 }
 
 // TestGroupsThroughTakeovers kills the master three times while an untuned workflow moves one file. Each record arrives once, and in order.
+// A fast machine finishes the file while the killed node restarts, and then gets another one.
 func TestGroupsThroughTakeovers(t *testing.T) {
 	t.Parallel()
-	run := func(t *testing.T, j job) {
-		j.feed(t, *groupRows)
+	run := func(t *testing.T, j job) (fed int) {
 		for kill := range 3 {
 			master := settled(t, j.Cluster)
-			awaitCount(t, j.arrived, 1+*groupRows*(2*kill+1)/8)
+			eighths := 2*kill + 1
+			if j.arrived() >= fed {
+				drained(t, j.Cluster)
+				next := j
+				next.record = func(n int) string { return j.record(fed + n) }
+				next.feed(t, *groupRows)
+				fed, eighths = fed+*groupRows, 1
+			}
+			awaitCount(t, j.arrived, fed-*groupRows+1+*groupRows*eighths/8)
 			master.Kill()
-			t.Logf("killed %s at %d of %d", master.ID, j.arrived(), *groupRows)
+			t.Logf("killed %s at %d of %d", master.ID, j.arrived(), fed)
 			check(t, master.Start())
 		}
-		awaitCount(t, j.arrived, *groupRows)
+		awaitCount(t, j.arrived, fed)
 		drained(t, j.Cluster)
 		settled(t, j.Cluster)
 		stop(t, j.Cluster)
+		return fed
 	}
 	t.Run("rows", func(t *testing.T) {
 		j, d := rowsJob(t)
-		run(t, j)
+		fed := run(t, j)
 		rows := d.number(t, "select count(*) from items")
 		misplaced := d.number(t, "select count(*) from (select id, row_number() over (order by arrival) n from items) r where id <> n")
-		if rows != *groupRows || misplaced > 0 {
-			t.Errorf("the table has %d of %d rows, and %d are not in their place", rows, *groupRows, misplaced)
+		if rows != fed || misplaced > 0 {
+			t.Errorf("the table has %d of %d rows, and %d are not in their place", rows, fed, misplaced)
 		}
 	})
 	t.Run("lines", func(t *testing.T) {
 		j := linesJob(t)
-		run(t, j)
-		checkLines(t, j, *groupRows)
+		checkLines(t, j, run(t, j))
 	})
 }
 

@@ -18,7 +18,7 @@ type warmCopy struct {
 	// flags make it the warm program of a node.
 	flags []string
 	port  int
-	// follow makes it replicate from a port of this machine.
+	// follow makes it replicate from a port of this machine. It fails while the server still receives from another one.
 	follow func(port int) error
 	book   func() error
 	count  func() (string, error)
@@ -82,7 +82,8 @@ func TestFreshestPostgresIsPromoted(t *testing.T) {
 				"-Dworkload.demote=SIGINT", "-Dworkload.stop.signal=SIGINT",
 			},
 			follow: func(port int) error {
-				return errors.Join(do(fmt.Sprintf("alter system set primary_conninfo = 'host=127.0.0.1 user=test port=%d'", port)), do("select pg_reload_conf()"))
+				return errors.Join(do(fmt.Sprintf("alter system set primary_conninfo = 'host=127.0.0.1 user=test port=%d'", port)), do("select pg_reload_conf()"),
+					do(fmt.Sprintf("do $$ begin assert not exists (select from pg_stat_wal_receiver where sender_port <> %d); end $$", port)))
 			},
 			book:  func() error { return do("create table if not exists orders (); insert into orders default values") },
 			count: func() (string, error) { return p.SQL(t.Context(), "select count(*) from orders") },
@@ -120,7 +121,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 	}
 	eventually(t, "an order is booked", copies[first].book)
 	has(stale, "1")
-	failOrSkip(t, copies[stale].follow(copies[stale].port))
+	eventually(t, "its replication has ended", func() error { return copies[stale].follow(copies[stale].port) })
 	has(fresh, "1")
 	failOrSkip(t, copies[first].book())
 	has(fresh, "2")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
 )
 
 // count moves numbered messages through a cluster while faults are injected, and counts what arrives.
@@ -22,7 +23,7 @@ type count struct {
 	// Cluster has the adapter file, whose workflow must leave the content as it is. Nodes is 2 by default.
 	Cluster cluster.Options
 	// FirstNode, if set, is what the first node runs instead of the working tree.
-	FirstNode *cluster.Binaries
+	FirstNode *released.Build
 	// Put adds messages to the source, each exactly once. It must not go through Proxy, and is not called while the server restarts.
 	Put func(ctx context.Context, contents []string) error
 	// Received returns all that the receiver has, repeats included. It must not go through Proxy. After an error it is called again.
@@ -117,7 +118,7 @@ func (c count) run(t *testing.T) tally {
 	c.Cluster.Nodes = cmp.Or(c.Cluster.Nodes, 2)
 	r := &countRun{count: c, t: t, nodes: newCluster(t, c.Cluster), random: rand.New(rand.NewPCG(*seedFlag, 0))}
 	if c.FirstNode != nil {
-		must(t, r.nodes.Nodes[0].Install(*c.FirstNode))
+		must(t, r.nodes.Nodes[0].Install(c.FirstNode.Binaries))
 	}
 	must(t, r.nodes.Start())
 	faults := slices.Repeat(c.faults(), *roundsFlag)
@@ -172,6 +173,9 @@ type countRun struct {
 // inject causes a fault while n messages are on their way, repairs it, and waits until all have arrived.
 func (r *countRun) inject(f fault, n int) {
 	master := settled(r.t, r.nodes)
+	if r.FirstNode != nil {
+		awaitFormat(r.t, master, *r.FirstNode)
+	}
 	lasts := time.Duration(300+r.random.IntN(700)) * time.Millisecond
 	finish := r.feed(n, 1+r.random.IntN(n/2+1))
 	switch f {

@@ -96,6 +96,9 @@ func TestExampleWarmRedis(t *testing.T) {
 	must(t, err)
 	standbys := slices.DeleteFunc(slices.Clone(e.Nodes), func(node *cluster.Node) bool { return node == first })
 	fresh, stale := client[standbys[0].ID], client[standbys[1].ID]
+	for _, node := range standbys { // a copy that has advanced before its first measurement may count as diverged
+		e.await(fmt.Sprintf(`grep -c '"on":' %q`, filepath.Join(node.Dir, "data", "program.position")), "1")
+	}
 	e.await(stale+"role | grep -x connected", "connected")
 	e.run(stale + "config set masterauth wrong; " + stale + "client kill type master")
 	e.await(e.block("send"), "") // a payment may be booked again

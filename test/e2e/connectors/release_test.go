@@ -9,13 +9,26 @@ import (
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 	"github.com/understudy-ha/understudy/test/e2e/compat/released"
+	"github.com/understudy-ha/understudy/test/e2e/compat/trial"
 )
 
 // besideRelease counts with one node of a release and one of the working tree. Each takes over from the other after a crash.
 func (c count) besideRelease(t *testing.T, old released.Build) tally {
 	t.Helper()
-	c.FirstNode, c.Faults = &old.Binaries, []fault{killMaster, killMaster}
+	c.FirstNode, c.Faults = &old, []fault{killMaster, killMaster}
 	return c.run(t)
+}
+
+// awaitFormat waits until the master begins messages in a format that the release can continue.
+func awaitFormat(t *testing.T, master *cluster.Node, old released.Build) {
+	t.Helper()
+	eventually(t, "the master knows the version of its standby", func() error {
+		status, err := master.Status(t.Context())
+		if err != nil {
+			return err
+		}
+		return trial.CheckFormat(status, []string{old.Name})
+	})
 }
 
 // TestReleaseKafka checks that each version continues from the state topic and the committed offsets of the other.

@@ -167,12 +167,12 @@ func (r *Trial) settled() (master *cluster.Node, _ error) {
 	case !r.sharedMirror && inSync != len(follows):
 		return nil, fmt.Errorf("%s has %d of %d standbys in sync", master.ID, inSync, len(follows))
 	}
-	return master, checkFormat(leading, versions)
+	return master, CheckFormat(leading, versions)
 }
 
-// checkFormat fails while the master uses a format that one of these versions lacks. The mirror of a new standby can be in sync before the
+// CheckFormat fails while the master uses a format that one of these versions lacks. The mirror of a new standby can be in sync before the
 // election has its format version.
-func checkFormat(master *controlv1.StatusResponse, versions []string) error {
+func CheckFormat(master *controlv1.StatusResponse, versions []string) error {
 	for _, release := range released.All() {
 		if slices.Contains(versions, release.Version) && master.GetFormatVersion() > release.Format {
 			return fmt.Errorf("%s uses format version %d beside a node of %s", master.GetNodeId(), master.GetFormatVersion(), release.Version)
