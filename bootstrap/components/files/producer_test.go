@@ -167,3 +167,37 @@ func TestFailIfOther(t *testing.T) {
 		expectFiles(t, s, "out", map[string]string{"a.csv": "new"})
 	})
 }
+
+type clusterNode struct {
+	component.Host
+	cluster string
+}
+
+func (n clusterNode) Cluster() string { return n.cluster }
+
+func TestTwoClustersCollect(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		master := func(cluster string, term uint64) func(id string) error {
+			producer := openProducer(t, s, "collect: {count: 1}")
+			ctx := component.WithHost(t.Context(), clusterNode{component.HostFrom(t.Context()), cluster})
+			return func(id string) error { return producer.Produce(ctx, part(id, "", id, term)) }
+		}
+		north, south := master("north", 7), master("south", 2)
+		must(t, errors.Join(north("n1"), south("s1"), north("n2"), south("s2")))
+		expectFiles(t, s, "out", map[string]string{"n1": "n1\n", "n2": "n2\n", "s1": "s1\n", "s2": "s2\n"})
+		const many = 510 // more than the ledger keeps
+		for i := range many {
+			must(t, north(fmt.Sprint(i)))
+		}
+		must(t, errors.Join(south("s3"), north("n3")))
+		s.delete("out/s3")
+		next := master("south", 3)
+		must(t, errors.Join(next("s3"), next("s4"), north("n4")))
+		if err := south("s4"); s.features.Fence != errors.Is(err, component.ErrFenced) {
+			t.Errorf("the old master: %v", err)
+		}
+		if got := len(s.visible("out")); got != many+7 {
+			t.Errorf("%d files, want %d", got, many+7)
+		}
+	}, "sftp", "s3")
+}
