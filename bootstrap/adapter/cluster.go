@@ -18,14 +18,16 @@ type Cluster struct {
 	Name string
 	// Derived follows from the name and the key as they are now. Kept is what this node derived first, or has from a backup.
 	Derived, Kept string
+	// Rotating is set if this node has several keys, so that another node may already derive its identity from the next one.
+	Rotating bool
 }
 
-// identify returns the Run.Cluster of a term. The mirror records an identity once a new node would derive another one.
+// identify returns the Run.Cluster of a term. The mirror records an identity once a new node could derive another one.
 func (r *run) identify(c Cluster) func() string {
 	identity := c.Name
 	if r.memory != nil {
 		recorded := r.memory.Recall(clusterPath)
-		if identity = cmp.Or(recorded, c.Kept, c.Name); recorded == "" && c.Kept != c.Derived {
+		if identity = cmp.Or(recorded, c.Kept, c.Name); recorded == "" && (c.Kept != c.Derived || c.Rotating) {
 			r.afterStart(func() { r.Background.Go(func() { r.recordIdentity(identity) }) })
 		}
 	}

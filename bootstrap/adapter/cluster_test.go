@@ -25,3 +25,18 @@ func TestIdentitySurvivesAKeyRotation(t *testing.T) {
 		}
 	})
 }
+
+// The new node has the promoted key, and takes over before the master has been restarted with it.
+func TestNodeJoinsDuringAKeyRotation(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		for _, first := range []string{"old", "new"} {
+			w.cluster = adapter.Cluster{Name: "shop", Derived: first, Kept: first, Rotating: true}
+			a := w.start(t, workflowText(), slices.Collect(maps.Values(w.entries))...)
+			synctest.Wait()
+			if identity, _, err := a.KeyBasis(); identity != "old" {
+				t.Errorf("the %s node: identity %q, %v", first, identity, err)
+			}
+			stop(t, a)
+		}
+	})
+}

@@ -19,7 +19,8 @@ const identityFile = "cluster-id"
 func (e *engine) identity() adapter.Cluster {
 	c, path := adapter.Cluster{Name: e.setup.cluster()}, filepath.Join(e.setup.cfg.DataDir, identityFile)
 	if ring, err := keyring.Load(e.setup.cfg.FailoverKeyFile); err == nil { // a cluster may have no key
-		c.Derived = c.Name + " " + ring.Fingerprints()[0]
+		keys := ring.Fingerprints()
+		c.Derived, c.Rotating = c.Name+" "+keys[0], len(keys) > 1
 	}
 	kept, err := os.ReadFile(path)
 	if c.Kept = cmp.Or(strings.TrimSpace(string(kept)), c.Derived); errors.Is(err, os.ErrNotExist) {
