@@ -117,6 +117,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 		if node != first {
 			fresh, stale = stale, node
 			eventually(t, "it replicates", func() error { return copies[node].follow(copies[first].port) })
+			awaitSaved(t, node, "that it is a replica", func(p savedPosition) bool { return p.On == p.Latest.ID })
 		}
 	}
 	eventually(t, "an order is booked", copies[first].book)
@@ -133,16 +134,7 @@ func promotesFreshest(t *testing.T, servers []warmCopy) {
 		t.Fatalf("%s was promoted, and %s has more", next.ID, fresh.ID)
 	}
 	eventually(t, "the new master books an order", copies[fresh].book)
-	eventually(t, "the standby has saved a position of the new master", func() error {
-		var saved struct {
-			Latest struct{ Parent, Base, End uint64 }
-		}
-		text, err := os.ReadFile(filepath.Join(stale.Dir, "data", "program.position"))
-		if err = errors.Join(err, json.Unmarshal(text, &saved)); err == nil && (saved.Latest.Parent == 0 || saved.Latest.End == saved.Latest.Base) {
-			err = errors.New(string(text))
-		}
-		return err
-	})
+	awaitSaved(t, stale, "a position of the new master", func(p savedPosition) bool { return p.Latest.Parent != 0 && p.Latest.End != p.Latest.Base })
 
 	if moves := promotedCopies(c) - before; moves != 1 {
 		t.Errorf("%d copies were promoted after the crash, want 1", moves)
@@ -200,4 +192,22 @@ func promotedNode(t *testing.T, c *cluster.Cluster) (master *cluster.Node) {
 		return err
 	})
 	return master
+}
+
+// savedPosition is a node's file program.position.
+type savedPosition struct {
+	On     uint64
+	Latest struct{ ID, Parent, Base, End uint64 }
+}
+
+func awaitSaved(t *testing.T, node *cluster.Node, what string, holds func(savedPosition) bool) {
+	t.Helper()
+	eventually(t, node.ID+" has saved "+what, func() error {
+		var saved savedPosition
+		text, err := os.ReadFile(filepath.Join(node.Dir, "data", "program.position"))
+		if err = errors.Join(err, json.Unmarshal(text, &saved)); err == nil && !holds(saved) {
+			err = errors.New(string(text))
+		}
+		return err
+	})
 }
