@@ -17,6 +17,8 @@ type prober struct {
 }
 
 // probe connects to the election's port of the master. A refusal counts as no answer, because that process has exited.
+//
+//nolint:contextcheck // a probe outlives the event that caused it
 func (p *prober) probe(address string, probe election.Probe) {
 	if _, err := ParseAddress(address); err != nil {
 		return

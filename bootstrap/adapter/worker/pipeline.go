@@ -132,7 +132,7 @@ func (p *pipeline) enter(ctx context.Context, t *task) bool {
 	}
 	t.loadAhead() //nolint:contextcheck // ctx only bounds the wait for a place
 	if p.entered == nil {
-		p.start() //nolint:contextcheck // as above
+		p.start()
 	}
 	p.entered <- t
 	return true

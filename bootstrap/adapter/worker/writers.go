@@ -12,7 +12,7 @@ const writersNote = "(writers)"
 
 // knownWriters returns the steps that may have written the message.
 func (t *task) knownWriters() (writers []ports.Writer) {
-	if json.Unmarshal([]byte(messageNotes{t}.Get(writersNote)), &writers) != nil {
+	if note := (messageNotes{t}).Get(writersNote); note == "" || json.Unmarshal([]byte(note), &writers) != nil {
 		return t.content.envelope.Writers
 	}
 	return writers
