@@ -117,12 +117,16 @@ func (f *fence) check(ctx context.Context, mine component.Term) ([]Entry, error)
 	if err != nil {
 		return nil, fmt.Errorf("list staging folders: %w", err)
 	}
+	newest := mine
 	for _, entry := range entries {
-		if other, cluster, ok := parseFolderName(entry.Name); ok && cluster.MayBe(fencing.ClusterOf(ctx)) && mine.Less(other) {
-			return nil, &component.FencedError{
-				By:  other,
-				Err: fmt.Errorf("%w: its term is %s, that of this produce %s; %s", ErrFenced, other, mine, f.folder),
-			}
+		if other, cluster, ok := parseFolderName(entry.Name); ok && cluster.MayBe(fencing.ClusterOf(ctx)) && newest.Less(other) {
+			newest = other
+		}
+	}
+	if newest != mine {
+		return nil, &component.FencedError{
+			By:  newest,
+			Err: fmt.Errorf("%w: its term is %s, that of this produce %s; %s", ErrFenced, newest, mine, f.folder),
 		}
 	}
 	return entries, nil
