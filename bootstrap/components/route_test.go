@@ -359,13 +359,16 @@ func TestReloadThatChangesAKey(t *testing.T) {
 	}
 }
 
+// keepsWaiting keeps a message out of the store for longer than a test takes.
+const keepsWaiting = "retry: {max: 1000, max-delay: 1s}"
+
 func TestReloadKeepsTheKeyOfAWaitingMessage(t *testing.T) {
 	r := newKeyedReceiver(t, http.StatusGatewayTimeout)
 	web := fmt.Sprintf("{http: {url: %q, retries: 0}}", r.url)
-	w := run(t, workflow(fromFolder, "producer: "+web))
+	w := run(t, workflow(keepsWaiting, fromFolder, "producer: "+web))
 	w.drop(t, "order", "bad")
 	w.eventually(t, "the request arrives", func() bool { return len(r.keysOf("bad")) > 0 })
-	cfg, made, err := configure(t, w.dir, workflow(fromFolder, "producer: {all: ["+web+"]}"), components.Options{})
+	cfg, made, err := configure(t, w.dir, workflow(keepsWaiting, fromFolder, "producer: {all: ["+web+"]}"), components.Options{})
 	must(t, err)
 	if _, _, err := w.Reload(within(t), cfg, made); err == nil || !strings.Contains(err.Error(), "under another key") {
 		t.Errorf("want a refusal, got %v", err)
@@ -382,7 +385,7 @@ func TestCorrectedURLThatChangesAnotherKey(t *testing.T) {
 	for label, wantKeys := range map[string]int{"": 2, "label: second,": 1} {
 		first, second := newKeyedReceiver(t, 0), newKeyedReceiver(t, http.StatusGatewayTimeout)
 		file := func(label, path string) string {
-			return workflow(fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%s http: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))
+			return workflow(keepsWaiting, fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%s http: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))
 		}
 		w := run(t, file("", "/wrong"))
 		reload := func(label string) {

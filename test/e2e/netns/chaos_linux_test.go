@@ -156,9 +156,11 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		properties["failover.members"] = strconv.Itoa(members)
 		properties["failover.fitness"] = "true"
 	}
-	s := layOutWith(t, cluster.Options{
-		Dir: dir, Nodes: 3, Properties: properties, Adapter: chaosAdapter(dir, c.parts) + c.grouped.workflows(), Journal: "journal.log",
-	})
+	adapter := chaosAdapter(dir, c.parts) + c.grouped.workflows()
+	if testing.Short() { // Beside other jobs, a message can be in flight through three faults, and would then be held as their cause.
+		adapter = strings.NewReplacer("  consumer:", "  max-takeovers: 0\n          consumer:", ", consumer:", ", max-takeovers: 0, consumer:").Replace(adapter)
+	}
+	s := layOutWith(t, cluster.Options{Dir: dir, Nodes: 3, Properties: properties, Adapter: adapter, Journal: "journal.log"})
 	if kind.fromInit {
 		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", strconv.Itoa(members)} })
 	}
