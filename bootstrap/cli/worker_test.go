@@ -35,6 +35,16 @@ func (l stallingLog) Write(line []byte) (int, error) {
 func TestWorkerReportsThatItIsStarting(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
+	for !reportsStarting(ctx, t) && !t.Failed() {
+		t.Log("no report was due during the start; starting another worker")
+	}
+}
+
+// reportsStarting runs a worker, and reports whether it has sent that state. Its log delays the start only until the write times out.
+func reportsStarting(ctx context.Context, t *testing.T) bool {
+	t.Helper()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	stalled, states := make(chan struct{}), make(chan string)
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request := &controlv1.ForwardedRequest{}
@@ -78,7 +88,8 @@ func TestWorkerReportsThatItIsStarting(t *testing.T) {
 	case <-ctx.Done():
 		t.Error("the worker does not start its workflow")
 	}
-	for state := ""; state != "starting" && !t.Failed(); {
+	state := ""
+	for state != "starting" && state != "started" && !t.Failed() {
 		select {
 		case state = <-states:
 		case <-ctx.Done():
@@ -87,4 +98,5 @@ func TestWorkerReportsThatItIsStarting(t *testing.T) {
 	}
 	stop()
 	<-exited
+	return state == "starting"
 }
