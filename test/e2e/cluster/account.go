@@ -7,11 +7,12 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// mostInFlight is far more parts than the workflows of these tests, with their few workers, can have in flight. More have left unnoticed.
-const mostInFlight = 200
+// mostInFlight is twice the largest window of a workflow that commits groups: the messages that it has inherited, and its own. More have
+// left unnoticed.
+const mostInFlight = 2 * 1024
 
 // CheckAccounts returns an error for each workflow of a master that has lost count of the parts of its messages: what has come in has to
-// be somewhere. At rest nothing is in flight but what is held for an operator; otherwise no more than a few messages can be.
+// be somewhere. At rest nothing is in flight but what is held for an operator; otherwise no more than its window allows.
 func CheckAccounts(status *controlv1.StatusResponse, atRest bool) error {
 	var faults []error
 	for _, w := range status.GetWorkflows() {
