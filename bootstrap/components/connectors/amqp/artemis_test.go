@@ -32,12 +32,14 @@ const artemisAddresses = `
 // TestArtemis has all tests that need Artemis, because it takes seconds to start.
 func TestArtemis(t *testing.T) {
 	testserver.Connectors(t)
-	secure := fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
+	secure, limited := fmt.Sprintf("127.0.0.1:%d", freeport.For(t)), fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
 	certificates := writeCertificates(t)
 	b := newBroker(testserver.StartArtemis(t, testserver.ArtemisOptions{
 		AddressSettings: artemisAddressSettings, Addresses: artemisAddresses,
-		Acceptors: secureAcceptor(secure, certificates), CertificateUsers: testserver.AMQPUser + "=CN=test\n",
+		Acceptors:        secureAcceptor(secure, certificates) + `<acceptor name="limited">tcp://` + limited + `?protocols=AMQP;connectionsAllowed=0</acceptor>`,
+		CertificateUsers: testserver.AMQPUser + "=CN=test\n",
 	}))
+	b.limited = limited
 	t.Run("running", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, broker){
 			"consumer conformance": testConsumerConformance, "producer conformance": testProducerConformance,
@@ -65,7 +67,7 @@ func conformanceFixture(t *testing.T, b broker, options string) (fixture compone
 	options = fmt.Sprintf("{url: 'amqp://%s:%s@%s', queue: %s, %s}", testserver.AMQPAdmin, testserver.AMQPPassword, proxy.Address(), queue, options)
 	return componenttest.Fixture{
 		Options: options, Denied: strings.Replace(options, testserver.AMQPPassword, wrong, 1), Secrets: []string{testserver.AMQPPassword, wrong},
-		Outage: proxy.Outage, Stall: proxy.Stall,
+		Outage: proxy.Outage, Stall: proxy.Stall, Limit: func() func() { return proxy.Divert(b.limited) },
 		PutHeaders: func(content []byte, headers map[string]string) error {
 			message := durable(unique("id"), string(content))
 			message.ApplicationProperties = map[string]any{}

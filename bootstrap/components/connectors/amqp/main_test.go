@@ -93,6 +93,8 @@ type broker struct {
 	login string
 	host  component.Host
 	env   component.Env
+	// limited is the address of an acceptor of Artemis that is always at its limit of connections.
+	limited string
 }
 
 func newBroker(server *testserver.Broker) broker {

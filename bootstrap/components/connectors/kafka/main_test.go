@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -99,7 +100,7 @@ func (b *broker) fixture(t *testing.T, kind component.Kind) componenttest.Fixtur
 	const wrong = "wrong-password"
 	fixture := componenttest.Fixture{
 		Options: options, Denied: strings.Replace(options, testserver.KafkaPassword, wrong, 1), Secrets: []string{testserver.KafkaPassword, wrong},
-		Outage: proxy.Outage, Stall: proxy.DropAnswers,
+		Outage: proxy.Outage, Stall: proxy.DropAnswers, Limit: func() func() { return topic.limitConnections(proxy) },
 		Put: func(content []byte) error {
 			return topic.client.ProduceSync(t.Context(), &kgo.Record{Value: content, Partition: int32(len(content) % 2)}).FirstErr()
 		},
@@ -162,6 +163,39 @@ func (p *topic) newClient(options ...kgo.Opt) *kgo.Client {
 	must(p.t, err)
 	p.t.Cleanup(client.Close)
 	return client
+}
+
+// limitConnections allows one connection to the listener behind a proxy, and uses it up. The broker then leaves new ones unanswered.
+func (p *topic) limitConnections(proxy *testserver.Proxy) (end func()) {
+	dial := func() net.Conn {
+		connection, err := new(net.Dialer).DialContext(within(p.t), "tcp", proxy.Address())
+		must(p.t, err)
+		return connection
+	}
+	set := func(limit string, answers bool) {
+		change := kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+				Name: fmt.Sprintf("listener.name.login%d.max.connections", slices.Index(p.broker.Proxies, proxy)), Value: &limit,
+			}},
+		}
+		response := request[*kmsg.IncrementalAlterConfigsResponse](p, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{change}})
+		must(p.t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
+		eventually(p.t, "the broker applies the limit "+limit, func() bool {
+			probe := dial()
+			defer probe.Close()
+			must(p.t, probe.SetDeadline(time.Now().Add(3*time.Second)))
+			_, err := probe.Write(kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.ApiVersionsRequest{}, 1))
+			if err == nil {
+				_, err = probe.Read(make([]byte, 1))
+			}
+			return (err == nil) == answers
+		})
+	}
+	only := dial()
+	p.t.Cleanup(func() { _ = only.Close() })
+	set("1", false)
+	return func() { set("1000", true) }
 }
 
 func request[R kmsg.Response](p *topic, request kmsg.Request) R {
