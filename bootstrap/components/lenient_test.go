@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/methods"
 )
 
 func TestDoubtfulZonesAndLocales(t *testing.T) {
@@ -16,10 +17,15 @@ func TestDoubtfulZonesAndLocales(t *testing.T) {
 	const script = `javascript: {code: 'message.setContent("a".localeCompare("b", "es") +
   new Date(2026, 0, 2, 3).toLocaleTimeString("fr"))'`
 	log := new(logBuffer)
+	methods.SetLogger(log.logger())
+	t.Cleanup(func() { methods.SetLogger(nil) })
 	made := factory(t, components.Options{Logger: log.logger()})
 	for _, c := range []struct{ step, input, want string }{
 		{date("HH:mm", ""), "12:00+02:00", "[1000]"},
 		{date("HH:mm", ""), "12:00 IST", "does not read"},
+		{date("HH:mm", ""), "09:00-11:00", "[0900]"},
+		{local + `.ts_format_pattern("HHmm")`, "12:00 IST", "[1200]"},
+		{`mapping: root = content().string().ts_parse_pattern("HH:mm", "America/Sao_Paulo").ts_format("1504", "UTC")`, "12:00 BRT", "[1500]"},
 		{date("HH:mm", "ignore"), "12:00+02:00", "[1200]"},
 		{local + `.ts_format_pattern("HHmm")`, "12:00+13:30", "[1200]"},
 		{local + `.ts_format("1504")`, "12:00+13:30", "[1200]"},
@@ -42,8 +48,8 @@ func TestDoubtfulZonesAndLocales(t *testing.T) {
 			}
 		}
 	}
-	if strings.Count(log.String(), "ignores its locale") != 1 {
-		t.Errorf("want one warning, got %s", log.String())
+	if strings.Count(log.String(), "ignores its locale") != 1 || strings.Count(log.String(), "ignores an ending") != 1 {
+		t.Errorf("want one warning of each kind, got %s", log.String())
 	}
 }
 

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -11,6 +14,26 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/datepattern"
 )
+
+// logger is global because Bloblang gives a method nothing but its arguments.
+var logger atomic.Pointer[slog.Logger]
+
+// SetLogger sets where the methods of this process warn of a doubtful result.
+func SetLogger(log *slog.Logger) {
+	logger.Store(log)
+	warned.Clear()
+}
+
+// warned has the date patterns that have had their warning. A call with computed arguments is built anew for each message.
+var warned sync.Map
+
+func warnOfEnding(pattern string, ending error) {
+	if log := logger.Load(); log != nil {
+		if _, again := warned.LoadOrStore(pattern, true); !again {
+			log.Warn(`ts_parse_pattern ignores an ending that may be a zone; set other_zone to "ignore" or "fail"`, "pattern", pattern, "error", ending)
+		}
+	}
+}
 
 func dateMethods() map[string]method {
 	pattern, zone := bloblang.NewStringParam("pattern"), bloblang.NewStringParam("zone").Default("Local")
@@ -54,6 +77,10 @@ func parseByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			return t, nil
 		case action == "apply" && !other.Instant.IsZero():
 			return other.Instant, nil
+		case action == "apply" && other.Plausible:
+			source, _ := args.GetString("pattern") // patternArguments has checked it
+			warnOfEnding(source, other)
+			return t, nil
 		}
 		return nil, fmt.Errorf(`%w, or set other_zone: "ignore"`, err)
 	}), errors.Join(patternErr, choiceErr)

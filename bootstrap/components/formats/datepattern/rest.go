@@ -34,6 +34,8 @@ type OtherZoneError struct {
 	text, rest string
 	// Instant is the time in the zone of the text. It is zero if the text is ambiguous.
 	Instant time.Time
+	// Plausible says that an ambiguous text can also mean the time in the assumed zone, as 09:00-11:00 does if it is a range.
+	Plausible bool
 }
 
 func (e *OtherZoneError) Error() string {
@@ -53,13 +55,14 @@ func (p Pattern) checkRest(t time.Time, text, rest string) (time.Time, error) {
 	case p.has("ZX"), certain && offset == assumed:
 		return t, nil
 	case !certain:
-		return t, &OtherZoneError{text: text, rest: rest}
+		contradicts := assumed == 0 && t.Location() != time.Local && restName.MatchString(zone) // no ambiguous name stands for UTC
+		return t, &OtherZoneError{text: text, rest: rest, Plausible: !contradicts}
 	}
 	location := time.FixedZone("", offset)
 	if t.Location() == time.Local {
 		location = writtenZone(offset)
 	}
-	return t, &OtherZoneError{text, rest, t.Add(time.Duration(assumed-offset) * time.Second).In(location)}
+	return t, &OtherZoneError{text: text, rest: rest, Instant: t.Add(time.Duration(assumed-offset) * time.Second).In(location)}
 }
 
 // timestampEnd matches a time after which a hyphen and digits are an offset, and not the end of a range or a serial number.
