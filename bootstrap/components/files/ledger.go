@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/fencing"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -31,6 +32,9 @@ const keptMessages, keptRecords, keptFiles = 20_000, 250_000, 500
 // N counts up, and entry N is written only after step 3 of entry N-1. So of two masters only one commits each number, and the other reads
 // that entry before it tries the next. A master that finds the content of the last entry still in the folder repeats step 3. The
 // recipient may take a file away at any time: nothing depends on it.
+//
+// The folder belongs to the cluster that writes first. Any other cluster reads it and continues in a folder of its own, so that a busy
+// cluster does not trim the entries of a quiet one.
 //
 // It is not safe for concurrent use.
 type ledger struct {
@@ -54,6 +58,8 @@ func keyOf(key string) recordKey {
 
 type ledgerEntry struct {
 	number uint64
+	// Cluster has written the entry.
+	Cluster fencing.Cluster `json:"cluster,omitempty"`
 	// Staged is the name of the content in the ledger's folder, without .data. Name is its path below the output folder.
 	Staged string `json:"staged"`
 	Name   string `json:"name"`
@@ -130,22 +136,31 @@ func (l *ledger) update(ctx context.Context, term component.Term) error {
 			_ = remove(ctx, l.out.storage, join(l.dir, file.Name)) // or the next master does
 		}
 	}
+	if own := fencing.ClusterOf(ctx); !l.owner().MayBe(own) {
+		l.dir, l.entries = l.dir+"-"+string(own), nil // the keys stay: the owner may be this cluster under an earlier identity
+		return l.update(ctx, term)
+	}
 	l.current = true
 	return nil
+}
+
+// owner returns the last cluster that an entry names.
+func (l *ledger) owner() (owner fencing.Cluster) {
+	for _, entry := range l.entries {
+		owner = cmp.Or(entry.Cluster, owner)
+	}
+	return owner
 }
 
 // checkLast returns errOvertaken if another cluster has written so many files that it has removed the last entry that this process has. The
 // next number would be free, but no master would complete that entry after a crash.
 func (l *ledger) checkLast(ctx context.Context, term component.Term) error {
-	if len(l.entries) == 0 {
-		return nil
-	}
-	if found, err := exists(ctx, l.out.storage, l.entryName(l.last())); found || err != nil {
+	before := l.entryName(l.last())
+	if found, err := exists(ctx, l.out.storage, before); found || err != nil {
 		return err
 	}
-	before := l.last()
 	l.current = false
-	if err := l.update(ctx, term); err != nil || l.last() == before {
+	if err := l.update(ctx, term); err != nil || l.entryName(l.last()) == before {
 		return err
 	}
 	l.current = false
@@ -177,7 +192,7 @@ func (l *ledger) add(entry *ledgerEntry) {
 func (l *ledger) commit(ctx context.Context, entry *ledgerEntry, first *component.Message, content *component.Stream) error {
 	config, storage, name := l.out.config, l.out.storage, entry.Name
 	entry.number, entry.Marker, entry.Replace, entry.ID = l.last()+1, config.Marker, config.IfExists == ExistsReplace, first.ID
-	entry.Staged = fmt.Sprintf("%012d-%s", entry.number, RandomName())
+	entry.Staged, entry.Cluster = fmt.Sprintf("%012d-%s", entry.number, RandomName()), fencing.ClusterOf(ctx)
 	if !entry.Replace {
 		taken, err := exists(ctx, storage, join(l.out.dir, name))
 		if !taken && err == nil {

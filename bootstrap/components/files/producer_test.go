@@ -192,7 +192,8 @@ func TestTwoClustersCollect(t *testing.T) {
 		must(t, errors.Join(south("s3"), north("n3")))
 		s.delete("out/s3")
 		next := master("south", 3)
-		must(t, errors.Join(next("s3"), next("s4"), north("n4")))
+		must(t, errors.Join(next("s2"), next("s3"), next("s4"), north("n4")))
+		must(t, master("north with another key", 8)("n4"))
 		if err := south("s4"); s.features.Fence != errors.Is(err, component.ErrFenced) {
 			t.Errorf("the old master: %v", err)
 		}
