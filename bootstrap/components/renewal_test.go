@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -36,7 +37,7 @@ func renew(t *testing.T, dir string) *tls.Config {
 	file := filepath.Join(dir, "tls.pem")
 	must(t, os.WriteFile(file, slices.Concat(
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), 0o600))
-	peer := certs.ReadFiles(file, file, file, func(_, format string, args ...any) { t.Fatalf(format, args...) }).Client()
+	peer := certs.ReadFiles(file, file, file, slog.Default(), func(_, format string, args ...any) { t.Fatalf(format, args...) }).Client()
 	peer.ClientCAs, peer.ClientAuth = peer.RootCAs, tls.RequireAndVerifyClientCert
 	return peer
 }

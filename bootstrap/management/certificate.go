@@ -2,30 +2,31 @@ package management
 
 import (
 	"crypto/tls"
-	"sync/atomic"
+	"fmt"
+	"log/slog"
+
+	"github.com/understudy-ha/understudy/internal/certs"
 )
 
-// certificate is the endpoint's TLS certificate. Its files are read for each connection, so renewals need no restart. While they are being
-// rewritten, the last valid certificate is used.
-type certificate struct {
-	certFile, keyFile string
-	last              atomic.Pointer[tls.Certificate]
-}
-
-func (c *certificate) load() error {
-	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
-	if err == nil {
-		c.last.Store(&pair)
+// tls returns the endpoint's TLS settings, which follow renewals of the certificate; nil without one.
+func (o HTTPOptions) tls(log *slog.Logger) (_ *tls.Config, err error) {
+	if o.CertFile == "" {
+		return nil, nil
 	}
-	return err
-}
-
-func (c *certificate) config() *tls.Config {
+	if o.KeyFile == "" {
+		return nil, fmt.Errorf("management.tls.cert: %s needs management.tls.key", o.CertFile)
+	}
+	files := certs.ReadFiles("", o.CertFile, o.KeyFile, log, func(_, format string, args ...any) {
+		err = fmt.Errorf("management.tls.cert: "+format, args...)
+	})
+	if err != nil {
+		return nil, err
+	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			_ = c.load()
-			return c.last.Load(), nil
+			_, own := files.Current()
+			return &own[0], nil
 		},
-	}
+	}, nil
 }

@@ -2,7 +2,6 @@ package management
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -73,10 +72,8 @@ type HTTPOptions struct {
 // Check reads the files as the endpoint will. The error begins with the property that is at fault.
 func (o HTTPOptions) Check() error {
 	var faults []error
-	if o.CertFile != "" {
-		if err := (&certificate{certFile: o.CertFile, keyFile: o.KeyFile}).load(); err != nil {
-			faults = append(faults, fmt.Errorf("management.tls.cert: %w", err))
-		}
+	if _, err := o.tls(slog.New(slog.DiscardHandler)); err != nil {
+		faults = append(faults, err)
 	}
 	if o.TokenFile != "" {
 		if _, err := readOperators(o.TokenFile); err != nil {
@@ -114,13 +111,9 @@ type HTTP struct {
 //
 // The probes, which come first, answer GET, HEAD and OPTIONS alike, as load balancers ask, and under any host name.
 func ListenHTTP(options HTTPOptions, source HTTPSource, log *slog.Logger) (*HTTP, error) {
-	var secure *tls.Config
-	if options.CertFile != "" {
-		pair := &certificate{certFile: options.CertFile, keyFile: options.KeyFile}
-		if err := pair.load(); err != nil {
-			return nil, fmt.Errorf("management.tls.cert: %w", err)
-		}
-		secure = pair.config()
+	secure, err := options.tls(log)
+	if err != nil {
+		return nil, err
 	}
 	listener, err := net.Listen("tcp", options.Listen)
 	fellBack := err != nil && options.Fallback

@@ -5,25 +5,29 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"log/slog"
 	"os"
 	"sync"
 )
 
 // Files are the PEM files of one side of a TLS connection. They are read for each use, so that a renewal needs no reload. While a file is
-// missing or incomplete, its last valid content is used. It is safe for concurrent use.
+// missing or invalid, its last valid content is used, which is logged once. It is safe for concurrent use.
 type Files struct {
 	caFile, certFile, keyFile string
+	log                       *slog.Logger
 
 	mu          sync.Mutex // guards the rest
 	authorities *x509.CertPool
 	certificate *tls.Certificate
 	// These are the texts that have been parsed.
 	caText, certText, keyText []byte
+	// These are set while the files are unusable.
+	caFailing, certFailing bool
 }
 
 // ReadFiles reads the files whose names are not empty, and reports errors for the options ca-file and cert-file.
-func ReadFiles(caFile, certFile, keyFile string, errorf func(option, format string, args ...any)) *Files {
-	f := &Files{caFile: caFile, certFile: certFile, keyFile: keyFile}
+func ReadFiles(caFile, certFile, keyFile string, log *slog.Logger, errorf func(option, format string, args ...any)) *Files {
+	f := &Files{caFile: caFile, certFile: certFile, keyFile: keyFile, log: log}
 	if err := f.readAuthorities(); err != nil {
 		errorf("ca-file", "%v", err)
 	}
@@ -37,11 +41,20 @@ func ReadFiles(caFile, certFile, keyFile string, errorf func(option, format stri
 func (f *Files) Current() (authorities *x509.CertPool, own []tls.Certificate) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, _ = f.readAuthorities(), f.readCertificate()
+	f.warnOnce(&f.caFailing, f.caFile, f.readAuthorities())
+	f.warnOnce(&f.certFailing, f.certFile, f.readCertificate())
 	if f.certificate != nil {
 		own = []tls.Certificate{*f.certificate}
 	}
 	return f.authorities, own
+}
+
+func (f *Files) warnOnce(failing *bool, file string, err error) {
+	if err != nil && !*failing {
+		f.log.Warn("a certificate or its key cannot be read, so the last valid one stays in use; correct the files before the next restart",
+			"file", file, "error", err)
+	}
+	*failing = err != nil
 }
 
 // Client returns the settings for one connection to a server.

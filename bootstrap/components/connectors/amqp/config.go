@@ -44,7 +44,7 @@ type endpoint struct {
 
 func readConfig(options *component.Config, env component.Env) config {
 	c := config{
-		destination: destination{name: options.String("queue"), kind: kindQueue}, tls: readTLS(options), scope: env.Adapter,
+		destination: destination{name: options.String("queue"), kind: kindQueue}, tls: readTLS(options, env.Logger), scope: env.Adapter,
 		timeout: options.Duration("connect-timeout"), configured: options.Bool("broker-configured"), log: env.Logger.With("component", env.Path),
 	}
 	if topic := options.String("topic"); topic != "" {
@@ -110,12 +110,12 @@ func readLogin(options *component.Config, inURL *url.Userinfo) amqp.SASLType {
 	return amqp.SASLTypeAnonymous()
 }
 
-func readTLS(options *component.Config) *certs.Files {
+func readTLS(options *component.Config, log *slog.Logger) *certs.Files {
 	cert, key := options.Path("cert-file"), options.Path("key-file")
 	if (cert == "") != (key == "") {
 		options.Errorf("cert-file", "set both cert-file and key-file")
 	}
-	return certs.ReadFiles(options.Path("ca-file"), cert, key, options.Errorf)
+	return certs.ReadFiles(options.Path("ca-file"), cert, key, log, options.Errorf)
 }
 
 // survey lists the settings of the broker that no client can make.

@@ -83,7 +83,7 @@ func (c *connection) clientOptions(config *component.Config) []kgo.Opt {
 			return c.timeout / 2
 		}),
 	}
-	if files := readTLS(config); files != nil {
+	if files := readTLS(config, c.log); files != nil {
 		options = append(options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: c.timeout}, Config: files.Client()}).DialContext(ctx, network, address)
 		}))
@@ -137,7 +137,7 @@ func readLogin(config *component.Config) sasl.Mechanism {
 	return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
 }
 
-func readTLS(config *component.Config) *certs.Files {
+func readTLS(config *component.Config, log *slog.Logger) *certs.Files {
 	ca, cert, key := config.Path("ca-file"), config.Path("cert-file"), config.Path("key-file")
 	if !config.Bool("tls") && ca+cert+key == "" {
 		return nil
@@ -151,7 +151,7 @@ func readTLS(config *component.Config) *certs.Files {
 	case cert != "" && key == "":
 		config.Errorf("cert-file", "needs key-file")
 	}
-	return certs.ReadFiles(ca, cert, key, config.Errorf)
+	return certs.ReadFiles(ca, cert, key, log, config.Errorf)
 }
 
 // client is a Kafka client whose calls can be interrupted.

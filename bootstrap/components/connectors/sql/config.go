@@ -95,7 +95,7 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")
 	}
 	if ca+cert != "" {
-		c.tls = certs.ReadFiles(ca, cert, key, options.Errorf)
+		c.tls = certs.ReadFiles(ca, cert, key, env.Logger, options.Errorf)
 	}
 	scheme, _, _ := strings.Cut(c.url, "://")
 	if c.dialect = dialects[scheme]; c.dialect == nil {

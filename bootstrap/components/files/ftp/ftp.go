@@ -30,7 +30,7 @@ func newLocation(options *component.Config, env component.Env) (files.Location, 
 		endpoint: remote.ParseURL(options, map[string]string{"ftp": "21", "ftps": "990"}, exampleURL, "directory"),
 		logins:   component.Shared(env.Process, func() *remote.Logins { return &remote.Logins{} }),
 	}
-	d.tls = remote.ReadTLS(options, d.endpoint.Host, options.Bool("tls"))
+	d.tls = remote.ReadTLS(options, d.endpoint.Host, options.Bool("tls"), env.Logger)
 	d.endpoint.ReadLogin(options)
 	if d.implicit() && d.tls == nil {
 		options.Errorf("tls", "ftps:// always uses TLS; write ftp:// for an unencrypted connection")

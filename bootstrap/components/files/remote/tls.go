@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -26,7 +27,7 @@ func TLSOptions() []component.Option {
 }
 
 // ReadTLS reads the files of [TLSOptions]. It returns nil if the connection is not encrypted.
-func ReadTLS(options *component.Config, host string, encrypted bool) *tls.Config {
+func ReadTLS(options *component.Config, host string, encrypted bool, log *slog.Logger) *tls.Config {
 	if !encrypted {
 		for _, option := range TLSOptions() {
 			if options.Has(option.Name) {
@@ -39,7 +40,7 @@ func ReadTLS(options *component.Config, host string, encrypted bool) *tls.Config
 	if (cert == "") != (key == "") {
 		options.Errorf("cert-file", "set both cert-file and key-file, or neither")
 	}
-	files := certs.ReadFiles(ca, cert, key, options.Errorf)
+	files := certs.ReadFiles(ca, cert, key, log, options.Errorf)
 	config := &tls.Config{MinVersion: tls.VersionTLS12, GetClientCertificate: files.ClientCertificate}
 	if pins := readPins(options); pins != nil || ca != "" {
 		config.InsecureSkipVerify, config.VerifyConnection = true, func(state tls.ConnectionState) error {

@@ -72,7 +72,7 @@ func (c *Config) tls() (*tls.Config, error) {
 		return nil, nil
 	}
 	var err error
-	files := certs.ReadFiles(c.ClientCAFile, c.CertFile, c.KeyFile, func(_, format string, args ...any) { err = fmt.Errorf(format, args...) })
+	files := certs.ReadFiles(c.ClientCAFile, c.CertFile, c.KeyFile, c.Logger, func(_, format string, args ...any) { err = fmt.Errorf(format, args...) })
 	if err != nil {
 		return nil, err
 	}
