@@ -12,11 +12,17 @@ import (
 // The translation of an adapter.xml cannot refer to a variable as a whole if Interlok would trim its value, or resolve entities or
 // placeholders in it. It refers to the pieces between the placeholders instead, which each node derives from its own value.
 
+const inBraces = `\{(?:[^{}]|\{[^{}]*\})*\}`
+
 var (
 	// XMLEntity matches what an XML parser replaces.
-	XMLEntity   = regexp.MustCompile(`&(?:amp|lt|gt|quot|apos|#\d+|#x[[:xdigit:]]+);`)
-	placeholder = regexp.MustCompile(`[%$]\w*\{(?:[^{}]|\{[^{}]*\})*\}|\$[A-Z_]+\$`)
-	notInName   = regexp.MustCompile(`[^\w.]`)
+	XMLEntity = regexp.MustCompile(`&(?:amp|lt|gt|quot|apos|#\d+|#x[[:xdigit:]]+);`)
+	// Placeholder matches what Interlok resolves. It stays in the translation, so it must not match similar text in a password.
+	Placeholder = regexp.MustCompile(`(?:\$|%(?:message|env|sysprop|payload|payload_id|messageObject|asJSONString|resolveXml|resolveJson))` +
+		inBraces + `|\$(?:UNIQUE_ID|MSG_SIZE)\$`)
+	// CustomPlaceholder replaces Placeholder if the properties change the syntax of variables.
+	CustomPlaceholder = regexp.MustCompile(`[%$]\w*` + inBraces + `|\$[A-Z_]+\$`)
+	notInName         = regexp.MustCompile(`[^\w.]`)
 )
 
 // ParsedAsXML returns a value as the XML parser reads it: Interlok replaces variables before it parses the file.
@@ -29,7 +35,7 @@ func ParsedAsXML(value string, inCDATA bool) string {
 
 // ReplacePieces replaces the texts between the placeholders in the value of a variable. The name of a piece depends on the placeholders,
 // so it is undefined on a node whose value has others.
-func ReplacePieces(name, value string, inCDATA bool, replace func(name, piece string) string) string {
+func ReplacePieces(name, value string, inCDATA bool, placeholder *regexp.Regexp, replace func(name, piece string) string) string {
 	value = ParsedAsXML(value, inCDATA)
 	placeholders, out := placeholder.FindAllString(value, -1), []string{}
 	pieces := placeholder.Split(value, -1)
@@ -50,13 +56,15 @@ func ReplacePieces(name, value string, inCDATA bool, replace func(name, piece st
 
 // addPieces defines those pieces of a value that an adapter file refers to.
 func (v Variables) addPieces(adapter []byte, name, value string) {
+	define := func(name, piece string) string {
+		if bytes.Contains(adapter, []byte(name)) {
+			v[name] = piece
+		}
+		return ""
+	}
 	for _, inCDATA := range []bool{false, true} {
-		ReplacePieces(name, value, inCDATA, func(name, piece string) string {
-			if bytes.Contains(adapter, []byte(name)) {
-				v[name] = piece
-			}
-			return ""
-		})
+		ReplacePieces(name, value, inCDATA, Placeholder, define)
+		ReplacePieces(name, value, inCDATA, CustomPlaceholder, define)
 	}
 }
 

@@ -14,11 +14,9 @@ import (
 var (
 	fileName        = regexp.MustCompile(`^[\w.-]+$`)
 	environmentName = regexp.MustCompile(`^[\w.]+$`)
-	// interpreted matches what the translation must see in the value of a variable.
-	interpreted = regexp.MustCompile(`[%$]\w*\{|\$[A-Z_]+\$|` + spec.XMLEntity.String())
-	markup      = regexp.MustCompile(`</[\w-]+>|<[\w-]+[^<>]*/>|<!\[CDATA\[`)
-	encoded     = regexp.MustCompile(`^\{password\}|\{password\}[A-Z_]+:`)
-	nonASCII    = regexp.MustCompile(`[^[:ascii:]]+`)
+	markup          = regexp.MustCompile(`</[\w-]+>|<[\w-]+[^<>]*/>|<!\[CDATA\[`)
+	encoded         = regexp.MustCompile(`^\{password\}|\{password\}[A-Z_]+:`)
+	nonASCII        = regexp.MustCompile(`[^[:ascii:]]+`)
 )
 
 // pass replaces the variables of one source. Its lookup returns a text with references.
@@ -40,6 +38,21 @@ func (a pass) replace(at *element, text string) string {
 func (p *preprocessor) syntax(prefix string) *regexp.Regexp {
 	return regexp.MustCompile(regexp.QuoteMeta(cmp.Or(p.options.Properties[prefix+"varprefix"], "${")) + `([^{}\s\x00]+?)` +
 		regexp.QuoteMeta(cmp.Or(p.options.Properties[prefix+"varpostfix"], "}")))
+}
+
+// placeholder returns the pattern of what is resolved within the value of a variable.
+func (p *preprocessor) placeholder() *regexp.Regexp {
+	for _, key := range []string{variablesKey, environmentKey, systemKey} {
+		if cmp.Or(p.options.Properties[key+"varprefix"], "${") != "${" {
+			return spec.CustomPlaceholder
+		}
+	}
+	return spec.Placeholder
+}
+
+// interprets reports whether the translation must see the value of a variable.
+func (p *preprocessor) interprets(value string) bool {
+	return p.placeholder().MatchString(value) || spec.XMLEntity.MatchString(value)
 }
 
 func (p *preprocessor) filePass() pass { return pass{p.pattern, p.fromFile} }
@@ -113,11 +126,11 @@ func (p *preprocessor) fromFile(e *element, name string) (string, bool) {
 	switch {
 	case p.refuseValue(e, name, value):
 		return "", true
-	case fileName.MatchString(name) && value == p.variables[name] && !interpreted.MatchString(value) && !p.pattern.MatchString(value):
+	case fileName.MatchString(name) && value == p.variables[name] && !p.interprets(value) && !p.pattern.MatchString(value):
 		return reference(name), true
 	}
 	if p.mayBeSecret(e, name, value) && (p.pattern.MatchString("${a}") || !p.pattern.MatchString(p.variables[name])) { // a node expands only ${}
-		value = spec.ReplacePieces(name, value, p.inCDATA, p.define)
+		value = spec.ReplacePieces(name, value, p.inCDATA, p.placeholder(), p.define)
 	} else {
 		value = spec.ParsedAsXML(value, p.inCDATA)
 	}
@@ -175,7 +188,7 @@ func (p *preprocessor) fromSystem(e *element, name string) (string, bool) {
 	if name == "user.dir" && !p.options.forNode {
 		e.differs("user.dir is the folder in which the import runs, %s", value)
 	}
-	whole := fileName.MatchString(name) && !interpreted.MatchString(value)
+	whole := fileName.MatchString(name) && !p.interprets(value)
 	if !p.options.forNode || value == "" || !whole && !p.mayBeSecret(e, name, value) {
 		return spec.ParsedAsXML(value, p.inCDATA), true
 	}
@@ -183,7 +196,7 @@ func (p *preprocessor) fromSystem(e *element, name string) (string, bool) {
 		p.files = append(p.files, spec.SystemFile)
 	}
 	if !whole {
-		return spec.ReplacePieces(spec.SystemPrefix+name, value, p.inCDATA, p.define), true
+		return spec.ReplacePieces(spec.SystemPrefix+name, value, p.inCDATA, p.placeholder(), p.define), true
 	}
 	return p.define(spec.SystemPrefix+name, value), true
 }

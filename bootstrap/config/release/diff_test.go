@@ -40,6 +40,7 @@ func TestDiffHidesCredentials(t *testing.T) {
 		"mapping: |\n  root = this\n  root.password = \"XYZabc\"\n", "args: [--password, XYZabc]", "env: {DB_KEY: XYZabc123}", "x: {password:XYZabc}",
 		`args_mapping: '["--password", "XYZabc"]'`, `args_mapping: 'root = ["-u", "me:XYZabc", @name]'`, `args: [-c, "sign --token 'XYZ abc'"]`,
 		`args_mapping: '["-H", "X-Api-Key: XYZabc"]'`, `args_mapping: '["-c", "sign --password XYZabc"]'`, `a: <xsl:param name="password" select="'XYZabc'"/>`,
+		"password: a$XYZ$b", "password: a%{XYZ}b", "url: https://user:a$XYZ$b@host/", "url: https://user:a%{XYZ}b@host/",
 		"secret_access_key: XYZabc", `mapping: 'root.sig = content().hash("hmac_sha256", "XYZabc")'`, `mapping: 'root = content().encrypt_aes("ctr", "XYZabc", "iv")'`,
 		"password: ${UNSET:XYZabc}${! meta(\"a\") }", "headers: {Authorization: 'Bearer XYZabc ${! meta(\"a\") }'}",
 	} {
