@@ -188,11 +188,11 @@ func (r *reloader) print(w io.Writer, result *controlv1.ReloadResponse) error {
 	for _, line := range result.Diff {
 		fmt.Fprintln(&out, colours.paint(map[string]tone{"+": good, "-": bad}[line[:min(len(line), 1)]], line))
 	}
-	for _, line := range result.Forecast {
-		fmt.Fprintln(&out, colours.paint(warn, line))
-	}
 	if result.KeptIn != "" && !r.dryRun {
 		fmt.Fprintf(&out, "the version in %s is in use, also after a restart, until the adapter file is changed or reloaded\n", result.KeptIn)
+	}
+	for _, line := range result.Forecast {
+		fmt.Fprintln(&out, colours.paint(warn, line))
 	}
 	_, err := io.WriteString(w, out.String())
 	return err

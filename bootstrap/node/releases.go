@@ -48,6 +48,9 @@ func (s *setup) loadAdapter() error {
 	if record.Digest != s.adapter.Digest { // it keeps its serial, so that a deployment that it has missed still replaces it
 		record = rollout.Record{Serial: record.Serial, Node: record.Node, Undone: record.Undone, Digest: s.adapter.Digest}
 	}
+	if state.RejectedVariables != s.adapter.FileDigest {
+		state.RejectedVariables = ""
+	}
 	r.state.Store(new(state.With(record, own, time.Now())))
 	return err
 }
@@ -94,7 +97,10 @@ func (r *releases) save(state release.State) error {
 func (r *releases) commit(next *release.Loaded, record rollout.Record, amended bool) error {
 	own, _ := r.setup.readOwn() // it may have errors, which is a reason for a rollback
 	state := r.state.Load().With(record, own, time.Now())
-	r.oldVariables.Store(r.oldVariables.Load() && next == r.running)
+	if next != r.running {
+		state.RejectedVariables = ""
+		defer r.oldVariables.Store(false)
+	}
 	r.running, r.replaced, state.Amended = next, nil, state.Amended || amended
 	if err := r.save(state); err != nil {
 		return fmt.Errorf("the release is in use, but was not recorded, so a restart may use another: %w", err)
@@ -152,6 +158,9 @@ func (r *releases) warning() string {
 		return "after reload --previous this node uses earlier values of its variables, but only until it restarts; correct its files and reload"
 	}
 	state := r.state.Load()
+	if state.RejectedVariables != "" {
+		return "reload --previous had restored earlier values of variables, but a start reads the rejected values again; correct this node's files and reload"
+	}
 	if state.InsteadOf == "" || state.Current.Deployed {
 		return ""
 	}

@@ -43,18 +43,31 @@ func (r *releases) beforeReload(force bool) (*release.Loaded, error) {
 }
 
 // noteReload follows the commit of a reload, which has cleared replaced. earlier is what it had, and before the version that ran.
-func (r *releases) noteReload(earlier []reloaded, before reloaded, back bool) {
+func (r *releases) noteReload(earlier []reloaded, before reloaded, back bool) error {
 	switch now := r.version(); {
 	case r.running.Config.Compatibility.Level.AtLeast(compatibility.V04), back && len(earlier) == 0:
 	case back:
+		err := r.noteOldVariables(now)
 		state := *r.state.Load()
 		r.replaced, state.Amended = earlier[:len(earlier)-1], earlier[len(earlier)-1].amended
 		r.state.Store(&state) // not on disk, because a restart ends the use of these variables
-		fromFiles, err := r.load(now.digest)
-		r.oldVariables.Store(err != nil || !sameVariables(variablesOf(fromFiles), now.variables))
+		return err
 	case now.digest == before.digest && sameVariables(now.variables, before.variables):
 		r.replaced = earlier
 	default:
 		r.replaced = slices.Concat(earlier[max(0, len(earlier)-release.Kept+2):], []reloaded{before})
 	}
+	return nil
+}
+
+// noteOldVariables records whether the variables in use differ from the files, so that the next start can warn of the change.
+func (r *releases) noteOldVariables(now reloaded) error {
+	fromFiles, _ := r.load(now.digest) // the next start reports the error
+	differ := fromFiles == nil || !sameVariables(variablesOf(fromFiles), now.variables)
+	if r.oldVariables.Store(differ); fromFiles == nil || !differ {
+		return nil
+	}
+	state := *r.state.Load()
+	state.RejectedVariables = fromFiles.Config.FileDigest
+	return r.save(state)
 }

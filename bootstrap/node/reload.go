@@ -42,12 +42,16 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	earlier, before := e.setup.releases.replaced, e.setup.releases.version()
 	out, err := e.change(ctx, next, invalid, activate)
 	if err == nil && !request.DryRun {
-		e.setup.releases.noteReload(earlier, before, request.Previous)
+		if err := e.setup.releases.noteReload(earlier, before, request.Previous); err != nil {
+			out.Faults = append(out.Faults, control.Text("the rollback of the variables was not recorded: "+err.Error()))
+		}
 	}
 	if err == nil && request.Previous {
 		out.KeptIn = control.Text(e.setup.releases.store.Path(out.Digest))
 		if !request.DryRun && e.setup.releases.oldVariables.Load() {
 			out.Forecast = append(out.Forecast, e.setup.releases.warning())
+		} else if len(earlier) == 0 && len(variablesOf(next)) > 0 {
+			out.Forecast = append(out.Forecast, "variables are not restored: they have the values that are in their files now")
 		}
 	}
 	return out, err

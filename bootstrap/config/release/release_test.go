@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -185,6 +187,12 @@ func TestRollbackOfVersion030StaysInEffect(t *testing.T) {
 	})
 	write(t, "data/adapter-versions/7/version.json", fmt.Sprintf(`{"version": 1, "digest": %q, "saved": "2026-01-01T00:00:00Z", "instead_of": %q, "files": [
 		{"name": "adapter.yaml", "path": "adapter.yaml"}, {"name": "included-1.yaml", "path": "site.properties"}]}`, old.Config.FileDigest, rejected.Config.FileDigest))
+	for _, password := range []string{"XYZ-one", "XYZ-rejected"} {
+		write(t, "site.properties", "PASSWORD="+password)
+		if state, _, _ := store.Open("adapter.yaml", rejected); (state.RejectedVariables == "") != (password == "XYZ-one") {
+			t.Errorf("with %s: %+v", password, state)
+		}
+	}
 	for range 2 {
 		state, kept, err := store.Open("adapter.yaml", rejected)
 		if err != nil || kept == nil || kept.Digest() != old.Digest() {
@@ -259,6 +267,10 @@ func TestInterpretedVariablesStayOutside(t *testing.T) {
 		{inURL, "systemProperties", "http://shop:PIN@127.0.0.1/%message{id}", "shop:PIN@127.0.0.1/"},
 		{`<url><![CDATA[${v}]]></url>`, "variableSubstitution", "http://127.0.0.1/?k=PIN&amp;b", "?k=PIN&amp;b"},
 		{inLogin, "variableSubstitution", "PIN&lt;x ", "PIN<x"},
+		{inLogin, "variableSubstitution", "a%{PIN}b$c{d}", "a%{PIN}b$c{d}"},
+		{inLogin, "systemProperties", "a$PIN$b", "a$PIN$b"},
+		{inURL, "variableSubstitution", "http://shop:a$PIN$b@127.0.0.1/%message{id}", "shop:a$PIN$b@127.0.0.1/"},
+		{inURL, "variableSubstitution:environmentVariables", "http://shop:PIN@%{SHOP_HOST}/", "shop:PIN@${SHOP_HOST}/"},
 	} {
 		write(t, "adapter.xml", `<adapter><unique-id>a</unique-id><channel-list><channel><unique-id>c</unique-id><workflow-list><standard-workflow>
 			<unique-id>w</unique-id><consumer class="fs-consumer"><base-directory-url>in</base-directory-url></consumer>
@@ -266,21 +278,40 @@ func TestInterpretedVariablesStayOutside(t *testing.T) {
 		node := func(password string) map[string]string {
 			value := strings.Replace(test.value, "PIN", password, 1)
 			write(t, "site.properties", "v="+value)
-			return map[string]string{"preProcessors": test.source, "sysprop.v": value, "variable-substitution.properties.url": "file:///./site.properties"}
+			properties := map[string]string{"preProcessors": test.source, "sysprop.v": value, "variable-substitution.properties.url": "file:///./site.properties"}
+			if strings.Contains(test.source, "environment") {
+				properties["environment-variables.varprefix"] = "%{"
+			}
+			return properties
 		}
-		cfg, err := interlok.Load("adapter.xml", node("tulip"))
+		cfg, err := interlok.Load("adapter.xml", node("TULIP"))
 		must(t, err)
 		here := Capture(cfg)
-		if len(here.Sources) != 1 || strings.Contains(string(here.Sources[0].Text), "tulip") {
+		if len(here.Sources) != 1 || strings.Contains(string(here.Sources[0].Text), "TULIP") {
 			t.Errorf("the release has the password: %s", here.Sources[0].Text)
 		}
-		there, err := here.Load("adapter.xml", node("daisy"))
+		there, err := here.Load("adapter.xml", node("DAISY"))
 		must(t, err)
-		for password, l := range map[string]*Loaded{"tulip": here, "daisy": there} {
+		for password, l := range map[string]*Loaded{"TULIP": here, "DAISY": there} {
 			text, _ := yaml.Marshal(l.Config.Channels[0].Workflows[0].Producer.Node)
 			if want := strings.Replace(test.want, "PIN", password, 1); !strings.Contains(string(text), want) {
 				t.Errorf("want %s in %s", want, text)
 			}
 		}
 	}
+}
+
+// The adapter file and its scripts may have literal passwords.
+func TestOnlyTheOwnerReadsCopies(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("files inherit the access list of the data folder")
+	}
+	l := site(t, "javascript: {file: a.js}", map[string]string{"a.js": "1"})
+	must(t, errors.Join(store.Put(l.Release), store.Unpack(l), store.Save(&State{})))
+	must(t, filepath.Walk(store.DataDir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().Perm()&0o077 != 0 {
+			t.Errorf("%s has the mode %s", path, info.Mode())
+		}
+		return err
+	}))
 }

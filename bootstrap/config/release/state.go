@@ -36,6 +36,9 @@ type State struct {
 	Matched []string `json:"matched,omitempty"`
 	// Amended is set if the last change was to variables or files outside the release, which a return to an earlier one would not undo.
 	Amended bool `json:"amended,omitempty"`
+	// RejectedVariables is the FileDigest of the current release with the variables that a rollback has replaced by earlier ones. Those are
+	// not kept, so a start reads the rejected ones again.
+	RejectedVariables string `json:"rejected_variables,omitempty"`
 
 	// imported are the releases of legacyFolder, until they are saved.
 	imported []*Release
@@ -167,6 +170,7 @@ func (s Store) legacy(path string, own *Loaded) (state State) {
 		if n == newest {
 			if state.Since = v.Saved; v.InsteadOf == ownDigest {
 				state.InsteadOf, state.Current.Back = own.Fingerprint(), true
+				state.RejectedVariables = r.digestIfNot(path, v.Digest)
 			} else if v.Digest == ownDigest {
 				r = own.Release
 			}
@@ -177,6 +181,14 @@ func (s Store) legacy(path string, own *Loaded) (state State) {
 		state.Current.Digest, state.Earlier = digests[0], digests[1:]
 	}
 	return state
+}
+
+// digestIfNot returns the FileDigest that the release has with the node's files of variables, or "" if it is the expected one.
+func (r *Release) digestIfNot(path, expected string) string {
+	if l, err := r.Load(path, nil); err == nil && l.Config.FileDigest != expected {
+		return l.Config.FileDigest
+	}
+	return ""
 }
 
 type legacyVersion struct {
