@@ -24,8 +24,8 @@ type Options struct {
 	Tracer *profiler.Tracer
 	// AllNodes makes the adapter that each node runs regardless of its role; see allnodes.go.
 	AllNodes bool
-	// Cluster is what distinguishes the keys of this cluster from those of others.
-	Cluster Cluster
+	// Cluster returns what distinguishes the keys of this cluster from those of others, when a term begins. It may be nil.
+	Cluster func() Cluster
 	// RedeliveryWait is how long messages in flight wait for a source that cannot report when it has delivered its backlog; 0
 	// means 30 s.
 	RedeliveryWait time.Duration

@@ -12,18 +12,25 @@ import (
 // clusterPath is where ports.Memory has the identity of the cluster.
 const clusterPath = "cluster"
 
+// ClusterMark is the id of that text in the mirror.
+const ClusterMark = ports.MemoryPrefix + clusterPath
+
 // Cluster has the sources of the identity of a cluster. The identity is not random, so that all nodes find the same one without a mirror.
 type Cluster struct {
 	// Name is the identity if there is no cluster key, or no mirror that could pass the identity on to a node that joins after a key rotation.
 	Name string
-	// Derived follows from the name and the key as they are now. Kept is what this node derived first, or has from a backup.
+	// Derived follows from the name and the key as they are now. Kept is what this node derived first, or has from the mirror or a backup.
 	Derived, Kept string
 	// Rotating is set if this node has several keys, so that another node may already derive its identity from the next one.
 	Rotating bool
 }
 
 // identify returns the Run.Cluster of a term. The mirror records an identity once a new node could derive another one.
-func (r *run) identify(c Cluster) func() string {
+func (r *run) identify(sources func() Cluster) func() string {
+	var c Cluster
+	if sources != nil {
+		c = sources()
+	}
 	identity := c.Name
 	if r.memory != nil {
 		recorded := r.memory.Recall(clusterPath)

@@ -275,7 +275,7 @@ func (w *world) build(t *testing.T, text string) *adapter.Adapter {
 
 func (w *world) options() adapter.Options {
 	if w.failed == nil {
-		return adapter.Options{Cluster: w.cluster}
+		return adapter.Options{Cluster: func() adapter.Cluster { return w.cluster }}
 	}
 	return adapter.Options{Failed: w.failed}
 }

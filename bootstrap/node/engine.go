@@ -44,6 +44,8 @@ type engine struct {
 	first atomic.Pointer[components.Factory]
 	// config is the adapter file as it was reloaded last, nil before.
 	config atomic.Pointer[spec.Config]
+	// mirroredIdentity is the identity of the cluster that the mirror had last, nil before.
+	mirroredIdentity atomic.Pointer[string]
 
 	// missing are warnings from when the adapter file was read: folders and servers that its components had not found. nil for none.
 	missing atomic.Pointer[[]string]

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/history/activity"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -42,6 +45,22 @@ func (r *runner) watchHealth(ctx context.Context) (stop func()) {
 	return func() {
 		cancel()
 		watching.Wait()
+	}
+}
+
+// watchSetAside reports the damaged mirrors that the plugin has set aside, until ctx ends. Only the operator deletes them, because one may
+// have the only copy of a message.
+func (r *runner) watchSetAside(ctx context.Context) {
+	const code = "mirror-set-aside"
+	for wait.Sleep(ctx, 5*time.Second) {
+		var reasons []health.Reason
+		if kept, _ := fs.Glob(os.DirFS(r.setup.cfg.DataDir), "mirror/damaged*"); len(kept) > 0 { // the pattern is valid
+			reasons = []health.Reason{{
+				Code: code, Level: health.Degraded, Text: r.nodeID + " keeps a damaged mirror, which contains payloads and takes disk space",
+				Remedy: "Check the disk. Once this node is in sync, delete " + strings.Join(kept, " and ") + " in its data.dir.",
+			}}
+		}
+		r.problems.Set(code, reasons)
 	}
 }
 

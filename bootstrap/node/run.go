@@ -318,6 +318,8 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	shared.Go(func() { r.shared.run(sharing) })
 	shared.Go(func() { r.engine.verifyFailed(sharing, &r.problems) })
 	shared.Go(func() { r.watchRestore(sharing) })
+	shared.Go(func() { r.engine.followIdentity(sharing) })
+	shared.Go(func() { r.watchSetAside(sharing) })
 	shared.Go(func() { r.commands.RunAudit(sharing) })
 	err := node.Run(ctx)
 	endSharing()

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -91,4 +93,29 @@ func TestDamagedMirrorDegradesHealth(t *testing.T) {
 	if got := reasons(soundMirror{}); len(got) > 0 {
 		t.Errorf("after its replacement: %+v", got)
 	}
+}
+
+func TestSetAsideMirrorIsReportedUntilItIsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := idleRunner()
+		r.setup.cfg.DataDir = t.TempDir()
+		go r.watchSetAside(t.Context())
+		after := func(err error) []health.Reason {
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			return r.problems.Reasons()
+		}
+		for _, name := range []string{"mirror/damaged", "mirror/damaged-EARLIER"} {
+			dir := filepath.Join(r.setup.cfg.DataDir, name)
+			if got := after(os.MkdirAll(dir, 0o700)); len(got) != 1 || !strings.Contains(got[0].Remedy, name) {
+				t.Errorf("with %s: %+v", name, got)
+			}
+			if got := after(os.Remove(dir)); len(got) > 0 {
+				t.Errorf("without %s: %+v", name, got)
+			}
+		}
+	})
 }

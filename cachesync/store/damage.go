@@ -22,7 +22,7 @@ func damage(err error) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, text)
 }
 
-// Aside returns where SetAside keeps the damaged store of a directory.
+// Aside returns where SetAside keeps the damaged store of a directory. The host's health check looks for that name.
 func Aside(dir string) string { return filepath.Join(dir, "damaged") }
 
 // SetAside makes room for a new store. The store must be closed. One that was set aside before gets a suffix: it may have the only copy

@@ -229,7 +229,7 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	log := slog.New(slog.NewTextHandler(m, &slog.HandlerOptions{Level: map[bool]slog.Level{true: slog.LevelInfo, false: slog.LevelError}[*seed != 0]}))
 	options := adapter.Options{Failed: store{m, w.stores[m.term.Number%2]}}
 	if w.mutation != namelessCluster {
-		options.Cluster.Name = w.site
+		options.Cluster = func() adapter.Cluster { return adapter.Cluster{Name: w.site} }
 	}
 	if w.memory > 0 {
 		options.Memory = budget.New(w.memory, log)
