@@ -227,6 +227,9 @@ linters:
       # The context of a Benthos message only carries values.
       - linters: [contextcheck]
         text: ->withValue`
+      # contextcheck reads the directive of a function itself, so nolintlint sees no finding for it.
+      - linters: [nolintlint]
+        text: is unused for linter "contextcheck"
       # A function literal has the results that its user requires.
       - linters: [unparam]
         text: \$\d+ - result
