@@ -42,14 +42,14 @@ func (s *setup) loadAdapter() error {
 	if r.running == nil {
 		return err
 	}
+	if err == nil {
+		err = r.resumeRollback(&state)
+	}
 	err = s.applyLevel(r.running, errors.Join(err, s.level.load(s.cfg.DataDir)))
 	s.releases, s.adapter, s.warnings = r, r.running.Config, append(s.warnings, r.running.Outside...)
 	record := state.Current
 	if record.Digest != s.adapter.Digest { // it keeps its serial, so that a deployment that it has missed still replaces it
 		record = rollout.Record{Serial: record.Serial, Node: record.Node, Undone: record.Undone, Digest: s.adapter.Digest}
-	}
-	if state.RejectedVariables != s.adapter.FileDigest {
-		state.RejectedVariables = ""
 	}
 	r.state.Store(new(state.With(record, own, time.Now())))
 	return err
@@ -98,7 +98,7 @@ func (r *releases) commit(next *release.Loaded, record rollout.Record, amended b
 	own, _ := r.setup.readOwn() // it may have errors, which is a reason for a rollback
 	state := r.state.Load().With(record, own, time.Now())
 	if next != r.running {
-		state.RejectedVariables = ""
+		state.Variables = nil
 		defer r.oldVariables.Store(false)
 	}
 	r.running, r.replaced, state.Amended = next, nil, state.Amended || amended
@@ -154,12 +154,15 @@ func (r *releases) warning() string {
 	if r == nil {
 		return ""
 	}
-	if r.oldVariables.Load() {
-		return "after reload --previous this node uses earlier values of its variables, but only until it restarts; correct its files and reload"
-	}
 	state := r.state.Load()
-	if state.RejectedVariables != "" {
-		return "reload --previous had restored earlier values of variables, but a start reads the rejected values again; correct this node's files and reload"
+	switch {
+	case state.Variables != nil && state.Variables.Values != nil:
+		return "after reload --previous this node uses earlier values of its variables; correct its files and reload"
+	case r.oldVariables.Load():
+		return "after reload --previous this node uses earlier values of its variables, but only until it restarts; correct its files and reload"
+	case state.Variables != nil:
+		return "reload --previous had restored earlier credentials, which are not stored, so the start has read the rejected values again; " +
+			"correct this node's files and reload"
 	}
 	if state.InsteadOf == "" || state.Current.Deployed {
 		return ""

@@ -9,7 +9,7 @@ import (
 )
 
 // reloaded is a version that a reload has replaced. Below level 0.4, reload --previous restores its files of variables too. They have
-// passwords, so they are kept in memory only.
+// passwords, so they are kept in memory only; a rollback stores the other values that it has changed.
 type reloaded struct {
 	digest    string
 	variables []spec.Source
@@ -50,7 +50,7 @@ func (r *releases) noteReload(earlier []reloaded, before reloaded, back bool) er
 		err := r.noteOldVariables(now)
 		state := *r.state.Load()
 		r.replaced, state.Amended = earlier[:len(earlier)-1], earlier[len(earlier)-1].amended
-		r.state.Store(&state) // not on disk, because a restart ends the use of these variables
+		r.state.Store(&state) // not on disk, because a restart forgets the replaced versions
 		return err
 	case now.digest == before.digest && sameVariables(now.variables, before.variables):
 		r.replaced = earlier
@@ -60,7 +60,7 @@ func (r *releases) noteReload(earlier []reloaded, before reloaded, back bool) er
 	return nil
 }
 
-// noteOldVariables records whether the variables in use differ from the files, so that the next start can warn of the change.
+// noteOldVariables records for the next start how the variables in use differ from the files.
 func (r *releases) noteOldVariables(now reloaded) error {
 	fromFiles, _ := r.load(now.digest) // the next start reports the error
 	differ := fromFiles == nil || !sameVariables(variablesOf(fromFiles), now.variables)
@@ -68,6 +68,22 @@ func (r *releases) noteOldVariables(now reloaded) error {
 		return nil
 	}
 	state := *r.state.Load()
-	state.RejectedVariables = fromFiles.Config.FileDigest
+	state.Variables = release.RollBackVariables(r.running.Config, fromFiles.Config)
 	return r.save(state)
+}
+
+// resumeRollback gives the release at a start the variables that a rollback has restored, unless the node's files have changed since.
+func (r *releases) resumeRollback(state *release.State) error {
+	if state.Variables != nil && state.Variables.Rejected != r.running.Config.FileDigest {
+		state.Variables = nil
+	}
+	if state.Variables == nil || state.Variables.Values == nil {
+		return nil
+	}
+	restored, err := r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties(), state.Variables.Files(r.running.Config)...)
+	if err != nil {
+		return err
+	}
+	r.running = restored
+	return r.store.Unpack(restored)
 }

@@ -45,6 +45,17 @@ func (v Variables) Add(text []byte) error {
 	return nil
 }
 
+// keyEscape escapes what would end a name, or make its line a comment.
+var keyEscape = strings.NewReplacer("=", `\=`, ":", `\:`, "#", `\#`, "!", `\!`)
+
+// Text returns a properties file with the definitions.
+func (v Variables) Text() (text []byte) {
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		text = fmt.Appendf(text, "%s=%s\n", keyEscape.Replace(propertyEscape.Replace(name)), propertyEscape.Replace(v[name]))
+	}
+	return text
+}
+
 // nestedVariable matches a variable in the value of another.
 var nestedVariable = regexp.MustCompile(`\$\{([^{}]+)\}`)
 

@@ -189,7 +189,7 @@ func TestRollbackOfVersion030StaysInEffect(t *testing.T) {
 		{"name": "adapter.yaml", "path": "adapter.yaml"}, {"name": "included-1.yaml", "path": "site.properties"}]}`, old.Config.FileDigest, rejected.Config.FileDigest))
 	for _, password := range []string{"XYZ-one", "XYZ-rejected"} {
 		write(t, "site.properties", "PASSWORD="+password)
-		if state, _, _ := store.Open("adapter.yaml", rejected); (state.RejectedVariables == "") != (password == "XYZ-one") {
+		if state, _, _ := store.Open("adapter.yaml", rejected); (state.Variables == nil) != (password == "XYZ-one") {
 			t.Errorf("with %s: %+v", password, state)
 		}
 	}

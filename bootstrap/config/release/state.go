@@ -36,9 +36,8 @@ type State struct {
 	Matched []string `json:"matched,omitempty"`
 	// Amended is set if the last change was to variables or files outside the release, which a return to an earlier one would not undo.
 	Amended bool `json:"amended,omitempty"`
-	// RejectedVariables is the FileDigest of the current release with the variables that a rollback has replaced by earlier ones. Those are
-	// not kept, so a start reads the rejected ones again.
-	RejectedVariables string `json:"rejected_variables,omitempty"`
+	// Variables is nil unless they have been rolled back.
+	Variables *VariableRollback `json:"variables,omitempty"`
 
 	// imported are the releases of legacyFolder, until they are saved.
 	imported []*Release
@@ -163,14 +162,17 @@ func (s Store) legacy(path string, own *Loaded) (state State) {
 	}
 	var digests []string
 	for n := newest; n > 0; n-- {
-		v, r := readLegacy(filepath.Join(s.DataDir, legacyFolder, strconv.Itoa(n)), path)
-		if r == nil {
+		v, cfg := readLegacy(filepath.Join(s.DataDir, legacyFolder, strconv.Itoa(n)), path)
+		if cfg == nil {
 			break
 		}
+		r := ofSources(cfg.Sources)
 		if n == newest {
 			if state.Since = v.Saved; v.InsteadOf == ownDigest {
 				state.InsteadOf, state.Current.Back = own.Fingerprint(), true
-				state.RejectedVariables = r.digestIfNot(path, v.Digest)
+				if present, err := r.Load(path, nil); err == nil {
+					state.Variables = RollBackVariables(cfg, present.Config)
+				}
 			} else if v.Digest == ownDigest {
 				r = own.Release
 			}
@@ -183,14 +185,6 @@ func (s Store) legacy(path string, own *Loaded) (state State) {
 	return state
 }
 
-// digestIfNot returns the FileDigest that the release has with the node's files of variables, or "" if it is the expected one.
-func (r *Release) digestIfNot(path, expected string) string {
-	if l, err := r.Load(path, nil); err == nil && l.Config.FileDigest != expected {
-		return l.Config.FileDigest
-	}
-	return ""
-}
-
 type legacyVersion struct {
 	Digest    string
 	Saved     time.Time
@@ -198,8 +192,8 @@ type legacyVersion struct {
 	Files     []struct{ Name, Path string }
 }
 
-// readLegacy returns no release if the version is damaged.
-func readLegacy(dir, path string) (v legacyVersion, r *Release) {
+// readLegacy returns no configuration if the version is damaged.
+func readLegacy(dir, path string) (v legacyVersion, _ *spec.Config) {
 	text, err := os.ReadFile(filepath.Join(dir, "version.json"))
 	if err != nil || json.Unmarshal(text, &v) != nil {
 		return v, nil
@@ -210,7 +204,7 @@ func readLegacy(dir, path string) (v legacyVersion, r *Release) {
 		sources = append(sources, spec.Source{Path: f.Path, Text: text})
 	}
 	if cfg, _ := spec.LoadSources(path, sources); cfg != nil && cfg.FileDigest == v.Digest { // errors are reported if it is ever used
-		r = ofSources(cfg.Sources)
+		return v, cfg
 	}
-	return v, r
+	return v, nil
 }
