@@ -294,7 +294,7 @@ func (c *chaos) drain() bool {
 	c.t.Helper()
 	ctx, fewest := c.within(), math.MaxInt
 	for {
-		err := c.rest()
+		err := errors.Join(c.releaseSuspects(), c.rest())
 		if err == nil {
 			return true
 		}
@@ -312,6 +312,22 @@ func (c *chaos) drain() bool {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+}
+
+// releaseSuspects does what an operator would with a message that was in flight through three takeovers, and is held as their cause.
+func (c *chaos) releaseSuspects() error {
+	master, err := c.gates.settled(c.Nodes, 0, time.Now().Add(-time.Second))
+	if err != nil || !slices.ContainsFunc(c.gates.status(master.ID).GetWorkflows(), func(w *controlv1.WorkflowStatus) bool { return w.GetHeld() > 0 }) {
+		return err
+	}
+	all, err := waitingFor(c.t.Context(), master)
+	for _, m := range all {
+		if m.GetHeld() && strings.HasSuffix(m.GetError(), "it may be what ends them") {
+			out, err := master.Command(c.t.Context(), "inflight", "release", m.GetMessageId())
+			c.t.Logf("%s of %s was held as a poison message: %s %v", m.GetMessageId(), m.GetWorkflow(), out, err)
+		}
+	}
+	return err
 }
 
 // inputs returns all input folders.
@@ -335,7 +351,7 @@ func (c *chaos) waitingFiles() (total int) {
 func (c *chaos) rest() error {
 	for _, folder := range c.inputs() {
 		if waiting, err := cluster.WaitingIn(folder); err != nil || waiting > 0 {
-			return fmt.Errorf("%d files wait in %s: %w", waiting, folder, err)
+			return errors.Join(fmt.Errorf("%d files wait in %s", waiting, folder), err)
 		}
 	}
 	master, err := c.gates.settled(c.Nodes, 0, time.Now().Add(-time.Second))
