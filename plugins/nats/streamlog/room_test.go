@@ -130,3 +130,50 @@ func TestReserveForMessagesInFlight(t *testing.T) {
 		}
 	}
 }
+
+// Inherited messages may wait behind a new one at their source, and their steps may have filled the stream beyond its share.
+func TestReserveAfterATakeover(t *testing.T) {
+	for _, growth := range []int{0, 9 << 10} {
+		s := &servers{first: 1}
+		var w *streamlog.Writer
+		lead := func(term uint64) {
+			r := streamlog.NewReader(ledger.Limits{})
+			s.feed(t, r)
+			s.store(r.Fence(cluster.Term{Number: term, Node: "n"}, time.UnixMilli(1e12)))
+			s.feed(t, r)
+			w = streamlog.NewWriter(r, s.first, 10<<10, 512<<10)
+		}
+		write := func(kind cluster.OpKind, workflow, id string, size int) bool {
+			op := cluster.Op{Kind: kind, WorkflowID: workflow, MessageID: id, Step: "s", Payload: make([]byte, size), Time: time.UnixMilli(1e12)}
+			if kind == cluster.OpReceived && !w.Admits(&op) {
+				return false
+			}
+			if _, err := w.Write(&op); err != nil {
+				t.Fatal(err)
+			}
+			for f := w.Next(); f != nil; f = w.Next() {
+				s.store(f)
+				w.Stored(f.Sequence())
+			}
+			return true
+		}
+		fill := func(workflow, prefix string) (n int) {
+			for n < 1000 && write(cluster.OpReceived, workflow, fmt.Sprint(prefix, n), 1000) {
+				n++
+			}
+			return n
+		}
+		lead(1)
+		fill("w", "m")
+		write(cluster.OpStepped, "w", "m0", 1000+growth)
+		lead(2)
+		if others, ahead, parts := fill("other", "other"), fill("w", "ahead"), fill("w", "m0!1."); others > 0 || ahead == 0 || parts == 0 || ahead+parts > 9 {
+			t.Errorf("growth %d: admitted %d messages of another workflow, %d of the same, and %d parts", growth, others, ahead, parts)
+			continue
+		}
+		write(cluster.OpDone, "w", "ahead1", 0)
+		if !write(cluster.OpReceived, "", "mark", 1000) {
+			t.Errorf("growth %d: a finished message has not returned its part of the reserve", growth)
+		}
+	}
+}

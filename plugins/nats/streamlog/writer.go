@@ -2,7 +2,6 @@ package streamlog
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/translate"
@@ -54,6 +53,8 @@ type Writer struct {
 	filled int64
 	extent extent
 	limits ledger.Limits
+
+	reserve reserve
 }
 
 // NewWriter returns the writer of a term whose fence the reader has just read. It takes the reader's table over. first is the sequence of the
@@ -162,21 +163,11 @@ func (w *Writer) SetLimits(limit int, room int64) bool {
 
 // Full reports whether the stream has no room for another message of a size: the next checkpoint would not fit beside the last one.
 func (w *Writer) Full(size int) bool {
-	return w.room > 0 && int64(w.table.Bytes()+w.table.FinishedBytes()+size) > w.room/8*3
+	return w.room > 0 && int64(size) > w.free()
 }
 
-// Admits reports whether the stream has room for a reception. New messages leave a reserve for what those in flight need in order to
-// finish: marks, which have no workflow, and split-off parts, whose ids are PARENT!POSITION.
-func (w *Writer) Admits(op *cluster.Op) bool {
-	if !w.Full(op.Size()) {
-		return true
-	}
-	if _, inFlight := w.table.Entry(op.MessageID); inFlight {
-		return true // the entry keeps its payload
-	}
-	_, isPart := w.table.Entry(op.MessageID[:max(0, strings.LastIndexByte(op.MessageID, '!'))])
-	return (isPart || op.WorkflowID == "") && !w.Full(op.Size()-int(w.room/64))
-}
+// free is what the table leaves of its share of the stream. It may be negative.
+func (w *Writer) free() int64 { return w.room/8*3 - int64(w.table.Bytes()+w.table.FinishedBytes()) }
 
 // backlog is how many bytes may wait for the servers before no more changes should come.
 const backlog = 64 << 20
