@@ -16,7 +16,8 @@ func newAcceptLossCommand(dataDir func() (string, error)) *cobra.Command {
 		Use:   "accept-loss",
 		Short: "let a stale copy of a warm program be promoted",
 		Long: "Lets this node become master once, although its copy is more than workload.position.max.lag behind. The writes that it\n" +
-			"lacks are lost. The command is refused while there is a master, or a running node has a fresher copy.",
+			"lacks are lost. The command is refused while there is a master, or a running node has a fresher copy. If a copy\n" +
+			"has either diverged or the last writes, run the command on the node whose copy is to be kept.",
 		Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			loss, err := ask(cmd.Context(), dataDir, drainPatience,

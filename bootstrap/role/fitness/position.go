@@ -1,8 +1,10 @@
 package fitness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -28,6 +30,8 @@ type Record struct {
 	// Position is that of the node's copy, on the timeline with the ID On.
 	On       uint64 `json:"on,omitempty"`
 	Position uint64 `json:"position,omitempty"`
+	// Led is the ID of the last timeline that this node has begun.
+	Led uint64 `json:"led,omitempty"`
 }
 
 // share returns how much of a timeline the copy has. What a former master has written after it was replaced does not count.
@@ -54,6 +58,14 @@ type Copy struct {
 	Round uint64 `json:"round,omitempty"`
 	// Standby is set unless the program is promoted. An elected node waits only for standbys, because the last master may have crashed.
 	Standby bool `json:"standby,omitempty"`
+	// Observed is set once the copy has been ready beside a master for CatchUp. A replica has joined the master's timeline by then.
+	Observed bool `json:"observed,omitempty"`
+}
+
+// inDoubt reports whether a copy is ahead of a timeline that it has had no time to join. It has either diverged, or received the last
+// writes of the timeline's master.
+func (c *Copy) inDoubt(of Timeline) bool {
+	return c.Measured && c.Ready && c.Standby && !c.Observed && c.On < of.ID && c.Position > of.End
 }
 
 // Tracker follows the position of one node's copy, and decides whether it may be promoted.
@@ -73,6 +85,10 @@ type Tracker struct {
 	accepted Record
 	// present identifies the standbys that were ready at this master's last call of Presence.
 	present string
+	// observedAt is when Copy.Observed is due; 0 unless the copy is ready beside a master.
+	observedAt time.Duration
+	// rival is the peer in doubt that is furthest ahead, or the zero value.
+	rival Peer
 }
 
 // NewTracker continues from a saved record, unless that has the other kind of positions. maxLag applies only to measured positions.
@@ -94,6 +110,7 @@ func (t *Tracker) Learn(now time.Duration, peers []Peer) {
 		case c.Measured != t.own.Measured:
 		case c.Latest.ID > latest.ID:
 			*latest, t.due, t.next = c.Latest, min(t.due, c.Latest.Base), min(t.next, c.Latest.Base)
+			t.own.Observed, t.observedAt = false, 0
 		case c.Latest.ID == latest.ID:
 			latest.End = max(latest.End, c.Latest.End)
 		}
@@ -105,6 +122,24 @@ func (t *Tracker) Learn(now time.Duration, peers []Peer) {
 	if now >= t.nextAt {
 		t.due, t.next, t.nextAt = max(t.due, t.next), latest.End, now+CatchUp
 	}
+	if t.own.Ready && slices.ContainsFunc(peers, func(p Peer) bool { return p.Leads && !p.Copy.Standby }) {
+		t.observedAt = cmp.Or(t.observedAt, now+CatchUp)
+		t.own.Observed = t.own.Observed || now >= t.observedAt
+	} else {
+		t.observedAt = 0
+	}
+	t.rival = Peer{}
+	for i := range peers {
+		if p := &peers[i]; p.Alive && p.Copy.inDoubt(*latest) && p.Copy.Position > t.rival.Copy.Position && !t.knowsEnd(peers) {
+			t.rival = *p
+		}
+	}
+}
+
+// knowsEnd reports whether the master of the latest timeline takes part, so that no replica has writes that are found nowhere else.
+func (t *Tracker) knowsEnd(peers []Peer) bool {
+	id := t.own.Latest.ID
+	return t.own.Led == id || slices.ContainsFunc(peers, func(p Peer) bool { return p.Alive && p.Copy.Led == id && (p.Leads || p.Copy.Standby) })
 }
 
 // Measured records a position.
@@ -143,7 +178,7 @@ func (t *Tracker) replicates(position uint64) bool {
 
 // Unavailable records that the position could not be measured.
 func (t *Tracker) Unavailable(round uint64) {
-	if t.own.Ready = false; t.started {
+	if t.own.Ready, t.own.Observed = false, false; t.started {
 		t.own.Round = round
 	}
 }
@@ -171,7 +206,14 @@ func (t *Tracker) Presence(peers []Peer) uint64 {
 // Obstacle explains why the copy is too far behind to stand for election; it is empty if it is not. led is set if there is a master.
 func (t *Tracker) Obstacle(led bool) string {
 	has := t.own.share(t.own.Latest)
-	if !t.own.Measured || !t.own.Standby || !t.own.Ready || has >= t.due || t.due-has <= t.maxLag || t.own.Record == t.accepted {
+	if !t.own.Measured || !t.own.Standby || !t.own.Ready || t.own.Record == t.accepted {
+		return ""
+	}
+	if has >= t.due || t.due-has <= t.maxLag {
+		if ahead := t.rival.Copy.Position; ahead > has && ahead-has > t.maxLag {
+			return fmt.Sprintf("its copy is at position %d, and that of %s, at %d, has either diverged or the last writes: "+
+				"start the last master, or run bootstrap accept-loss on the node whose copy is to be kept", has, t.rival.Node, ahead)
+		}
 		return ""
 	}
 	text := fmt.Sprintf("its copy is at position %d, and the last known position is %d: ", has, t.own.Latest.End)
@@ -185,9 +227,14 @@ func (t *Tracker) Obstacle(led bool) string {
 }
 
 // AcceptLoss lets a copy that is too far behind be promoted once. It returns the position of the copy, and the last known one.
+// A copy in doubt counts as a replica from then on.
 func (t *Tracker) AcceptLoss(peers []Peer) (has, end uint64, err error) {
 	latest := t.own.Latest
-	has = t.own.share(latest)
+	if t.own.inDoubt(latest) && !t.knowsEnd(peers) {
+		t.own.On, t.own.Latest.End = latest.ID, t.own.Position
+		return t.own.Position, t.own.Position, nil
+	}
+	has, end = t.own.share(latest), max(latest.End, t.rival.Copy.Position)
 	for i := range peers {
 		switch p := &peers[i]; {
 		case p.Leads && !p.Copy.Standby:
@@ -196,11 +243,11 @@ func (t *Tracker) AcceptLoss(peers []Peer) (has, end uint64, err error) {
 			return 0, 0, fmt.Errorf("%s has a fresher copy, at position %d: run the command there, or stop that node", p.Node, p.Copy.share(latest))
 		}
 	}
-	if !t.own.Standby || latest.End-has <= t.maxLag {
+	if !t.own.Standby || end-has <= t.maxLag {
 		return 0, 0, errors.New("the copy of this node is not too far behind")
 	}
 	t.accepted = t.own.Record
-	return has, latest.End, nil
+	return has, end, nil
 }
 
 // Awaits reports whether the node that was elected in a round still lacks the answer of a standby.
@@ -238,6 +285,7 @@ func (t *Tracker) Promote(term uint64) {
 	c := &t.own
 	c.Latest = Timeline{ID: max(term, c.Latest.ID+1), Parent: c.Latest.ID, Base: c.share(c.Latest), End: c.Position}
 	c.On, c.Standby, t.due, t.next, t.present = c.Latest.ID, false, 0, 0, ""
+	c.Led, c.Observed = c.Latest.ID, false
 }
 
 // Demote makes the copy a standby's again. Its position is unknown until the next measurement.

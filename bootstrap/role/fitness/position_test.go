@@ -261,3 +261,54 @@ func TestSimulateYoungTimeline(t *testing.T) {
 		}
 	}
 }
+
+// A replica returns, and is the only one to receive the master's last writes. A diverged copy would report the same positions.
+func TestCopyThatIsAheadAtItsFirstMeasurement(t *testing.T) {
+	for _, event := range []string{"it is chosen", "the other is chosen", "the master returns", "the master never reached it"} {
+		c := newReplicas(true, 0)
+		master, other, late := c.nodes[0], c.nodes[1], c.nodes[2]
+		c.crash(late)
+		c.elect(master)
+		master.position, other.position = 250, 250
+		c.measure()
+		late.down, late.position = false, 300
+		for event == "the master never reached it" && c.now < 3*fitness.CatchUp {
+			c.measure()
+		}
+		c.crash(master)
+		want := other
+		switch event {
+		case "the master returns":
+			master.down, master.position, want = false, 310, master
+		case "it is chosen":
+			want = late
+			fallthrough
+		case "the other is chosen":
+			if c.elect(other) == "" || c.elect(late) == "" {
+				t.Fatalf("the copy at %d was promoted without an operator", c.master.position)
+			}
+			if _, _, err := want.AcceptLoss(c.peers(want)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if reason := c.elect(other); c.master != want {
+			t.Errorf("%s: master %+v, reason %q", event, c.master, reason)
+		}
+	}
+}
+
+func TestKnownReplicaCountsAtOnceAfterARestart(t *testing.T) {
+	c := newReplicas(true, 0)
+	staler, fresher := c.nodes[1], c.nodes[2]
+	c.elect(c.nodes[0])
+	c.crash(c.nodes...)
+	staler.down, fresher.down = false, false
+	staler.Measured(2, 250)
+	if !staler.Awaits(2, c.peers(staler)) {
+		t.Error("the first measurement of the other copy is not awaited")
+	}
+	fresher.Measured(2, 300)
+	if successor, reason := staler.Decide(c.peers(staler)); successor != "2" {
+		t.Errorf("successor %q, reason %q", successor, reason)
+	}
+}
