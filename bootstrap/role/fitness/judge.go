@@ -17,7 +17,7 @@ const maxRefusals = 2
 type View struct {
 	// Now is positive, and never decreases.
 	Now time.Duration
-	// Works is set on a master whose workload runs. Stalled are its workflows that make no progress, and Failing are those of them
+	// Works is set on a master whose workload runs or starts. Stalled are its workflows that make no progress, and Failing are those of them
 	// that have errors. The others may only be busy with a large message.
 	Works            bool
 	Stalled, Failing []string

@@ -84,7 +84,7 @@ func refused(format string, args ...any) error {
 // messages in flight have until the timeout. If no node can lead, the request is refused with the reason for each node. ctx limits only the
 // wait for the result; a handover that has begun continues without its caller.
 func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverResult, error) {
-	if err := n.mayHandOver(); err != nil {
+	if err := n.mayHandOver(request.unfit); err != nil {
 		return HandoverResult{}, err
 	}
 	to, err := successors{&n.opt, n.election, n.mirror}.await(ctx, request.To, request.Wait)
@@ -102,7 +102,7 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	}
 	for begun := false; !begun; {
 		_, changed := n.election.role()
-		if err := n.mayHandOver(); err != nil {
+		if err := n.mayHandOver(request.unfit); err != nil {
 			return HandoverResult{}, err
 		}
 		select {
@@ -122,7 +122,7 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 }
 
 // mayHandOver returns an error if this node is not a working master with a valid lease.
-func (n *Node) mayHandOver() error {
+func (n *Node) mayHandOver(unfit bool) error {
 	if n.opt.Part == Alone {
 		return refused("this node runs without failover, so no node could take over")
 	}
@@ -134,16 +134,37 @@ func (n *Node) mayHandOver() error {
 		return refused("this node is a %s; %s leads. Ask there: bootstrap handover, on the machine of %s with its data.dir",
 			roleName(role.Role), role.MasterID, role.MasterID)
 	}
-	n.mu.Lock()
-	phase := n.phase
-	n.mu.Unlock()
-	if phase != PhaseRunning {
+	if phase := n.currentPhase(); !phase.allowsHandover(unfit) {
 		return refused("this node leads, but its work is not running (%s); try again when it is", phase)
 	}
 	if g := n.gate.State(); !g.Open {
 		return refused("the lease of this node has lapsed: a majority of the voters has not responded in time, so the handover cannot be announced")
 	}
 	return nil
+}
+
+// allowsHandover reports whether a master may hand over in this phase. The start of an unfit master may never end.
+func (p Phase) allowsHandover(unfit bool) bool {
+	return p == PhaseRunning || unfit && p == PhasePromoted
+}
+
+// cancelOnOrder calls cancel if a departure is ordered before stop is called. stop returns that departure.
+func cancelOnOrder(orders <-chan departure, cancel func()) (stop func() (d departure, ordered bool)) {
+	stopped, taken := make(chan struct{}), make(chan departure, 1)
+	go func() {
+		defer close(taken)
+		select {
+		case d := <-orders:
+			taken <- d
+			cancel()
+		case <-stopped:
+		}
+	}()
+	return func() (departure, bool) {
+		close(stopped)
+		d, ordered := <-taken
+		return d, ordered
+	}
 }
 
 func roleName(r contract.Role) string {

@@ -121,7 +121,7 @@ func (p *Prober) run(ctx context.Context, n *Node) {
 			return
 		}
 		view := fitness.View{Peers: p.nodes.reports(ctx), Now: n.opt.Clock()}
-		view.Works, _ = n.working()
+		view.Works = n.currentPhase().allowsHandover(p.cfg.Moves)
 		if view.Stalled, view.Failing = p.cfg.Stalled(view.Now); !p.cfg.Moves {
 			view.Stalled = view.Failing // a health reason is not worth a login for each slow message
 		}

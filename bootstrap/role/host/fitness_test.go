@@ -104,3 +104,34 @@ func TestProbeThatTimesOutIsRepeatedUntilItIsAnswered(t *testing.T) {
 		})
 	}
 }
+
+func TestStartThatHangsIsHandedOverToAFitterNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := setStage(t, true, nil, func(s *stage, opt *host.Options) {
+			s.workload.starting, s.workload.startErr = func(ctx context.Context) { <-ctx.Done() }, context.Canceled
+			s.failover.resigned = leadsOfB
+			opt.Fitness = host.FitnessConfig{
+				Moves: true, Report: func([]fitness.Fault, *fitness.Move) {},
+				Stalled: func(time.Duration) (stalled, failing []string) { return nil, nil },
+			}
+		})
+		s.node.Prober().SetProbes([]host.Probe{{Probe: fitness.Probe{Name: "share"}, Run: func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}}})
+		s.failover.promote(term7)
+		answer := func(declines bool) {
+			for range 30 {
+				_, report, _ := s.failover.now()
+				findings := fitness.Findings{Answers: fitness.Decode(report.Fitness).Probes.Asks, Declines: declines}
+				s.failover.know(reporting("b", fitness.Report{Probes: findings}))
+				time.Sleep(time.Second)
+			}
+		}
+		answer(true)
+		s.expect(t, "lead 7:a", "start term=7:a in-flight=1")
+		answer(false)
+		s.expect(t, "stop gate-open=true", "follow", "resign 7:a to b")
+		s.end(t)
+	})
+}

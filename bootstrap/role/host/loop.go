@@ -224,7 +224,7 @@ func (n *Node) awaitTerm(ctx context.Context) (contract.Term, error) {
 // stop when the node is asked to shut down. The error is why the workload could not start or, on a node without an election, why it failed.
 func (n *Node) work(leading, stop context.Context, m *masterTerm, healthy func()) (departure, error) {
 	n.setPhase(PhasePromoted, "")
-	// A shutdown cancels a start in progress. A running workload is not cancelled, so that it can drain.
+	// A shutdown or a handover cancels a start in progress. A running workload is not cancelled, so that it can drain.
 	starting, cancel := context.WithCancel(leading)
 	defer cancel()
 	defer context.AfterFunc(stop, func() {
@@ -235,7 +235,14 @@ func (n *Node) work(leading, stop context.Context, m *masterTerm, healthy func()
 		n.gate.Finish(m.term)
 	}
 	report := n.reports.promotion(m.term)
-	if err := m.start(leading, starting, &report); err != nil {
+	order := cancelOnOrder(n.orders, cancel)
+	err := m.start(leading, starting, &report)
+	if d, ordered := order(); ordered {
+		report.Promoted.Failed = "the start was cancelled for a handover"
+		n.reports.add(report)
+		return d, nil
+	}
+	if err != nil {
 		if n.opt.Part != Alone {
 			report.Promoted.Failed = err.Error()
 			n.reports.add(report)

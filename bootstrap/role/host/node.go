@@ -322,6 +322,12 @@ func (n *Node) working() (bool, <-chan struct{}) {
 	return n.phase == PhaseRunning, n.moved
 }
 
+func (n *Node) currentPhase() Phase {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.phase
+}
+
 func (n *Node) setPhase(p Phase, fault string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

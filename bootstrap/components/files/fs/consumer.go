@@ -32,13 +32,16 @@ func (c *ConsumerConfig) location() files.Location {
 	return files.Location{Storage: inboxStorage{&storage{root: filepath.FromSlash(c.Archive.Directory), sync: true}}, Directory: filepath.ToSlash(c.Directory)}
 }
 
-// Open lists the folder for the first time.
+// Open lists the folder for the first time. It returns soon after ctx has ended, even if the folder hangs.
 func (c *Consumer) Open(ctx context.Context) error {
-	err := c.config.ensureFolders()
-	if err == nil {
-		err = c.Consumer.Open(ctx)
+	return wrap(c.config.Path, openDetached(ctx, c.open, c.calls.pending.Store))
+}
+
+func (c *Consumer) open(ctx context.Context) error {
+	if err := cmp.Or(c.config.ensureFolders(), ctx.Err()); err != nil {
+		return err
 	}
-	return wrap(c.config.Path, err)
+	return c.Consumer.Open(ctx)
 }
 
 // Receive returns soon after ctx has ended, even if the folder hangs.
@@ -98,15 +101,19 @@ func newKeeper(config ConsumerConfig) *keeper {
 
 // Open checks the folder.
 func (k *keeper) Open(ctx context.Context) error {
+	if err := openDetached(ctx, k.ensureFolder, func(*call) {}); err != nil {
+		return err
+	}
+	return k.Consumer.Open(ctx)
+}
+
+func (k *keeper) ensureFolder(ctx context.Context) error {
 	if k.config.Create {
 		if err := os.MkdirAll(k.config.Directory, 0o777); err != nil {
 			return fmt.Errorf("create folder: %w", err)
 		}
 	}
-	if err := k.TestConnection(ctx); err != nil {
-		return err
-	}
-	return k.Consumer.Open(ctx)
+	return k.TestConnection(ctx)
 }
 
 // TestConnection checks that the folder can be read. It need not be writable.

@@ -55,7 +55,7 @@ func (c *call) wait(ctx context.Context) bool {
 
 // detacher calls a consumer that may hang. Like those of a consumer, its calls of receive must not overlap.
 type detacher struct {
-	// pending is a Receive that was left behind; nil if there is none.
+	// pending is an Open or a Receive that was left behind; nil if there is none.
 	pending atomic.Pointer[call]
 	// idle leads to the goroutine of the last call, if that waits for another one. Every call but a successful Receive ends the goroutine.
 	// A new goroutine for each record would cost more than reading the record.
@@ -82,6 +82,16 @@ func (d *detacher) serve(c *call) {
 	}
 }
 
+// openDetached returns soon after ctx has ended, even if open hangs. It then passes the call to leave.
+func openDetached(ctx context.Context, open func(context.Context) error, leave func(*call)) error {
+	c := beginCall(func() (*component.Delivery, error) { return nil, open(ctx) })
+	if !c.wait(ctx) {
+		leave(c)
+		return fmt.Errorf("%w: %w", errHung, ctx.Err())
+	}
+	return c.err
+}
+
 func (d *detacher) receive(ctx context.Context, from component.Consumer) (*component.Delivery, error) {
 	for {
 		c := d.pending.Swap(nil)
@@ -99,7 +109,7 @@ func (d *detacher) receive(ctx context.Context, from component.Consumer) (*compo
 	}
 }
 
-// close closes the consumer once a pending Receive has returned, in the background if necessary.
+// close closes the consumer once a pending call has returned, in the background if necessary.
 func (d *detacher) close(ctx context.Context, consumer component.Consumer) error {
 	pending := d.pending.Swap(nil)
 	closing := d.begin(func() (*component.Delivery, error) {

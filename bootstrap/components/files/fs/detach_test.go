@@ -84,3 +84,22 @@ func TestHungWriteBlocksItsFolderUntilItReturns(t *testing.T) {
 		}
 	})
 }
+
+func TestHungOpenIsClosedWhenItReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d detacher
+		share := &hungConsumer{files: make(chan string)}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := openDetached(ended, func(context.Context) error { <-share.files; return nil }, d.pending.Store); !errors.Is(err, errHung) {
+			t.Errorf("open: %v", err)
+		}
+		if err := d.close(t.Context(), share); !errors.Is(err, errHung) || share.closed {
+			t.Errorf("close during the call: %v, closed: %v", err, share.closed)
+		}
+		close(share.files)
+		if synctest.Wait(); !share.closed {
+			t.Error("the consumer was not closed when the share returned")
+		}
+	})
+}

@@ -56,8 +56,12 @@ func NewProducer(config ProducerConfig) *Producer {
 	return p
 }
 
-// Open checks the folder and opens the journal.
+// Open checks the folder and opens the journal. It returns soon after ctx has ended, even if the folder hangs.
 func (p *Producer) Open(ctx context.Context) error {
+	return openDetached(ctx, p.prepare, func(c *call) { p.config.hung.add(p.config.Directory, c) })
+}
+
+func (p *Producer) prepare(ctx context.Context) error {
 	if err := p.config.hung.check(p.config.Directory); err != nil {
 		return wrap(p.config.Path, err)
 	}
