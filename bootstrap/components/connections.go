@@ -66,7 +66,12 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 		tests = append(tests, a.connectionTests(inner)...)
 	}
 	if len(tests) == 0 {
-		add(s.Path, s.Type, func() (*bridge.Instance, error) { return nil, component.ErrNoConnectionTest })
+		add(s.Path, s.Type, func() (*bridge.Instance, error) {
+			if of, is := a.types.nativeType(s.Spec); is && s.Kind == profiler.KindProducer && s.Type == "file" {
+				return of.Parse(s.Options, a.env(s))
+			}
+			return nil, component.ErrNoConnectionTest
+		})
 	}
 	return tests
 }

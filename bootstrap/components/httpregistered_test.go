@@ -100,3 +100,13 @@ func TestConnectionTestsOfHTTP(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestConnectionTestOfFileReachesItsFolder(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "missing")
+	for _, name := range []string{"all.txt", `day-${! meta("day") }/all.txt`} {
+		tests := factory(t, components.Options{}).ConnectionTests(spec(t, profiler.KindProducer, "file: {path: '"+filepath.Join(dir, name)+"'}"))
+		if err := tests[0].Run(within(t)); !errors.Is(err, component.ErrNoConnectionTest) || !strings.Contains(err.Error(), dir+" ") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
+	"github.com/understudy-ha/understudy/internal/diskspace"
 	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -55,6 +56,8 @@ type producer struct {
 	path *confine.Path
 	// fixed is the file if path has no expressions.
 	fixed string
+	// folder is the last one in path before any expression.
+	folder string
 	// dir is where a relative path begins.
 	dir string
 	// whole: each part is a file of its own; else it is appended.
@@ -79,8 +82,9 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 		path: confine.NewPath(config.String("path"), config.Bool(confine.TrustOption().Name)), dir: env.Dir,
 		openFile: func(name string, flags int) (file, error) { return os.OpenFile(name, flags, 0o666) },
 	}
-	if path := config.String("path"); !strings.Contains(path, "${") {
-		p.fixed = p.at(path)
+	prefix, _, varies := strings.Cut(config.String("path"), "${")
+	if p.folder = p.at(filepath.Dir(prefix)); !varies {
+		p.fixed = p.at(prefix)
 	}
 	codec := config.String("codec")
 	separator, custom := strings.CutPrefix(codec, "delim:")
@@ -105,6 +109,13 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 func (p *producer) Open(context.Context) error {
 	p.appender.Reset()
 	return nil
+}
+
+// TestConnection implements component.ConnectionTester. It times out on a share that hangs, so that the role can move. An answer proves
+// nothing, because the first write creates the folder and the file.
+func (p *producer) TestConnection(context.Context) error {
+	_, _ = diskspace.Of(p.folder) // unlike a stat, this is not answered from a cache
+	return fmt.Errorf("%w: only a write shows whether %s can be used", component.ErrNoConnectionTest, p.folder)
 }
 
 // Produce returns when the files have all parts. It does not sync them.
