@@ -37,8 +37,8 @@ type reply struct {
 
 // stage is all that the table knows of one message, as the model has it.
 type stage struct {
-	inFlight, done bool
-	step           string
+	inFlight, done, released bool
+	step                     string
 }
 
 // follow returns the stages that a request can lead to.
@@ -55,6 +55,8 @@ func (s stage) follow(q request, r reply) []stage {
 	case q.kind == cluster.OpReceived && !s.inFlight:
 		next = stage{inFlight: true}
 	case q.kind == cluster.OpReceived:
+	case q.kind == cluster.OpDone && !r.known && s.released: // a former master has finished it, and brings its id when it returns
+		next = stage{done: true}
 	case !s.inFlight:
 		result = cluster.Invalid
 	case q.kind == cluster.OpStepped:
@@ -62,7 +64,7 @@ func (s stage) follow(q request, r reply) []stage {
 	case q.kind == cluster.OpDone:
 		next = stage{done: true}
 	case q.kind == cluster.OpReleased:
-		next = stage{}
+		next = stage{released: true}
 	}
 	switch {
 	case !r.known && next != s:
@@ -335,8 +337,13 @@ func TestHistoryIsLinearizable(t *testing.T) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			history := tell(t, seed, sound)
 			if !linearizable(t, history) {
-				for _, o := range history {
-					t.Logf("%6d-%6d %+v -> %+v", o.Call, o.Return, o.Input, o.Output)
+				for _, part := range mirrorModel().Partition(history) {
+					if linearizable(t, part) {
+						continue
+					}
+					for _, o := range part {
+						t.Logf("%6d-%6d %+v -> %+v", o.Call, o.Return, o.Input, o.Output)
+					}
 				}
 				t.Error("no order of these operations explains what the clients were told")
 			}
