@@ -19,7 +19,19 @@ type Stopwatch struct {
 	MessageID, Term string
 	// Span is the parent of the steps. It is zero unless an agent traces.
 	Span profiler.Span
+	// origin is the wall clock at which Now was zero, in Unix nanoseconds. All steps of a message share it, and so keep their order. Two
+	// readings can differ, because the clock is set or a thread is preempted inside time.Now.
+	origin int64
 }
+
+// NewStopwatch returns the stopwatch of a message.
+func NewStopwatch(messageID, term string) Stopwatch {
+	now := time.Now()
+	return Stopwatch{MessageID: messageID, Term: term, origin: now.UnixNano() - int64(now.Sub(epoch))}
+}
+
+// Inherit places the steps of a part in the trace and on the timeline of the message that it was split from.
+func (w *Stopwatch) Inherit(parent *Stopwatch) { w.Span, w.origin = parent.Span, parent.origin }
 
 // Lap is a step that has begun.
 type Lap struct {
@@ -50,8 +62,8 @@ func (w *Stopwatch) Stop(p *Probe, lap Lap, failed bool) time.Duration {
 
 func (w *Stopwatch) record(p *Probe, lap Lap, took time.Duration, failed bool) {
 	defer func() { _ = recover() }() // a sink that panics must not stop the message
-	event, now := p.Event, time.Now()
+	event := p.Event
 	event.MessageID, event.Term, event.Failed, event.Span = w.MessageID, w.Term, failed, lap.Span
-	event.StartUnixNano, event.DurationNanos = now.UnixNano()-int64(now.Sub(epoch)-lap.start), int64(took)
+	event.StartUnixNano, event.DurationNanos = w.origin+int64(lap.start), int64(took)
 	p.Sink.Record(event)
 }

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -41,6 +42,27 @@ func TestJoinpointDoesNotAllocate(t *testing.T) {
 			w.Stop(j, w.Start(j), false)
 		}); n != 0 {
 			t.Errorf("%s: %v allocations", name, n)
+		}
+	}
+}
+
+func TestStepsOfAMessageShareOneTimeline(t *testing.T) {
+	sink := &last{}
+	probe := &Probe{Sink: sink}
+	message := NewStopwatch("id", "")
+	first := message.Start(probe)
+	message.Stop(probe, first, false)
+	began := sink.event.StartUnixNano
+	if ago := time.Since(time.Unix(0, began)); ago.Abs() > time.Minute {
+		t.Errorf("the step began %v ago", ago)
+	}
+	for range 1000 {
+		part := NewStopwatch("part", "")
+		part.Inherit(&message)
+		lap := part.Start(probe)
+		part.Stop(probe, lap, false)
+		if got, want := time.Duration(sink.event.StartUnixNano-began), lap.start-first.start; got != want {
+			t.Fatalf("the step is reported %v after the first, want %v", got, want)
 		}
 	}
 }

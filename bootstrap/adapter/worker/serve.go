@@ -143,7 +143,8 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	part.SetMeta(ports.MetaMessageID, id)
 	child := l.newTask(id)
 	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, t.content.step
-	child.content.envelope, child.watch.Span = t.content.envelope, t.watch.Span
+	child.content.envelope = t.content.envelope
+	child.watch.Inherit(&t.watch)
 	child.content.envelope.Tracked = withKeys(t.content.envelope.Tracked, t.trail.keysOf(part.Name(0)))
 	child.progress.setReceived(t.progress.received())
 	if err := child.content.begin(part, t.content.format); err != nil {

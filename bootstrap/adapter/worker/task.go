@@ -65,7 +65,7 @@ type spans struct {
 
 func (l *Loop) newTask(id string) *task {
 	t := &task{id: id, loop: l, source: source{loop: l, id: id}, mirror: mirrorEntry{loop: l, id: id}}
-	t.watch = stats.Stopwatch{MessageID: id, Term: l.term.name}
+	t.watch = stats.NewStopwatch(id, l.term.name)
 	t.content = content{term: l.term, encodes: !l.term.Unmirrored || l.Workflow.Config.Metrics.Slices > 0, rewinds: true}
 	return t
 }
