@@ -22,6 +22,8 @@ var (
 	// moves are commands after which another node may lead, or is not in sync for a moment.
 	moves = regexp.MustCompile(`handover|restart|members`)
 	start = regexp.MustCompile(`^bin/bootstrap (.* )?bootstrap\.properties$`)
+	// removal is a command that needs the node that it names to be a standby.
+	removal = regexp.MustCompile(`members (?:remove|replace) (\S+)`)
 	// plain is a first word of a line that is the same each time: no id, time or number.
 	plain = regexp.MustCompile(`^[A-Za-z]+:?$`)
 )
@@ -89,6 +91,12 @@ func (s *stage) command(t *testing.T, where, line string) (string, error) {
 		if s.master, err = s.Settled(within(t)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if named := removal.FindStringSubmatch(line); named != nil && s.Node(named[1]) == s.master { // any node can win an election
+		if out, err := s.command(t, "master", "bin/bootstrap handover --timeout 1s"); err != nil {
+			return out, err
+		}
+		return s.command(t, where, line)
 	}
 	switch {
 	case where == "standby":
