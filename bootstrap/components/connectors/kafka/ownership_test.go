@@ -27,6 +27,8 @@ func testTwoClusters(t *testing.T, b *broker) {
 	}
 	master("", 7).send("north 0", "south 0")
 	north, south := master("north", 8), master("south", 2)
+	// The broker confirms a commit before readers see it, but completes it before the next. So after two, south reads that north is the owner.
+	north.send("north 0")
 	north.send("north 0", "north 1")
 	south.resend("south 0", "south 1")
 	master("south", 20).send("south 1", "south 2")

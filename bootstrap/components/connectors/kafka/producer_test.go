@@ -119,6 +119,8 @@ func testLateOldMaster(t *testing.T, b *broker) {
 	current := newNode(t, false)
 	next := current.producer(out, 8, options)
 	next.send("new 1")
+	state := &topic{t: t, broker: b, name: out.name + "-state", partitions: 1, client: out.client}
+	state.read() // the broker confirms a commit before readers see it
 
 	old := newNode(t, false).producer(out, 7, options)
 	if fenced, is := errors.AsType[*component.FencedError](old.try(old.parts("old")...)); !is || fenced.By != next.term {
