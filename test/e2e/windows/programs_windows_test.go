@@ -75,8 +75,14 @@ func TestCommandStep(t *testing.T) {
 	node := s.start("node", s.command("bootstrap.properties"))
 	s.write(`in\a.txt`, "order")
 	s.await("the result is written", func() bool { return len(s.glob(`out\*.txt`)) == 1 })
-	if text, err := os.ReadFile(s.glob(`out\*.txt`)[0]); string(text) != "ORDER" {
-		t.Errorf("got %q (%v), want ORDER", text, err)
+	var text []byte
+	s.await("the node has closed the renamed file", func() bool {
+		var err error
+		text, err = os.ReadFile(s.glob(`out\*.txt`)[0])
+		return err == nil
+	})
+	if string(text) != "ORDER" {
+		t.Errorf("got %q, want ORDER", text)
 	}
 
 	s.write(`in\b.txt`, "hang")
