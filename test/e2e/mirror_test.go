@@ -184,16 +184,13 @@ func TestDiskSurvivesTheCluster(t *testing.T) {
 	if err := os.WriteFile(hold, []byte("hold"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	master := up(t, c)
+	up(t, c)
 	want := feed(t, c, "held", held)
 	drained(t, c)
-	eventually(t, "they are in flight", func() error {
-		status, err := master.Status(t.Context())
-		if n := status.GetMirror().GetEntries(); err == nil && n != held {
-			err = fmt.Errorf("%d are", n)
-		}
-		return err
-	})
+	for _, node := range c.Nodes { // A slow standby may have left the in-sync set.
+		inMirror(t, node, held)
+	}
+	settled(t, c)
 	// Files come in until after the kill, so that it meets nodes at work however fast they are.
 	ctx, cancel := context.WithCancel(t.Context())
 	var feeder sync.WaitGroup
@@ -223,7 +220,7 @@ func TestDiskSurvivesTheCluster(t *testing.T) {
 	for _, node := range c.Nodes {
 		from[node.ID] = node.Log.Len()
 	}
-	master = up(t, c)
+	master := up(t, c)
 	for _, node := range c.Nodes {
 		line, err := node.Log.Await(within(t), from[node.ID], "mirror: recovered from disk")
 		if err != nil {

@@ -184,8 +184,8 @@ func TestStepRenamedOnOneNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	inFlight(t, second, 1, func(m *controlv1.InflightMessage) bool { return m.Step == "first" })
-	pace("fast")
 	first.Kill()
+	pace("fast")
 	settled(t, c)
 	held := waiting(t, second, 1)
 	out, err := second.Command(within(t), "failed", "list")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -54,8 +55,10 @@ func TestFreshestRedisIsPromoted(t *testing.T) {
 				"-Dworkload.promote=" + client + "replicaof no one", "-Dworkload.demote=" + client + passive, "-Dworkload.position=" + client + "llen orders",
 			},
 			follow: func(port int) error { return do("replicaof", "127.0.0.1", strconv.Itoa(port)) },
-			book:   func() error { return do("-e", "rpush", "orders", "paid") },
-			count:  func() (string, error) { return r.Ask(t.Context(), "llen", "orders") },
+			book: func() error { // After the short timeout of Ask, the order may have been booked nevertheless.
+				return exec.CommandContext(within(t), "sh", "-c", "exec "+client+"rpush orders paid").Run()
+			},
+			count: func() (string, error) { return r.Ask(t.Context(), "llen", "orders") },
 		})
 	}
 	promotesFreshest(t, copies)

@@ -193,8 +193,8 @@ type receivedRequest struct {
 	status int
 }
 
-// slowness is longer than the producer waits.
-const slowness = 400 * time.Millisecond
+// receiverOutage is longer than the producer waits.
+const receiverOutage = 400 * time.Millisecond
 
 // ServeHTTP takes a message, and notes what it has said to it.
 func (r *troubled) ServeHTTP(w http.ResponseWriter, request *http.Request) {
@@ -222,8 +222,8 @@ func (r *troubled) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	r.mu.Unlock()
 	if status == 0 {
-		time.Sleep(slowness) // the receiver is slow
-		status = http.StatusOK
+		<-request.Context().Done() // A sender that has stalled could accept a response after its timeout.
+		panic(http.ErrAbortHandler)
 	}
 	w.Header().Set("Location", "/moved")
 	w.WriteHeader(status)
@@ -256,7 +256,7 @@ func TestHTTPReceiver(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // polls
 		}
 		_ = server.Close()
-		time.Sleep(slowness) // the receiver is unavailable
+		time.Sleep(receiverOutage) // the receiver is unavailable
 		server = listen()
 	})
 	begun := time.Now()

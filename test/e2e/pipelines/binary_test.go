@@ -65,6 +65,7 @@ func startNode(t testing.TB, binary, text string) *node {
 
 // ended is nil: the node goes on when its workflow has ended.
 func (*node) ended() <-chan struct{} { return nil }
+func (*node) received() uint64       { return 0 }
 func (n *node) said() string         { return n.log.String() }
 
 // late is true: to open the store of a node that runs would remove what it is writing.

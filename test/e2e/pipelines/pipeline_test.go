@@ -26,6 +26,8 @@ type pipeline struct {
 	Requests []request `yaml:"requests"`
 	// StopAfter is a text of the outcome at which the run is stopped, for a pipeline that has no end.
 	StopAfter string `yaml:"stop-after"`
+	// StopReceived is how many messages the workflow must also have received by then.
+	StopReceived uint64 `yaml:"stop-received"`
 	// Standby: another node mirrors the workflow's messages, so that senders are answered before their messages are produced.
 	Standby bool `yaml:"standby"`
 	// Unordered names the texts of the outcome whose lines may be in any order.

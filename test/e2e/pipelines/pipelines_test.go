@@ -77,7 +77,8 @@ func compare(t *testing.T, file string) {
 	p := readPipeline(t, file)
 	native := p.runNative(t)
 	want := p.expected(native)
-	if p.Expect != nil && want.equals(native) {
+	// What Benthos still sends during a stop depends on the schedule.
+	if p.Expect != nil && p.StopAfter == "" && want.equals(native) {
 		t.Error("expect says nothing that native Benthos does not do as well; remove it")
 	}
 	if got, log := p.runProduct(t, p.startWork, want); !got.equals(want) {

@@ -30,6 +30,8 @@ type worker interface {
 	// addStored puts the failed messages into the outcome. late: they can be read only after the stop.
 	addStored(t testing.TB, o outcome)
 	late() bool
+	// received is how many messages it has received; 0 if that is unknown.
+	received() uint64
 	said() string
 }
 
@@ -72,7 +74,7 @@ func (p *pipeline) runProduct(t testing.TB, start func(t testing.TB, adapterFile
 			waits = false
 		case <-time.After(pause):
 			if p.StopAfter != "" {
-				waits = !p.isEnough(collect())
+				waits = !p.isEnough(collect()) || w.received() < p.StopReceived
 			} else {
 				waits = ended != nil || !collect().equals(enough)
 			}
@@ -181,6 +183,7 @@ func (p *pipeline) startWork(t testing.TB, text string) (worker, error) {
 
 func (w *work) ended() <-chan struct{} { return w.adapter.Done() }
 func (w *work) said() string           { return w.log.String() }
+func (w *work) received() uint64       { return w.adapter.Status().Workflows[0].Account.Received }
 func (*work) late() bool               { return false }
 
 func (w *work) stop(limit time.Duration) error {

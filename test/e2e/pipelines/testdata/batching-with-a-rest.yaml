@@ -1,6 +1,7 @@
 about: Seven lines are sent in lists of three. The rest is sent when the pipeline is stopped.
 files: {in.txt: "1\n2\n3\n4\n5\n6\n7\n"}
 stop-after: '[4,5,6]'
+stop-received: 7
 input: {file: {paths: [$DIR/in.txt], scanner: {lines: {}}}}
 output:
   http_client:
