@@ -42,7 +42,7 @@ func newStage(t *testing.T, page page) *stage {
 		"0.0.0.0:8080", fmt.Sprint("127.0.0.1:", http), "127.0.0.1:8080", fmt.Sprint("127.0.0.1:", http),
 		"127.0.0.1:8081", fmt.Sprint("127.0.0.1:", receiver), "collector:4318", fmt.Sprint("127.0.0.1:", collector))
 
-	properties := map[string]string{"failover.delay": "200", "failover.interface": ""}
+	properties := map[string]string{"failover.interface": ""}
 	adapter := ""
 	for _, block := range page.blocks() {
 		switch block.name {
