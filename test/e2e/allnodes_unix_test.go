@@ -258,7 +258,7 @@ func (s *sharedCluster) awaitCommand(node *cluster.Node, want string, args ...st
 	})
 }
 
-// awaitShares waits until every running node reports the workflow to the master.
+// awaitShares waits until every running node has finished its start, and reports the workflow to the master.
 func (s *sharedCluster) awaitShares(master *cluster.Node) (shares []*controlv1.Share) {
 	s.t.Helper()
 	control, err := master.Control()
@@ -269,7 +269,7 @@ func (s *sharedCluster) awaitShares(master *cluster.Node) (shares []*controlv1.S
 		shares = nil
 		for _, node := range s.running() {
 			i := slices.IndexFunc(status.GetShares(), func(share *controlv1.Share) bool {
-				return share.NodeId == node.ID && len(share.Workflows) == 1 && share.Workflows[0].State != ""
+				return share.NodeId == node.ID && len(share.Workflows) == 1 && !slices.Contains([]string{"", "starting"}, share.Workflows[0].State)
 			})
 			if i < 0 {
 				return errors.Join(err, fmt.Errorf("%s is not in %v", node.ID, status.GetShares()))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -43,6 +44,19 @@ func oneRelease(t *testing.T, c *cluster.Cluster) *cluster.Node {
 		return nil
 	})
 	return settled(t, c)
+}
+
+// moveRoleTo hands over until a node is the master. Another standby wins if the named one misses its claim window.
+func moveRoleTo(t *testing.T, c *cluster.Cluster, node *cluster.Node) {
+	t.Helper()
+	eventually(t, node.ID+" is the master", func() error {
+		if master := settled(t, c); master != node {
+			if done := handOver(t, master, node.ID); done.To != node.ID {
+				return fmt.Errorf("handed over: %v", done)
+			}
+		}
+		return nil
+	})
 }
 
 // TestDeploy changes a cluster from one standby, which alone has the files.
@@ -91,12 +105,12 @@ func TestDeploy(t *testing.T) {
 	stamps("second")
 
 	// The check fails on the master alone.
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	port := freeport.For(t)
+	taken, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const server = "        - {id: %[1]s, consumer: {http_server: {address: '%[1]s:%[2]d', path: /%[1]s}}, producer: {drop: {}}}\n"
-	port := taken.Addr().(*net.TCPAddr).Port
 	writeConfig(t, author, "adapter.yaml", mapped+fmt.Sprintf(server, "localhost", port)+fmt.Sprintf(server, "127.0.0.1", port))
 	expectCommand(t, author, false, "nothing was changed", "deploy")
 	// With the port free, only the start reveals that both workflows need it.
@@ -119,7 +133,8 @@ func TestDeploy(t *testing.T) {
 	if err := late.Start(); err != nil {
 		t.Fatal(err)
 	}
-	expectCommand(t, oneRelease(t, c), true, late.ID, "handover", late.ID)
+	oneRelease(t, c)
+	moveRoleTo(t, c, late)
 	stamps("third")
 
 	settled(t, c)

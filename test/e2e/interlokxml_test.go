@@ -104,7 +104,7 @@ func TestInterlokAdapter(t *testing.T) {
 		}
 	}
 	master.Kill()
-	next := successor(t, c, master)
+	next := atWork(t, c)
 	drained(t, c)
 	var got []string
 	for _, file := range visibleFiles(t, filepath.Join(dir, "moved")) {
