@@ -169,8 +169,12 @@ func (f *field) slow(from time.Time) {
 // its last heartbeat was up to a delay old when that began, and the next one is not there at once.
 func (f *field) stalled(from time.Time, but string) bool {
 	for id, samples := range f.gates.since(from.Add(-sampleWithin)) {
-		for _, s := range samples {
-			if id != but && s.received.After(from) && s.received.Sub(s.sent) >= silence-2*delay {
+		for i, s := range samples {
+			began := s.sent
+			if i > 0 { // A stall of the whole machine can fall between two requests.
+				began = samples[i-1].received
+			}
+			if id != but && s.received.After(from) && s.received.Sub(began) >= silence-2*delay {
 				return true
 			}
 		}

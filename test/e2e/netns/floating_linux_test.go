@@ -148,6 +148,10 @@ func TestFloatingAddress(t *testing.T) {
 	t.Log("the master stops")
 	must(master.Terminate())
 	s.served(s.others(master))
+	// The node resigns before it exits, and Stop must not send it a second signal.
+	if code, err := master.Wait(s.within()); err != nil || code != 0 {
+		t.Fatalf("%s: exit code %d after SIGTERM, want 0: %v", master.ID, code, err)
+	}
 	must(s.Stop(s.within()))
 	for _, node := range s.Nodes {
 		list, _ := run("-n", s.net.space(node.ID), "address")

@@ -197,6 +197,7 @@ func TestRestore(t *testing.T) {
 		p.expect("100/card", "300/card")
 		p.prints(standby, "409", "inflight", "list")
 		for _, node := range []*cluster.Node{p.settled(), standby} {
+			p.prints(node, "delivered", "history", "show", "shop/web/pay/consumer@1") // The history is written and copied asynchronously.
 			p.prints(node, "1 in flight, 1 failed, 2 finished", byManual(t, "backup", file)...)
 		}
 		p.prints(standby, "is in use", "restore", file)
