@@ -2,7 +2,9 @@
 package clusters_test
 
 import (
+	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +48,18 @@ func adapter(dir string) string {
 		"            - {id: rest, sleep: {duration: 60ms}}\n          producer:\n", 1)
 }
 
+// workOn hands the role to a node, and waits until its journal has a write. A master that is stopped at once may not have written anything.
+func workOn(r *trial.Trial, promise string, node *cluster.Node) {
+	r.Delivered(node.ID+" writes a file", func() error {
+		r.HandOver(promise, node)
+		writes, err := r.Journals().Next()
+		if err == nil && !slices.ContainsFunc(writes, func(w cluster.Write) bool { return w.Node == node.ID }) {
+			err = errors.New("its journal is empty")
+		}
+		return err
+	})
+}
+
 func upgrade(t *testing.T, r *trial.Trial, old, current cluster.Binaries) {
 	t.Helper()
 	r.Start()
@@ -54,15 +68,15 @@ func upgrade(t *testing.T, r *trial.Trial, old, current cluster.Binaries) {
 	end := r.Flow(40 * time.Millisecond)
 
 	r.Replace("a node of this version joins a released cluster", second, current)
-	r.HandOver("a released master hands over to this version", second)
+	workOn(r, "a released master hands over to this version", second)
 	r.Replace("a node of this version follows a master of its own, with a released standby", third, current)
 	r.Crash("the standbys take over from a master of this version that has died", second)
 	r.StartWith(second, current)
-	r.HandOver("this version leads a released standby", third)
+	workOn(r, "this version leads a released standby", third)
 
 	r.Replace("a node goes back to the released version while another one has it still", third, old)
 	r.Replace("the last node of this version goes back", second, old)
-	r.HandOver("a released node leads that never had another version, and all of its standbys had", first)
+	workOn(r, "a released node leads that never had another version, and all of its standbys had", first)
 
 	r.Replace("a node changes again", third, current)
 	r.Crash("a standby takes over from a released master that has died", first)

@@ -86,7 +86,7 @@ func live(t *testing.T, host released.Build, lib string, agents ...string) day {
 	c, err := cluster.New(cluster.Options{
 		Nodes: 1, Dir: dir, Binaries: cluster.Binaries{Bootstrap: host.Bootstrap, Lib: lib},
 		Adapter:    strings.NewReplacer("DIR", filepath.ToSlash(dir), "PORT", port).Replace(adapter),
-		Properties: map[string]string{"failover.delay": "200"},
+		Properties: map[string]string{"failover.delay": "600"}, // The lease must outlast a stall: a lapse changes what the plugins record.
 	})
 	if err != nil {
 		t.Fatal(err)
