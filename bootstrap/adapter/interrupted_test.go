@@ -255,3 +255,26 @@ func TestStopWhileTheMirrorHearsOfTheEnd(t *testing.T) {
 		stop(t, a)
 	})
 }
+
+// With on-error: pass, the failure that a stop has caused does not travel on as the result of the service.
+func TestStopIsNoFailureToPassOn(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		calls := 0
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
+		w.factory.services = map[string]serviceFunc{"ask": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
+			if calls++; calls == 1 {
+				<-ctx.Done()
+				b.bad = map[int]error{0: ctx.Err()}
+			}
+			return []ports.Batch{b}, nil
+		}}
+		w.deliverText("m", "a")
+		a := w.start(t, workflowText("services: [{id: ask, do: x}]", "on-error: pass"))
+		synctest.Wait()
+		restart(t, a, func() {})
+		if calls != 2 || !w.done["m"] {
+			t.Errorf("the service was called %d times, want twice: %q", calls, w.calls())
+		}
+		stop(t, a)
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -123,6 +124,23 @@ func TestServiceThatHangs(t *testing.T) {
 	}
 	close(end)
 	must(t, hanging.Close(within(t)))
+}
+
+// A catch must not turn the failure that a stop has caused into a result.
+func TestInterruptedStepHasNoResult(t *testing.T) {
+	made := factory(t, components.Options{})
+	for _, text := range []string{
+		"processors: [{sleep: {duration: 1h}}, {catch: [{mapping: root = 0}]}]",
+		"processors: [{command: {name: sleep, args_mapping: 'root = [\"3600\"]'}}, {catch: [{mapping: root = 0}]}]",
+		"sleep: {duration: 1h}",
+	} {
+		step := processor(t, made, text)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		out, err := step.Process(ctx, batch("x"))
+		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%s: %d results and the error %v, want that of the context", text, len(out), err)
+		}
+	}
 }
 
 // The answer of a server decides whether a step is repeated, also when the request is made inside of another component.

@@ -1,6 +1,7 @@
 package benthos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	}
 	given := own.Parts()
 	results, err := s.run(ctx, own)
-	if err != nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil { // a catch may have removed the failure of an interrupted processor
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
 	message.Trace(results, given, s.reach.classify)

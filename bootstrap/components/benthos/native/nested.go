@@ -151,9 +151,6 @@ func (s *Step) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, e
 	if cause := context.Cause(running); endsTerm(cause) {
 		return nil, cause
 	}
-	if err == nil && ctx.Err() != nil { // a catch may have removed the failure of an interrupted service
-		return nil, ctx.Err()
-	}
 	return batches, err
 }
 
