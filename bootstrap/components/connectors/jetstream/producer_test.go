@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	natsjs "github.com/nats-io/nats.go/jetstream"
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
@@ -416,20 +417,32 @@ func TestOpenWithoutAnAnswer(t *testing.T) {
 // The stream has no room for the large part, but would have for the small ones that are already on their way.
 func TestChainedPartsDoNotOvertake(t *testing.T) {
 	b := newBroker(t)
-	b.client(natsjs.StreamConfig{Name: "DONE", MaxBytes: 8192, Discard: natsjs.DiscardNew})
+	conn := b.client(natsjs.StreamConfig{Name: "DONE", MaxBytes: 8192, Discard: natsjs.DiscardNew}).Conn()
 	var log logBuffer
-	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "timeout: 1s", "groups: true")
+	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", "timeout: 1m", "groups: true")
 	open(t, p)
 	var parts service.MessageBatch
 	for _, text := range []string{"1", "2", "3", "4", strings.Repeat("5", 8000), "6", "7"} {
 		parts = append(parts, batch(text, ports.MetaMessageID, "id").View()...)
 	}
-	eventually(t, "the first parts are stored", func() error {
-		if err := p.Produce(within(t), message.NewBatch(parts)); len(b.stored("DONE")) < 4 {
-			return err
+	// The produce is cancelled, because a short timeout could also break an earlier chain.
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	attempts := 0
+	_, err := conn.Subscribe("DONE.x", func(msg *nats.Msg) {
+		if msg.Data[0] != '5' {
+			return
 		}
-		return nil
+		if attempts++; attempts == 3 { // the stream has refused the second attempt, which was sent after the whole chain
+			cancel()
+		}
 	})
+	if err := errors.Join(err, conn.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Produce(ctx, message.NewBatch(parts)); err == nil {
+		t.Error("the large part was accepted")
+	}
 	if stored := b.stored("DONE"); len(stored) != 4 || stored[3].Header.Get(natsjs.ExpectedLastMsgIDHeader) == "" {
 		t.Errorf("%d messages are stored, want 4, the last of them from a chain", len(stored))
 	}
