@@ -256,25 +256,35 @@ func TestStopWhileTheMirrorHearsOfTheEnd(t *testing.T) {
 	})
 }
 
-// With on-error: pass, the failure that a stop has caused does not travel on as the result of the service.
-func TestStopIsNoFailureToPassOn(t *testing.T) {
-	scenario(t, func(t *testing.T, w *world) {
-		calls := 0
-		w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
-		w.factory.services = map[string]serviceFunc{"ask": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
-			if calls++; calls == 1 {
-				<-ctx.Done()
-				b.bad = map[int]error{0: ctx.Err()}
+// A service that a stop interrupts may still return a result or filter the message, as a catch does. That does not count: it runs again.
+func TestResultOfAnInterruptedService(t *testing.T) {
+	for _, test := range []struct {
+		window string
+		result []ports.Batch
+	}{
+		{"window: 1", []ports.Batch{newBatch("fallback")}},
+		{"window: 8", []ports.Batch{newBatch("fallback")}},
+		{"window: 1", nil},
+		{"window: 8", nil},
+	} {
+		scenario(t, func(t *testing.T, w *world) {
+			calls := 0
+			w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
+			w.factory.services = map[string]serviceFunc{"convert": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
+				if calls++; calls == 1 {
+					<-ctx.Done()
+					return test.result, nil
+				}
+				return []ports.Batch{b}, nil
+			}}
+			w.deliverText("m", "order")
+			a := w.startGrouping(t, limited{mirror{w}, 100}, nil, "services: [{id: convert, do: x}]", test.window)
+			time.Sleep(time.Second)
+			restart(t, a, func() {})
+			if got := w.sequence(toProducer); got != "order" {
+				t.Errorf("%s: produced %q: %q", test.window, got, w.calls())
 			}
-			return []ports.Batch{b}, nil
-		}}
-		w.deliverText("m", "a")
-		a := w.start(t, workflowText("services: [{id: ask, do: x}]", "on-error: pass"))
-		synctest.Wait()
-		restart(t, a, func() {})
-		if calls != 2 || !w.done["m"] {
-			t.Errorf("the service was called %d times, want twice: %q", calls, w.calls())
-		}
-		stop(t, a)
-	})
+			stop(t, a)
+		})
+	}
 }

@@ -375,10 +375,8 @@ func TestParallelIsInterrupted(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	out, err = s.Process(ctx, batch("a", "b", "c", "d", "e"))
-	must(t, err)
-	if len(out) != 1 || out[0].Err() == nil {
-		t.Errorf("%v, want a failure", out)
+	if out, err := s.Process(ctx, batch("a", "b", "c", "d", "e")); !errors.Is(err, context.Canceled) {
+		t.Errorf("%v and %v, want the error of the context", out, err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -52,7 +53,7 @@ func process(ctx context.Context, s ports.Service, r flow.Serve, batches []ports
 			})
 		}
 		made, err := s.Process(batchCtx, b)
-		if err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil { // an interrupted service may have turned that into a result, or filtered the message
 			return draft{}, err
 		}
 		nameParts(names, made, s.Merges(), r.Naming)
