@@ -185,6 +185,9 @@ type processor struct {
 
 // ProcessBatch implements service.BatchProcessor.
 func (p *processor) ProcessBatch(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error) {
+	if err := ctx.Err(); err != nil { // Benthos checks only after a processor has had its effect
+		return nil, err
+	}
 	if attempt := ports.CallOf(ctx).Attempt; p.guard.key != "" && !attempt.Scope.IsZero() {
 		attempt.Scope = attempt.Scope.Within(p.guard.key)
 		ctx = attempt.In(ctx)

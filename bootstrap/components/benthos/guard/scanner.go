@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -36,19 +37,27 @@ type scannerCreator struct{ *service.OwnedScannerCreator }
 
 // Create implements service.BatchScannerCreator.
 func (c scannerCreator) Create(from io.ReadCloser, ack service.AckFunc, details *service.ScannerSourceDetails) (service.BatchScanner, error) {
-	guarded, err := processors.LimitedScanner(&textReader{Closer: from, buffer: bufio.NewReader(from)}, c.OwnedScannerCreator, ack, details)
+	text := &textReader{Closer: from, buffer: bufio.NewReader(from)}
+	guarded, err := processors.LimitedScanner(text, c.OwnedScannerCreator, ack, details)
 	if err != nil {
 		return nil, err
 	}
-	return scanner{guarded}, nil
+	return scanner{guarded, text}, nil
 }
 
-type scanner struct{ service.BatchScanner }
+type scanner struct {
+	service.BatchScanner
+	text *textReader
+}
 
 // NextBatch checks the elements that json_array returns. They are neither bytes nor parsed, so a mapping would find no field in them.
+// It also fails the fragment that lines and re_match return after a read error, as if the stream had ended there.
 func (s scanner) NextBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
 	batch, ack, err := s.BatchScanner.NextBatch(ctx)
 	for _, m := range batch {
+		if s.text.broken != nil && m.GetError() == nil {
+			message.MarkUnreadable(m, fmt.Errorf("the stream broke off, so the message may be incomplete: %w", s.text.broken))
+		}
 		if !m.HasStructured() {
 			continue
 		}
@@ -71,17 +80,25 @@ type textReader struct {
 	buffer  *bufio.Reader
 	started bool
 	err     error
+	// broken is err once Read has returned it, unless it is io.EOF.
+	broken error
 }
 
-// Read implements io.Reader.
+// Read never returns data together with an error, so a scanner gets the error only after it has returned all complete messages.
 func (r *textReader) Read(p []byte) (int, error) {
 	if !r.started {
 		r.started, r.err = true, r.skipMark()
 	}
-	if r.err != nil {
-		return 0, r.err
+	if r.err == nil {
+		var n int
+		if n, r.err = r.buffer.Read(p); n > 0 {
+			return n, nil
+		}
 	}
-	return r.buffer.Read(p)
+	if !errors.Is(r.err, io.EOF) {
+		r.broken = r.err
+	}
+	return 0, r.err
 }
 
 // skipMark waits for more than one byte only if that can begin a mark: a sender may wait for the answer to a short message.
