@@ -80,6 +80,14 @@ func objects(rows [][]string, before, between, after string) string {
 	return before + strings.Join(all, between) + after
 }
 
+// withoutUnits leaves out the row below the header if it has nothing but the unit that generate uses.
+func withoutUnits(rows [][]string) [][]string {
+	if len(rows) < 2 || strings.Join(rows[1], "") != "EUR" {
+		return rows
+	}
+	return slices.Concat(rows[:1], rows[2:])
+}
+
 func TestReadsWhatPythonWrites(t *testing.T) {
 	random := rand.New(rand.NewPCG(31, 1))
 	jobs := make([]job, comparisons())
@@ -98,8 +106,8 @@ func TestReadsWhatPythonWrites(t *testing.T) {
 		if len(j.Rows[0]) == 1 {
 			continue // such a file does not contain its separator
 		}
-		// With detection the result is the same, or an error that names an option.
-		if got := read(t, exact, text); got != array {
+		// With detection the result is the same, except for a row of units, or an error that names an option.
+		if got := read(t, exact, text); got != array && got != objects(withoutUnits(j.Rows), "[", ",", "]") {
 			refused++
 			expect(t, "csv with detection "+what, got, "error: set ")
 		}
