@@ -89,8 +89,12 @@ func (g *group) Unconnected() error {
 
 // Produce implements ports.Producer. The receipts stay with the parts as long as the message stays with its worker.
 func (g *group) Produce(ctx context.Context, batch ports.Batch) error {
+	own, err := message.Own(batch)
+	if err != nil {
+		return err
+	}
 	exposed := 0
-	if batch.Meta(ports.MetaPossibleDuplicate) == "true" {
+	if slices.ContainsFunc(own.View(), isMarked) { // a fallback marks single parts
 		exposed = len(g.members)
 	}
 	receipts, err := message.Records(g, batch, func() *component.Receipt { return &component.Receipt{Exposed: exposed} })
@@ -184,7 +188,7 @@ func (c *groupCall) batchOf(parts []*component.Message) (ports.Batch, error) {
 	}
 	whole, _ := message.Own(c.batch) // Records has checked the batch
 	own := whole.Select(c.group, indexes)
-	if parts[0].PossibleDuplicate {
+	if slices.ContainsFunc(parts, func(part *component.Message) bool { return part.PossibleDuplicate }) {
 		own.SetMeta(ports.MetaPossibleDuplicate, "true")
 	} else if own.Meta(ports.MetaPossibleDuplicate) != "" {
 		own.RemoveMeta(ports.MetaPossibleDuplicate)

@@ -102,7 +102,7 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 		} else if name != "" {
 			m.MetaSetMut(name, key)
 		}
-		part.Key, part.PossibleDuplicate = key, message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
+		part.Key, part.PossibleDuplicate = key, isMarked(m)
 		part.Trace = in.traceOf(ctx, m)
 		part.Index, part.Total = message.PlaceOf(messages, i)
 		if part.Term, err = component.ParseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
@@ -123,6 +123,10 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 	}
 	p.in.evaluate(messages, parts)
 	return component.Write{Context: in.newHost(ctx, messages).attach(ctx), Parts: parts}, nil
+}
+
+func isMarked(m *service.Message) bool {
+	return message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
 }
 
 // showsPositions reports whether Spec.KeyMetadata is the message.PositionalID, because users keep it in their own data.

@@ -85,7 +85,8 @@ func (p *Producer) deliver(ctx context.Context, parts []*component.Message, d de
 	if err != nil {
 		return err
 	}
-	if d.repeated = parts[0].PossibleDuplicate; d.key == "" {
+	d.repeated = slices.ContainsFunc(parts, func(part *component.Message) bool { return part.PossibleDuplicate })
+	if d.key == "" {
 		d.key = uuid.NewString()
 	}
 	got, err := client.send(ctx, parts, d)
