@@ -231,6 +231,17 @@ func TestParts(t *testing.T) {
 	}
 }
 
+func TestMultipartRequestHasTheMarkOfAnyPart(t *testing.T) {
+	to, made := statuses([2]string{}, 200), newTestSender(t, "batch_as_multipart: true")
+	made.http.Transport = to
+	parts := service.MessageBatch{service.NewMessage([]byte("a")), service.NewMessage([]byte("b"))}
+	parts[1].MetaSetMut(ports.MetaPossibleDuplicate, "true")
+	err := made.instance.Producer().Produce(t.Context(), message.NewBatch(parts))
+	if err != nil || len(to.seen) != 1 || to.seen[0].duplicate != "true" {
+		t.Errorf("%v, %+v", err, to.seen)
+	}
+}
+
 // What is sent beside the content.
 func TestHeaders(t *testing.T) {
 	tests := map[string]struct{ options, name, want string }{
