@@ -188,9 +188,7 @@ breaking: $(BUF)
 .PHONY: race
 race: $(TEST_TOOLS) ## the unit tests of all code with goroutines, and real nodes, under the race detector; TESTED=1 leaves out those of make connectors
 	$(call race-test,-shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
-	$(call race-test,-short -shuffle=on -skip='$(SEQUENTIAL)',$(filter-out %/simulation,$(GENERATED)))
-# In Go 1.26 the timers of a synctest bubble share one context of the race detector, which is not safe for two threads. make soak uses all processors.
-	$(call race-test,-short -shuffle=on -cpu=1,$(filter %/simulation,$(GENERATED)))
+	$(call race-test,-short -shuffle=on -skip='$(SEQUENTIAL)',$(GENERATED))
 	GORACE=$(GORACE) UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
 
 .PHONY: cores

@@ -117,7 +117,7 @@ func (s *storeSync) storeAdopted(record *flow.Record) {
 func (s *storeSync) copyToStore(record *flow.Record) {
 	adopted := *failedMessage(inflight.Waiting{Record: *record, Status: flow.InStore}).Failed
 	if u := s.adapter.unit(record.WorkflowID); u != nil { // a reload may have removed it
-		adopted.Channel = u.channel.id
+		adopted.Channel = u.channelID
 	}
 	if known, err := s.Store.Get(s.Receiving, record.MessageID); err != nil || recovery.IsLater(record, &known) {
 		adopted.Replace = s.copyOfWaiting(inflight.Waiting{Record: *record}).Replaces(&known)

@@ -20,6 +20,8 @@ type unit struct {
 	channel *channel
 	cfg     *spec.WorkflowConfig
 	stats   *stats.Workflow
+	// channelID never changes, so it can be read without the lock while a reload replaces channel.
+	channelID string
 	// workflow is what was built last; after a stop it is closed.
 	workflow *workflow
 	// loop is at work, nil if the unit is stopped.
@@ -36,7 +38,7 @@ type unit struct {
 }
 
 func newUnit(c *channel, cfg *spec.WorkflowConfig, counts *stats.Workflow) *unit {
-	u := &unit{channel: c, cfg: cfg, stats: counts}
+	u := &unit{channel: c, channelID: c.id, cfg: cfg, stats: counts}
 	if t := cfg.Throttle; t.Count > 0 {
 		u.limiter = rate.NewLimiter(rate.Limit(float64(t.Count)/t.Per.Seconds()), t.Burst)
 	}
