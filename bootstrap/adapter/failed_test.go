@@ -19,8 +19,8 @@ import (
 type failedStore struct {
 	world *world
 	items map[string]ports.Failed
-	// slow holds up each Put until it is closed, listing each List; nil does not.
-	slow, listing chan struct{}
+	// slow holds up each Put until it is closed, listing each List before it reads, and listed after; nil does not.
+	slow, listing, listed chan struct{}
 }
 
 func (*failedStore) Edits(context.Context) map[string]time.Time      { return nil }
@@ -68,6 +68,9 @@ func (s *failedStore) Index(ctx context.Context) (ports.FailedIndex, error) {
 func (s *failedStore) List(context.Context) ([]ports.Failed, error) {
 	if s.listing != nil {
 		<-s.listing
+	}
+	if s.listed != nil {
+		defer func() { <-s.listed }()
 	}
 	s.world.mu.Lock()
 	defer s.world.mu.Unlock()

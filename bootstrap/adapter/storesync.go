@@ -184,7 +184,8 @@ func (s *storeSync) takeOverStored(entries map[string]*ports.Entry) (settle func
 	return func() { eachFailed(s.Receiving, mirrorWrites, rest, func(do func()) { do() }) }
 }
 
-// putStored makes a message wait as a stored one, whatever its status was before. It returns false if the message is under way.
+// putStored makes a message wait as a stored one, whatever its status was before. It returns false if the message is under way or has
+// ended. f and mirrored may be out of date: they were read without the claim.
 func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 	claim, _ := s.Table.TryClaim(f.MessageID)
 	if claim == nil {
@@ -192,6 +193,9 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 	}
 	defer claim.Release()
 	was, record := s.Table.Get(f.MessageID), flow.RecordOf(f)
+	if mirrored && was.Status == flow.NotWaiting { // the takeover has put every held entry into the table, unless it was finished
+		return false
+	}
 	s.countLeft(was, flow.PartStored)
 	if mirrored && was.Status == flow.InStore && recovery.IsLater(&was.Record, f) { // a retry may need it before the store has it
 		record.Payload, record.Step, record.Reason = was.Payload, was.Step, was.Reason

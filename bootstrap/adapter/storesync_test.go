@@ -93,3 +93,31 @@ func TestEditOfAFileIsReportedOnce(t *testing.T) {
 		}
 	})
 }
+
+// A message that ends while a new master reads its store does not return, although the list and the entries of the takeover have it.
+func TestMessageEndsWhileTheStoreIsRead(t *testing.T) {
+	held, finished := entry("a", cluster.EntryHeld, "", "a"), failedEntry("a", "a")
+	finished.FinishedElsewhere = true
+	for name, e := range map[string]ports.Entry{"failed": failedEntry("a", "a"), "held": held, "finished elsewhere": finished} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				w.failed = newFailedStore(w)
+				w.failed.items["a"] = ports.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), ErrorStep: "producer", Error: "no"}
+				w.failed.listed = make(chan struct{})
+				a := w.start(t, workflowText(), e)
+				synctest.Wait()
+				if !e.FinishedElsewhere {
+					if _, err := a.Drop(t.Context(), "a", adapter.DropOrder{}); err != nil {
+						t.Error(err)
+					}
+				}
+				close(w.failed.listed)
+				synctest.Wait()
+				if list, err := a.FailedMessages(t.Context()); err != nil || len(list) > 0 || len(a.Flights()) > 0 || !w.done["a"] {
+					t.Errorf("%d failed messages, in flight %v, done %t, error %v", len(list), a.Flights(), w.done["a"], err)
+				}
+				stop(t, a)
+			})
+		})
+	}
+}
