@@ -93,10 +93,12 @@ func TestReloadOfConnections(t *testing.T) {
 			next := after(t, made, components.Options{Resources: parse(t, fmt.Sprintf(text, address, name, address))})
 			must(t, errors.Join(next.ChangeOver(within(t)), made.Close(within(t))))
 			made = next
+			// The output is unchanged, so it keeps its connection to the old input. TCP accepts writes on that until the reset arrives.
+			writeUntilFailure(t, producer(t, made, "resource: out"))
 		}
 		input, output := consumer(t, made, "resource: in"), producer(t, made, "resource: out")
 		must(t, errors.Join(input.Open(t.Context()), output.Open(t.Context())))
-		send := func(text string) { // as often as it takes, as the engine does: a connection that is gone shows in a write
+		send := func(text string) { // as often as it takes, as the engine does
 			for ctx := within(t); output.Produce(ctx, batch(text)) != nil; {
 				must(t, ctx.Err())
 			}
@@ -111,6 +113,17 @@ func TestReloadOfConnections(t *testing.T) {
 		must(t, delivery.Settle(t.Context(), nil))
 		must(t, errors.Join(output.Close(within(t)), input.Close(within(t))))
 	}
+}
+
+// writeUntilFailure makes an output detect that its receiver has closed the connection.
+func writeUntilFailure(t *testing.T, output ports.Producer) {
+	t.Helper()
+	ctx := within(t)
+	must(t, output.Open(ctx))
+	for err := error(nil); err == nil; {
+		err = output.Produce(ctx, batch("probe"))
+	}
+	must(t, errors.Join(ctx.Err(), output.Close(ctx)))
 }
 
 // An input resource that has the next message ready when its workflow stops keeps neither the stop waiting nor the message from
