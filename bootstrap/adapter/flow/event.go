@@ -96,6 +96,8 @@ type Content struct {
 	ByReference bool
 	// OriginalLost says that a record does not contain the message as it was received.
 	OriginalLost bool
+	// UnfinishedParts are the parts that were split off the message of a record, and have not ended.
+	UnfinishedParts []PartID
 }
 
 // Made is what a service has made of a message. It is a draft until Keep.

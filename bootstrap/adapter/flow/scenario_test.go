@@ -60,6 +60,8 @@ type scenario struct {
 	arrival  Arrival
 	known    Known
 	envelope Envelope
+	// unfinished is Content.UnfinishedParts.
+	unfinished []PartID
 	// results are the request and the result of each unused "on".
 	results [][]string
 	trace   []string
@@ -137,6 +139,8 @@ func (s *scenario) set(words string) {
 		case "without":
 			part, _ := ParsePartID(value)
 			s.known.Splits.Add(part, FailedStep{})
+		case "unfinished":
+			s.unfinished = s.known.Splits.IDs("m")
 		case "rekeyed":
 			s.envelope.Route, s.envelope.Writers = p.Route.String(), []ports.Writer{{Receiver: "shop", Key: "old"}}
 			p.Writers = [][]ports.Writer{{{Path: "producer.new", Receiver: "shop", Key: "new"}}}
@@ -157,6 +161,7 @@ var (
 func (s *scenario) run(m *Message, indent string, parts int) {
 	for e := (Event{}); len(s.trace) < 100; {
 		e.Facts, e.Content = s.facts, Content{Sizes: []int{parts}, Format: s.facts.Format, Envelope: s.envelope}
+		e.Content.Exact, e.Content.UnfinishedParts = s.envelope.Edit != "", s.unfinished
 		effects, request := m.Step(e)
 		for _, effect := range effects {
 			if remove, is := effect.(Remove); is && remove.Batch == Draft {

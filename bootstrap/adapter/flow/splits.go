@@ -2,6 +2,7 @@ package flow
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -67,6 +68,16 @@ func (s Splits) upTo(step, last int) []int {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s[step].numbers)), func(number int) bool { return number > last })
+}
+
+// IDs returns the parts of a parent, in ascending order.
+func (s Splits) IDs(parent string) (ids []PartID) {
+	for _, step := range slices.Sorted(maps.Keys(s)) {
+		for _, number := range s.upTo(step, math.MaxInt) {
+			ids = append(ids, PartID{Parent: parent, Step: step, Number: number})
+		}
+	}
+	return ids
 }
 
 // By returns the step that has failed a part.

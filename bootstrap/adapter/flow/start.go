@@ -2,6 +2,7 @@ package flow
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 )
 
@@ -100,6 +101,10 @@ func (m *Message) resume(r *Record) {
 			m.hold(reasonNoSource)
 			return
 		}
+		if err := m.checkEdit(&e.Content); err != nil {
+			m.store(&Failure{Step: m.policy.Consumer, Err: err}, func(error) { m.hold(err.Error()) })
+			return
+		}
 		m.cursor.first = parseFirstAttempt(m.id, e.Content.FirstAttempt)
 		if m.failures.suspect = m.policy.IsSuspect(r); m.failures.suspect {
 			m.emit(AwaitStandby{})
@@ -129,11 +134,25 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		m.expose(MaybeSent)
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
-	if failed && c.Envelope.Edit != "" && len(m.children.known) > 0 { // the edit may have moved other parts to their positions
+	// An edit may have moved other parts to the known positions. That also holds when a takeover has interrupted the retry; a message that
+	// was stored with such parts has the mark.
+	if edited := failed && c.Envelope.Edit != "" || c.Exact && MayBeSent(&r.Entry.Entry); edited && len(m.children.known) > 0 {
 		m.at.route = m.at.route.renumber(m.at.next, m.at.route.unusedNumber(c.Envelope.Edit))
 	}
 	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
+	return nil
+}
+
+// checkEdit refuses an edited message that would send a part which is still a message of its own. The two copies may have
+// different keys, and the part would follow without a mark.
+func (m *Message) checkEdit(c *Content) error {
+	for _, part := range c.UnfinishedParts {
+		if c.Envelope.Edit != "" && slices.Contains(m.children.renumbered, part.Step) {
+			return fmt.Errorf("the part %s was split off this message, which cannot leave it out after an edit; "+
+				"first drop that part if the message still contains it, otherwise retry it", part)
+		}
+	}
 	return nil
 }
 

@@ -145,6 +145,18 @@ func (t *Table) Splits(id string) (splits flow.Splits) {
 	return splits
 }
 
+// UnfinishedParts returns the parts that were split off a message, and that wait or are claimed.
+func (t *Table) UnfinishedParts(id string) (parts []flow.PartID) {
+	for _, part := range t.Splits(id).IDs(id) {
+		t.editKnown(part.String(), func(r *row) {
+			if r.waiting != nil || r.claim != nil {
+				parts = append(parts, part)
+			}
+		})
+	}
+	return parts
+}
+
 // HasSplits reports whether parts were split off a message that may be unfinished, and whether that waits for an operator.
 func (t *Table) HasSplits(id string) (splits, forOperator bool) {
 	t.editKnown(id, func(r *row) {

@@ -85,7 +85,8 @@ func (w *world) checkOrder(name string, arrivals []arrival) {
 		for _, before := range arrivals[:i] {
 			own := !a.onError && !before.onError
 			// Only the mirror records which parts a stored message has to leave out. Without it they are repeated, with the mark.
-			forgotten := a.afterBlackout && a.marked
+			// So they are after an edit, which may have moved them.
+			forgotten := (a.afterBlackout || w.editedCopies[name]) && a.marked
 			if own && a.key != before.key && !anew && !forgotten {
 				w.violate("key: %s has arrived as %s and as %s", name, before.key, a.key)
 			}

@@ -74,7 +74,7 @@ func (t *task) load(r flow.Load) flow.Event {
 	if loaded.Exact, err = c.applyEdit(stored); err != nil {
 		return failed(err)
 	}
-	loaded.Envelope = c.envelope
+	loaded.Envelope, loaded.UnfinishedParts = c.envelope, c.term.Table.UnfinishedParts(t.id)
 	loaded.Envelope.Writers = t.knownWriters()
 	return flow.Event{Content: loaded}
 }
