@@ -131,7 +131,8 @@ func (s *storeSync) copyToStore(record *flow.Record) {
 }
 
 func (r *run) copyOfWaiting(w inflight.Waiting) *recovery.Copy {
-	return &recovery.Copy{Record: w.Record, PayloadParts: r.Codec.Parts(w.Payload), Unstored: unixNano(w.Unstored)}
+	splits, _ := r.Table.HasSplits(w.MessageID)
+	return &recovery.Copy{Record: w.Record, HasSplits: splits, PayloadParts: r.Codec.Parts(w.Payload), Unstored: unixNano(w.Unstored)}
 }
 
 // withStored runs do with the claim of a message, if the message is still stored.

@@ -113,3 +113,20 @@ func TestLogicHasTheContentsOfFilesAndNoPaths(t *testing.T) {
 		t.Errorf("%q", first)
 	}
 }
+
+// The retry of an edited message splits off a line, and the rest fails at the next step.
+func TestStoredMessageLosesThePartThatItsRetrySplitsOff(t *testing.T) {
+	books, ships := newKeyedReceiver(t, http.StatusUnprocessableEntity), newKeyedReceiver(t, http.StatusUnprocessableEntity)
+	w := run(t, workflow(fromFolder, "producer: {drop: {}}", "services: [{unarchive: {format: lines}}, "+
+		books.service()+`, {mapping: 'root = "bad for " + content()'}, `+ships.service()+"]"))
+	w.drop(t, "order", "bad1\nbad2")
+	id := w.awaitStored(t).MessageID
+	w.editAndRetry(t, id, "bad1\ngood2", adapter.RetryFailedAgain)
+	books.status.Store(0)
+	ships.status.Store(0)
+	w.editAndRetry(t, id+"!2.1", "good1", adapter.RetryDone)
+	w.editAndRetry(t, id, "", adapter.RetryDone)
+	if len(ships.keysOf("bad for good1")) != 1 || len(ships.keysOf("bad for bad1")) != 0 || len(ships.keysOf("bad for good2")) != 2 {
+		t.Errorf("want only the corrected first line, and two attempts for the second: %v", ships.keys)
+	}
+}

@@ -106,8 +106,11 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 }
 
 // mustKeepParts reports whether a retry from the store has to skip the services. A receiver knows parts by their numbers, and a service with
-// an effect may make or fail other parts next time.
+// an effect may make or fail other parts next time. An earlier payload also contains the parts that were split off since.
 func (m *Message) mustKeepParts() bool {
+	if len(m.children.known) > 0 {
+		return true
+	}
 	return !m.policy.AllNodes && m.payload.multipart && m.exposure == MaybeSent && m.at.next == len(m.policy.Services) &&
 		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
 }

@@ -41,6 +41,8 @@ type Copy struct {
 	flow.Record
 	// PayloadParts counts the parts of the payload.
 	PayloadParts int
+	// HasSplits says that parts were split off the message.
+	HasSplits bool
 	// Unstored is when the store failed to take that payload, in Unix nanoseconds; 0 if it has not.
 	Unstored int64
 }
@@ -52,7 +54,7 @@ func IsLater(r *flow.Record, stored *ports.Failed) bool {
 }
 
 // Replaces reports whether the payload of the copy has to replace the stored one: a receiver may have its parts, which must keep their
-// numbers. A later edit takes precedence.
+// numbers, or the stored one may contain parts that were split off since. A later edit takes precedence.
 func (c *Copy) Replaces(stored *ports.Failed) bool {
 	switch {
 	case c.Payload == nil || c.Step == stored.Step:
@@ -60,7 +62,7 @@ func (c *Copy) Replaces(stored *ports.Failed) bool {
 	case !stored.Edited.IsZero():
 		return stored.Edited.UnixNano() < c.Unstored
 	}
-	return c.Unstored != 0 || IsLater(&c.Record, stored) && c.PossibleDuplicate && c.PayloadParts > 1
+	return c.Unstored != 0 || IsLater(&c.Record, stored) && (c.HasSplits || c.PossibleDuplicate && c.PayloadParts > 1)
 }
 
 // Retry returns the record that an operator's retry or release begins with. stored is nil if the store does not have the message.
