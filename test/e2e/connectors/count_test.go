@@ -208,7 +208,6 @@ func (r *countRun) inject(f fault, n int) {
 func (r *countRun) feed(n, few int) (finish func()) {
 	contents := numbered(r.sent, n)
 	r.sent += n
-	ctx := within(r.t)
 	begun := make(chan struct{})
 	begin := sync.OnceFunc(func() { close(begun) })
 	var feeding sync.WaitGroup
@@ -217,7 +216,7 @@ func (r *countRun) feed(n, few int) (finish func()) {
 	feeding.Go(func() {
 		defer begin()
 		for group := range slices.Chunk(contents, max(1, n/25)) {
-			if err = r.Put(ctx, group); err != nil {
+			if err = r.Put(within(r.t), group); err != nil {
 				return
 			}
 			time.Sleep(5 * time.Millisecond)
