@@ -113,7 +113,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [fuzz, sim, compat, soak-builds, soak-generated, soak-netns, soak-saturated, soak-takeovers, soak-workers, soak-deployments]
+        part: [fuzz, sim, compat, soak-builds, soak-generated, soak-netns, soak-saturated, soak-takeovers, soak-workers, soak-deployments, soak-files]
     container:
       image: golang:1.26-bookworm
       options: --privileged --init
