@@ -3,6 +3,7 @@ package adapter_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // What nobody but the engine has, a tick of a clock say, outlives whatever happens to its workflow.
@@ -166,5 +168,45 @@ func TestTransientMessageInHandOutlivesAFirmStop(t *testing.T) {
 				stop(t, a)
 			})
 		})
+	}
+}
+
+// congested is a mirror in which the reception of the message "slow" takes a while, alone or in a shared commit.
+type congested struct{ mirror }
+
+func (congested) Pipelines() bool { return true }
+
+func (m congested) Receive(ctx context.Context, e ports.Entry) (bool, error) {
+	if e.MessageID == "slow" {
+		time.Sleep(200 * time.Millisecond)
+	}
+	return m.mirror.Receive(ctx, e)
+}
+
+func (m congested) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	results := applyEach(ctx, m.mirror, m.Receive, ops)
+	return func(context.Context) []ports.CommitResult { return results }
+}
+
+// The next master resumes messages in the order of the mirror, so those that no worker takes at a stop must get there last.
+func TestStopMirrorsTransientMessagesInOrder(t *testing.T) {
+	for window, input := range map[string]string{"window: 1": "slow a", "window: 2": "slow a b"} {
+		for _, limit := range []time.Duration{time.Millisecond, time.Second} {
+			scenario(t, func(t *testing.T, w *world) {
+				w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
+				w.source().ahead = []string{"drained"}
+				a := w.startGrouping(t, congested{mirror{w}}, nil, window)
+				for id := range strings.FieldsSeq(input) {
+					w.source().put(id)
+					synctest.Wait()
+				}
+				if err := a.Close(within(t, limit)); err != nil {
+					t.Error(err)
+				}
+				if got, want := w.sequence("mirror received"), input+" drained"; got != want {
+					t.Errorf("%s, stop within %s: the mirror received %q, want %q", window, limit, got, want)
+				}
+			})
+		}
 	}
 }

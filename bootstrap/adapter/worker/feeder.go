@@ -27,6 +27,8 @@ type feeder struct {
 	arrival time.Time
 	// left is set when no worker has taken a delivery, because the workflow stops.
 	left bool
+	// lastAdmitted is task.admitted of the last delivery that was handed out, or nil.
+	lastAdmitted <-chan struct{}
 }
 
 // run hands the replays to the workers, then the consumer's deliveries. It returns true at the end of the input.
@@ -156,13 +158,33 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	ctx := l.ctx
 	if l.Workflow.Policy.Source.Transient { // its message may be left as soon as waiting ones may
 		ctx = l.waiting
+		if l.Workflow.Config.Pool == 1 && !l.term.Unmirrored {
+			t.admitted = make(chan struct{})
+		}
 	}
-	if !overtakes && f.handOut(ctx, t) {
+	if admitted := t.admitted; !overtakes && f.handOut(ctx, t) {
+		f.lastAdmitted = admitted
 		return true
 	}
 	f.left = true
+	f.awaitAdmitted()
 	l.withWorker(func(w *worker) { w.leave(t) })
 	return false
+}
+
+// awaitAdmitted waits until the mirror has the deliveries that were handed out: the next master resumes messages in the order of the mirror.
+// It gives up after half the time of drain, because a loss is worse than a wrong order.
+func (f *feeder) awaitAdmitted() {
+	if f.lastAdmitted == nil {
+		return
+	}
+	ctx, cancel := outlasting(f.loop.ctx, f.loop.term.Grace/8)
+	defer cancel()
+	select {
+	case <-f.lastAdmitted:
+	case <-ctx.Done():
+	}
+	f.lastAdmitted = nil
 }
 
 // handOut waits until the pipeline or a worker takes the task. It returns false if ctx ends first.

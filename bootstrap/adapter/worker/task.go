@@ -33,6 +33,8 @@ type task struct {
 	message *flow.Message
 	// request is what the message waits for.
 	request flow.Request
+	// admitted, if not nil, is closed when the mirror has the message or will not get it. See feeder.awaitAdmitted.
+	admitted chan struct{}
 	// place is nil unless the task is in the loop's pipeline. memory is its reservation while no worker has it.
 	place  *place
 	memory *budget.Reservation
@@ -217,6 +219,18 @@ func (t *task) step(e flow.Event) {
 	if end, ended := t.request.(flow.End); ended {
 		t.endNotes(end.Outcome)
 	}
+	switch t.request.(type) {
+	case flow.Load, flow.Receive, flow.ReceiveAtStop:
+	default:
+		t.endAdmission()
+	}
+}
+
+func (t *task) endAdmission() {
+	if t.admitted != nil {
+		close(t.admitted)
+		t.admitted = nil
+	}
 }
 
 // advance performs the current request.
@@ -256,6 +270,7 @@ func (t *task) complete() {
 
 // release is complete without the place in the window.
 func (t *task) release() {
+	t.endAdmission()
 	t.sendDeferred()
 	if t.claim != nil {
 		t.claim.Release()
