@@ -79,6 +79,9 @@ func (p *payload) load(c *Content) {
 // ID returns the id of the message.
 func (m *Message) ID() string { return m.id }
 
+// IsPartlyProduced reports whether a producer was given the message, and some of its parts are not to be sent again.
+func (m *Message) IsPartlyProduced() bool { return m.cursor.sentHere && !m.cursor.isWhole() }
+
 // Step continues with the result of the last request; the first call gets the result OK. The caller performs the effects in order, and
 // then the request. The last request is an [End]. The effects are valid until the next call.
 //

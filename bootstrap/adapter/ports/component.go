@@ -34,7 +34,7 @@ type Delivery struct {
 	// consumer, so the engine calls that of one delivery of a group.
 	Flush func(ctx context.Context) error
 	// Revoked, if not nil, reports whether the source has taken the delivery back, because an earlier one was returned to it. The engine
-	// asks before each step with an effect, and returns such a delivery with ErrRevoked. See Call.InOrder.
+	// asks before each step with an effect, and returns such a delivery with ErrRevoked, unless it is partly produced. See Call.InOrder.
 	Revoked func() bool
 	// Parked, if not nil, is called if the delivery stays unsettled until an operator decides. The consumer may then revoke later ones.
 	Parked func()

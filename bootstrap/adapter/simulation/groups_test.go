@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -214,6 +215,24 @@ func TestProducerWithoutGroupsHasOneMessageAhead(t *testing.T) {
 	for _, e := range simulate(t, p, filepath.Join(t.TempDir(), "adapter.yaml")).mirror.log {
 		if inFlight += map[cluster.OpKind]int{cluster.OpReceived: 1, cluster.OpDone: -1}[e.Op.Kind]; inFlight > 2 {
 			t.Fatalf("%s is the third message in flight", e.Op.MessageID)
+		}
+	}
+}
+
+// The store is full, so a refused message returns to its source, which revokes the rest of the group. The receiver has parts of that.
+func TestRevokingRepeatsNoDeliveredPart(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "adapter.yaml")
+	for s := range uint64(20) {
+		p := &plan{
+			seed: s, source: folder, pool: 1, grouping: ports.TakesGroups, services: []string{"split"}, faultRate: 20, fullFor: time.Minute,
+			settings: []string{"window: 6", "restart: {after: 0}", "services: [{id: split, split: {}}]"},
+			messages: []part{{Name: "m0", Lines: []part{{Name: "m0.0", Bad: "producer"}}}},
+		}
+		for _, name := range []string{"m1", "m2", "m3"} {
+			p.messages = append(p.messages, part{Name: name, Lines: []part{{Name: name + ".0"}, {Name: name + ".1"}, {Name: name + ".2"}}})
+		}
+		if w := simulate(t, p, file); len(w.violations) > 0 {
+			t.Errorf("seed %d: %s", s, strings.Join(w.violations, "; "))
 		}
 	}
 }

@@ -332,10 +332,17 @@ func (t *task) ownInterruption() flow.Event {
 		return flow.Event{Result: flow.DropOrdered}
 	case t.place != nil && t.loop.blocked.Load(): // it has begun before the earlier message was left
 		return halted(t.loop.stopping())
-	case t.delivery != nil && t.delivery.Revoked != nil && t.source.settle != nil && t.delivery.Revoked():
+	case t.isRevoked():
 		return halted(flow.Halt(ports.ErrRevoked))
 	}
 	return flow.Event{}
+}
+
+// isRevoked reports whether the message has to return to its source, behind an earlier one. A message that its group has delivered in part
+// is finished instead: it has overtaken the earlier one already, and a redelivery would repeat those parts.
+func (t *task) isRevoked() bool {
+	d := t.delivery
+	return d != nil && d.Revoked != nil && t.source.settle != nil && d.Revoked() && !t.message.IsPartlyProduced()
 }
 
 // interruptionOr returns the interruption if there is one, and else e. Whatever is cancelled when the gate shuts looks like a failure.
