@@ -22,6 +22,8 @@ type Envelope struct {
 	// Occurrence and Edit are those of ports.KeyScope.
 	Occurrence string `json:"occurrence,omitempty"`
 	Edit       string `json:"edit,omitempty"`
+	// EditedAfter is the last service that had finished before that edit.
+	EditedAfter string `json:"editedAfter,omitempty"`
 	// Stored has the digests that the parts had when the message was stored. They reveal an edit.
 	Stored []ports.Digest `json:"stored,omitempty"`
 	// Trace is the trace context of the sender.

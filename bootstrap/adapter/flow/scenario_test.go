@@ -160,8 +160,7 @@ var (
 // run takes a message with so many parts to its end.
 func (s *scenario) run(m *Message, indent string, parts int) {
 	for e := (Event{}); len(s.trace) < 100; {
-		e.Facts, e.Content = s.facts, Content{Sizes: []int{parts}, Format: s.facts.Format, Envelope: s.envelope}
-		e.Content.Exact, e.Content.UnfinishedParts = s.envelope.Edit != "", s.unfinished
+		e.Facts, e.Content = s.facts, Content{Sizes: []int{parts}, Format: s.facts.Format, Envelope: s.envelope, UnfinishedParts: s.unfinished}
 		effects, request := m.Step(e)
 		for _, effect := range effects {
 			if remove, is := effect.(Remove); is && remove.Batch == Draft {

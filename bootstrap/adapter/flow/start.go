@@ -134,9 +134,10 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		m.expose(MaybeSent)
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
-	// An edit may have moved other parts to the known positions. That also holds when a takeover has interrupted the retry; a message that
-	// was stored with such parts has the mark.
-	if edited := failed && c.Envelope.Edit != "" || c.Exact && MayBeSent(&r.Entry.Entry); edited && len(m.children.known) > 0 {
+	// An edit may have moved other parts to the known positions, so the steps get new numbers. The next service records them. That also
+	// holds when a takeover has interrupted the retry; a message that was stored with such parts has the mark.
+	editedHere := c.Envelope.Edit != "" && c.Envelope.EditedAfter == r.Step
+	if editedHere && len(m.children.known) > 0 && (failed || MayBeSent(&r.Entry.Entry)) {
 		m.at.route = m.at.route.renumber(m.at.next, m.at.route.unusedNumber(c.Envelope.Edit))
 	}
 	m.expose(m.children.check(m.at.route, p))

@@ -127,7 +127,7 @@ func (c *content) applyEdit(stored []ports.Digest) (edited bool, err error) {
 	if slices.Equal(now, stored) {
 		return false, nil
 	}
-	c.envelope.Edit = ports.DigestOf(c.envelope.Edit, combine(now).String()).String()
+	c.envelope.Edit, c.envelope.EditedAfter = ports.DigestOf(c.envelope.Edit, combine(now).String()).String(), c.step
 	for i, name := range names {
 		if name != 0 && (i >= len(stored) || now[i] != stored[i]) {
 			names[i] = ports.DigestOf(name.String(), now[i].String())
