@@ -125,7 +125,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		return err
 	}
 	if path := p.Rekeyed(c.Envelope.Writers, b); path != "" {
-		if m.origin.order == nil && !r.Released {
+		if m.origin.order == nil && (!r.Released || IsPart(m.id)) { // the engine itself releases a part that it splits off
 			return errors.New(RekeyedReason(path))
 		}
 		m.expose(MaybeSent)
