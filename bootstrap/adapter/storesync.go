@@ -241,6 +241,7 @@ func (s *storeSync) remirror(ctx context.Context, claim *inflight.Claim, id stri
 	case done:
 		s.Log.Info("a failed message was finished by another node", "message-id", id)
 		claim.Take(flow.InStore)
+		s.ForgetSplits(id)
 		s.forgetStored(id)
 	case mirrored:
 		s.Table.Put(inflight.Waiting{Record: known.Record, Status: flow.InStore})

@@ -46,7 +46,8 @@ func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 func TestRareSchedules(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "adapter.yaml")
 	for _, p := range []*plan{
-		newPlan(6876), newOutagePlan(1419), newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273),
+		newPlan(6876), newPlan(8988), newPlan(37465), newOutagePlan(1419),
+		newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273),
 		newGroupingPlan(480), newGroupingPlan(2095), newBranchingPlan(803), newBranchingPlan(4476),
 		newDeployingPlan(1462), newDeployingPlan(3607), newDeployingPlan(3959), newDeployingPlan(5351), newDeployingPlan(6773),
 	} {
