@@ -132,7 +132,10 @@ func (s *storeSync) copyToStore(record *flow.Record) {
 
 func (r *run) copyOfWaiting(w inflight.Waiting) *recovery.Copy {
 	splits, _ := r.Table.HasSplits(w.MessageID)
-	return &recovery.Copy{Record: w.Record, HasSplits: splits, PayloadParts: r.Codec.Parts(w.Payload), Unstored: unixNano(w.Unstored)}
+	envelope, _ := flow.ParseEnvelope(r.Codec.Envelope(w.Payload)) // a retry reports a damaged one
+	return &recovery.Copy{
+		Record: w.Record, HasSplits: splits, HasEdit: envelope.Edit != "", PayloadParts: r.Codec.Parts(w.Payload), Unstored: unixNano(w.Unstored),
+	}
 }
 
 // withStored runs do with the claim of a message, if the message is still stored.

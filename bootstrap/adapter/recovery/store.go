@@ -41,8 +41,8 @@ type Copy struct {
 	flow.Record
 	// PayloadParts counts the parts of the payload.
 	PayloadParts int
-	// HasSplits says that parts were split off the message.
-	HasSplits bool
+	// HasSplits says that parts were split off the message, HasEdit that the payload results from an operator's edit.
+	HasSplits, HasEdit bool
 	// Unstored is when the store failed to take that payload, in Unix nanoseconds; 0 if it has not.
 	Unstored int64
 }
@@ -54,9 +54,11 @@ func IsLater(r *flow.Record, stored *ports.Failed) bool {
 }
 
 // Replaces reports whether the payload of the copy has to replace the stored one: a receiver may have its parts, which must keep their
-// numbers, or the stored one may contain parts that were split off since. A later edit takes precedence.
+// numbers, or the stored one is from before a split or a correction. A later edit takes precedence.
 func (c *Copy) Replaces(stored *ports.Failed) bool {
 	switch {
+	case c.HasEdit && stored.Edited.IsZero() && IsLater(&c.Record, stored):
+		return true
 	case c.Payload == nil || c.Step == stored.Step:
 		return false
 	case !stored.Edited.IsZero():

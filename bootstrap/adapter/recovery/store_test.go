@@ -18,6 +18,7 @@ func TestWhichPayloadARetryBeginsWith(t *testing.T) {
 		"it has sent nothing":            {func(c *Copy, _ *ports.Failed) { c.PossibleDuplicate = false }, "original"},
 		"it has one part":                {func(c *Copy, _ *ports.Failed) { c.PayloadParts = 1 }, "original"},
 		"the others were split off":      {func(c *Copy, _ *ports.Failed) { c.PayloadParts, c.HasSplits = 1, true }, "parts"},
+		"another master had an edit":     {func(c *Copy, f *ports.Failed) { c.HasEdit, f.Step = true, c.Step }, "parts"},
 		"the store has that attempt":     {func(_ *Copy, f *ports.Failed) { f.Attempts = 2 }, "original"},
 		"the store has an edit":          {func(_ *Copy, f *ports.Failed) { f.Edited = time.Unix(0, 5) }, "original"},
 		"parts were sent after the edit": {func(c *Copy, f *ports.Failed) { f.Edited, c.Unstored = time.Unix(0, 5), 6 }, "parts"},
