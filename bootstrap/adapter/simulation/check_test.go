@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -27,6 +29,15 @@ func (w *world) excuseUnmirrored() {
 
 // mayRepeat reports whether delivered parts of a message may be sent again by now: after a takeover, a stop or an operator's retry.
 func (w *world) mayRepeat(message string) bool { return w.interrupted || w.operated[message] }
+
+// mayBeInEditedParent reports whether an order was split off a message that an operator has edited. After an interruption the edited
+// version may still contain it, and cannot leave it out.
+func (w *world) mayBeInEditedParent(order string) bool {
+	return w.interrupted && slices.ContainsFunc(w.mirror.log, func(e ledger.LogEntry) bool {
+		part, is := flow.ParsePartID(e.Op.MessageID)
+		return is && w.edited[part.Parent] && slices.Contains(names(partsIn(e.Op.Payload)), order)
+	})
+}
 
 // check looks at a world that has settled.
 func (w *world) check() {
@@ -85,8 +96,7 @@ func (w *world) checkOrder(name string, arrivals []arrival) {
 		for _, before := range arrivals[:i] {
 			own := !a.onError && !before.onError
 			// Only the mirror records which parts a stored message has to leave out. Without it they are repeated, with the mark.
-			// So they are after an edit, which may have moved them.
-			forgotten := (a.afterBlackout || w.editedCopies[name]) && a.marked
+			forgotten := a.marked && (a.afterBlackout || w.mayBeInEditedParent(name))
 			if own && a.key != before.key && !anew && !forgotten {
 				w.violate("key: %s has arrived as %s and as %s", name, before.key, a.key)
 			}

@@ -59,6 +59,9 @@ func (m *master) send(op cluster.Op) func(context.Context) (done bool, err error
 	verdict, invalid := w.mirror.table.Decide(&op)
 	if verdict == ledger.Accept && !m.dead {
 		w.mirror.append(m.term, op)
+		if op.Kind == cluster.OpReleased && w.source == sender { // a crash may come before the answer
+			w.givenBack[op.MessageID] = true
+		}
 	}
 	index := len(w.mirror.log)
 	due := time.Now().Add(time.Duration(w.draw("latency", op.MessageID)%4) * 300 * time.Microsecond)

@@ -136,7 +136,7 @@ func (w *world) correctAll(m *master) {
 		if part, is := flow.ParsePartID(id); !is || flights[part.Parent].MessageID == "" {
 			corrected = append(corrected, names(partsIn(f.Payload))...)
 		}
-		w.noteEditedCopies(id, names(partsIn(f.Payload)))
+		w.edited[id] = true
 		w.logf(m, "CORRECT %s", id)
 	}
 	unlock()
@@ -148,17 +148,6 @@ func (w *world) correctAll(m *master) {
 	for _, name := range corrected {
 		// Another copy of the order may be under way if its message was delivered twice, or was split in two ways.
 		w.corrected[name] = !m.dead && !w.interrupted && !w.givenBack[messageOf(name)] && len(w.dropped) == 0
-	}
-}
-
-// noteEditedCopies finds the orders of an edited message that have also been split off it.
-func (w *world) noteEditedCopies(id string, orders []string) {
-	for _, e := range w.mirror.log {
-		if strings.HasPrefix(e.Op.MessageID, id+"!") {
-			for _, name := range names(partsIn(e.Op.Payload)) {
-				w.editedCopies[name] = w.editedCopies[name] || slices.Contains(orders, name)
-			}
-		}
 	}
 }
 

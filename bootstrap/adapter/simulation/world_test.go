@@ -57,8 +57,8 @@ type world struct {
 	stored       []storedMessage
 	// corrected has the orders that an operator has corrected, long enough ago for the mirror to have the correction.
 	corrected map[string]bool
-	// editedCopies has the split-off orders that their parent still contained when an operator edited it.
-	editedCopies map[string]bool
+	// edited has the ids of the messages that an operator has edited.
+	edited map[string]bool
 	// responses has what the sender of a message has got, refusals the terms in which an on-error has responded to it.
 	responses map[string]string
 	refusals  map[string][]cluster.Term
@@ -184,7 +184,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 		w = &world{
 			plan: p, path: file, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)+1), draws: map[string]uint64{}, began: time.Now(),
 			acknowledged: map[string]bool{}, givenBack: map[string]bool{}, dropped: map[string]bool{},
-			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{}, editedCopies: map[string]bool{},
+			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{}, edited: map[string]bool{},
 			responses: map[string]string{}, refusals: map[string][]cluster.Term{},
 		}
 		w.fullUntil = w.began.Add(p.fullFor)
