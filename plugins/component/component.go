@@ -69,8 +69,8 @@ type Delivery struct {
 	Defer func()
 	Flush func(ctx context.Context) error
 	// Revoked reports whether this message must wait for an earlier one that was returned or parked. The node asks before each step
-	// with an effect, from any goroutine, and then settles the delivery with [ErrHandover]. A message that the receiver has already
-	// accepted, in whole or in part, is finished instead.
+	// with an effect, from any goroutine, and then settles the delivery with [ErrHandover]. A message of which the receiver has
+	// already accepted a part, or refused one for good, is finished instead.
 	Revoked func() bool
 	// Parked is called if the delivery stays unsettled until an operator decides, before any later message is produced.
 	Parked func()
