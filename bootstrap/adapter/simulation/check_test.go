@@ -124,6 +124,7 @@ func (w *world) checkSequence() {
 	}
 	aside := maps.Clone(w.operated)
 	maps.Copy(aside, w.failed)
+	maps.Copy(aside, w.unordered)
 	for _, e := range slices.Concat(w.mirror.lost, w.mirror.log) {
 		message, _, isPart := strings.Cut(e.Op.MessageID, "!")
 		aside[message] = aside[message] || isPart || e.Op.Kind == cluster.OpHeld

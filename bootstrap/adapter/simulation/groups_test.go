@@ -64,12 +64,17 @@ func (c *consumer) inGroups(ctx context.Context, d *ports.Delivery) *ports.Deliv
 		now := func() {
 			_ = settle(ctx, failure) // it fails only on a node that has crashed
 			defer w.lock()()
-			delete(c.revoked, id)
+			if !c.master.dead {
+				delete(c.revoked, id)
+			}
 		}
 		unlock := w.lock()
 		if failure != nil && inOrder && !c.revoked[id] {
 			c.revoked = maps.Clone(c.out)
 			maps.DeleteFunc(c.revoked, func(other string, _ bool) bool { return other < id })
+			if !c.master.dead {
+				w.revoked = c.revoked
+			}
 		}
 		if ports.CallOf(ctx).Deferring {
 			c.deferred, now = append(c.deferred, now), func() {}
@@ -89,6 +94,16 @@ func (c *consumer) inGroups(ctx context.Context, d *ports.Delivery) *ports.Deliv
 		return nil
 	}
 	return d
+}
+
+// excuseRevoked is called at a takeover.
+func (w *world) excuseRevoked() {
+	for id := range w.revoked {
+		if _, inFlight := w.mirror.table.Entry(id); inFlight && w.isFull() {
+			w.unordered[id] = true
+		}
+	}
+	w.revoked = nil
 }
 
 func (w *world) crashOnPoison(m *master, step string, b *batch) {

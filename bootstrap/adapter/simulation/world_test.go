@@ -57,6 +57,9 @@ type world struct {
 	stored       []storedMessage
 	// corrected has the orders that an operator has corrected, long enough ago for the mirror to have the correction.
 	corrected map[string]bool
+	// revoked is consumer.revoked of the master. unordered has those of them that a new master has found in the mirror: it resumes them
+	// without their predecessors if the source takes too long.
+	revoked, unordered map[string]bool
 	// edited has the ids of the messages that an operator has edited.
 	edited map[string]bool
 	// responses has what the sender of a message has got, refusals the terms in which an on-error has responded to it.
@@ -185,7 +188,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 			plan: p, path: file, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)+1), draws: map[string]uint64{}, began: time.Now(),
 			acknowledged: map[string]bool{}, givenBack: map[string]bool{}, dropped: map[string]bool{},
 			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{}, edited: map[string]bool{},
-			responses: map[string]string{}, refusals: map[string][]cluster.Term{},
+			responses: map[string]string{}, refusals: map[string][]cluster.Term{}, unordered: map[string]bool{},
 		}
 		w.fullUntil = w.began.Add(p.fullFor)
 		w.promote(t, cfg)
@@ -227,6 +230,7 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	w.master = m
 	entries := w.mirror.beginTerm(m.term, int(w.draw("tail", "")%4))
 	w.excuseUnmirrored()
+	w.excuseRevoked()
 	unlock()
 	log := slog.New(slog.NewTextHandler(m, &slog.HandlerOptions{Level: map[bool]slog.Level{true: slog.LevelInfo, false: slog.LevelError}[*seed != 0]}))
 	options := adapter.Options{Failed: store{m, w.stores[m.term.Number%2]}}
