@@ -91,7 +91,11 @@ type (
 		AtStop bool
 	}
 	// Withdraw is Release for a part that returns into its parent.
-	Withdraw struct{ commit }
+	Withdraw struct {
+		commit
+		// MaybeSent says that a receiver may have the part. The entry of the parent has to record that before the part's is removed.
+		MaybeSent bool
+	}
 	// Hold commits that the message waits for an operator.
 	Hold struct {
 		commit

@@ -99,7 +99,7 @@ func (s *separation) settle(o Outcome) {
 		s.leave(o.Err)
 		return
 	}
-	s.awaitAny(Withdraw{}, func(e Event) {
+	s.awaitAny(Withdraw{MaybeSent: s.exposure == MaybeSent}, func(e Event) {
 		s.withdrawn = true
 		s.emit(RecordSplit{Undo: true})
 		switch {

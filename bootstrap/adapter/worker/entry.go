@@ -89,11 +89,19 @@ func (m *mirrorEntry) insert(e ports.Entry, replace, storeOnly bool) flow.Event 
 	return result
 }
 
-func (m *mirrorEntry) withdraw() flow.Event {
+func (m *mirrorEntry) withdraw(r flow.Withdraw) flow.Event {
 	l := m.loop
 	ctx, cancel := outlasting(l.ctx, l.term.Grace/4)
 	defer cancel()
-	if err := l.term.Writer(l.Workflow.Log).Release(ctx, m.id); err != nil {
+	writer := l.term.Writer(l.Workflow.Log)
+	if r.MaybeSent {
+		part, _ := flow.ParsePartID(m.id)
+		producing := func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, part.Parent) }
+		if _, err := writer.Try(ctx, part.Parent, "producing", producing); err != nil {
+			return halted(cmp.Or(l.halted(), err))
+		}
+	}
+	if err := writer.Release(ctx, m.id); err != nil {
 		return halted(cmp.Or(l.halted(), err))
 	}
 	return flow.Event{}

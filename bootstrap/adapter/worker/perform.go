@@ -52,7 +52,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		t.rememberReturned()
 		return t.mirror.release(r.AtStop)
 	case flow.Withdraw:
-		return t.mirror.withdraw()
+		return t.mirror.withdraw(r)
 	case flow.Hold:
 		return halted(l.writer.Hold(l.ctx, t.id, r.Reason))
 	case flow.HoldFailed:
