@@ -325,6 +325,9 @@ func (c *chaos) releaseSuspects() error {
 		if m.GetHeld() && strings.HasSuffix(m.GetError(), "it may be what ends them") {
 			out, err := master.Command(c.t.Context(), "inflight", "release", m.GetMessageId())
 			c.t.Logf("%s of %s was held as a poison message: %s %v", m.GetMessageId(), m.GetWorkflow(), out, err)
+			if flow := c.grouped[m.GetWorkflow()]; flow != nil && err == nil {
+				flow.released++
+			}
 		}
 	}
 	return err

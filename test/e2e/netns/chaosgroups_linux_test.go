@@ -23,6 +23,8 @@ type groupedFlow struct {
 	interrupted int
 	// refused are the lines in the failed-message store.
 	refused []string
+	// released counts the lines that were held as poison, while later ones continued.
+	released int
 }
 
 const refusedEnd = "077"
@@ -144,8 +146,19 @@ func (c *chaos) countGrouped() {
 		case flow.appends && torn:
 		case surplus > 0:
 			c.t.Errorf("%s: %d lines are duplicated or were never fed", id, surplus)
-		case flow.appends && !slices.IsSorted(written):
-			c.t.Errorf("%s: the lines are out of order", id)
+		case flow.appends && countOvertaken(written) > flow.released:
+			c.t.Errorf("%s: %d lines were overtaken, but only %d were held", id, countOvertaken(written), flow.released)
 		}
 	}
+}
+
+// countOvertaken counts the lines that come after a later one.
+func countOvertaken(lines []string) (n int) {
+	var latest string
+	for _, line := range lines {
+		if latest = max(latest, line); line < latest {
+			n++
+		}
+	}
+	return n
 }
