@@ -153,6 +153,7 @@ func (a admission) accept() {
 		a.at.route, _, _ = a.policy.Locate(Bookmark{Route: e.Content.Envelope.Route, Failed: true}) // any route can be begun
 		a.expose(a.children.check(a.at.route, a.policy))
 		p := a.policy
+		a.entry.unmarkedRepeat = a.exposure == MaybeSent && !p.AllNodes // with all nodes, every retry is marked
 		ahead := p.Windowed || len(p.Services) == 0 && !p.Agents
 		a.awaitAny(Receive{Producing: ahead && !a.facts.Idempotent}, a.received)
 	})

@@ -12,6 +12,8 @@ type entry struct {
 	payload mirroredPayload
 	// uncommitted says that the result of the last service may not be committed yet.
 	uncommitted bool
+	// unmarkedRepeat says that the entry was made for a message that a receiver may have from an earlier delivery.
+	unmarkedRepeat bool
 	// correction is Record.Correction until a service has recorded its result.
 	correction int64
 	receipt    Receipt

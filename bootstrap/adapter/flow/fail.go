@@ -117,6 +117,13 @@ func (m *Message) mustKeepParts() bool {
 
 // holdFailed ends a message that the store has.
 func (m *Message) holdFailed(f *Failure, reason FailedReason) {
+	if m.entry.unmarkedRepeat && m.entry.stage == stageReceived { // the next master has only the entry
+		m.await(RecordProducing{}, func(Event) {
+			m.become(stageProducing)
+			m.holdFailed(f, reason)
+		})
+		return
+	}
 	m.await(HoldFailed{Reason: reason.String()}, func(e Event) {
 		m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: reason.Attempts})
 		m.count(PartStored, m.parts)

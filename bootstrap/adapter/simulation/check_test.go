@@ -33,7 +33,7 @@ func (w *world) mayRepeat(message string) bool { return w.interrupted || w.opera
 // mayBeInEditedParent reports whether an order was split off a message that an operator has edited. After an interruption the edited
 // version may still contain it, and cannot leave it out.
 func (w *world) mayBeInEditedParent(order string) bool {
-	return w.interrupted && slices.ContainsFunc(w.mirror.log, func(e ledger.LogEntry) bool {
+	return w.interrupted && slices.ContainsFunc(slices.Concat(w.mirror.lost, w.mirror.log), func(e ledger.LogEntry) bool {
 		part, is := flow.ParsePartID(e.Op.MessageID)
 		return is && w.edited[part.Parent] && slices.Contains(names(partsIn(e.Op.Payload)), order)
 	})
