@@ -2,6 +2,7 @@ package adapter_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -131,6 +132,44 @@ func TestCorrectionOfAReturningNode(t *testing.T) {
 				if _, stays := w.entries[mark.MessageID]; stays || !w.has("produce files/w/producer corrected as m") {
 					t.Error(w.calls())
 				}
+			})
+		})
+	}
+}
+
+// An edit changes the key, so the operator has to know of a write that may have arrived, also after a takeover and another failure.
+// An unchanged retry needs no mark.
+func TestUnansweredWriteIsReportedInTheStore(t *testing.T) {
+	const produce = "produce files/w/producer first as m"
+	noAnswer := errors.New("no answer")
+	for name, test := range map[string]struct {
+		failures []error
+		want     bool
+	}{
+		"no answer":               {always(noAnswer), true},
+		"no answer, then refused": {[]error{noAnswer, errContent}, true},
+		"refused":                 {always(errContent), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				w.failed, w.factory.idempotent["files/w/producer"] = newFailedStore(w), true
+				w.plan(produce, test.failures...)
+				w.deliverText("m", "first")
+				first := w.start(t, workflowText("retries: 1", "on-error: store"))
+				time.Sleep(time.Minute)
+				stop(t, first)
+
+				second, store := w.startEditable(t)
+				w.plan(produce, always(errContent)...)
+				if o, err := second.RetryFailed(t.Context(), "m"); o.State != adapter.RetryFailedAgain {
+					t.Error(o, err, w.calls())
+				}
+				for _, s := range []*failedStore{w.failed, store.failedStore} {
+					if f, err := s.Get(t.Context(), "m"); err != nil || f.MayHaveArrived() != test.want {
+						t.Errorf("attempt %d: %q, %v", f.Attempts, f.Error, err)
+					}
+				}
+				stop(t, second)
 			})
 		})
 	}

@@ -390,3 +390,23 @@ func TestDropWhileAPartIsStored(t *testing.T) {
 		stop(t, a)
 	})
 }
+
+// The mirror records the mark of a repeat after the store has taken it, and a drop can come between the two.
+func TestDropWhileARepeatIsStored(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		slow := make(chan struct{})
+		w.failed, w.factory.services["bad"] = newFailedStore(w), mark
+		w.failed.slow = slow
+		d := w.source().delivery("m")
+		d.Redelivered = true
+		w.source().input <- d
+		a := w.start(t, workflowText("services: [{id: bad, do: x}]", "on-error: store"))
+		synctest.Wait()
+		time.AfterFunc(time.Millisecond, func() { close(slow) })
+		_, err := a.Drop(t.Context(), "m", force())
+		if synctest.Wait(); err != nil || !w.has("store put m") || len(w.failed.items) != 0 || len(w.entries) != 0 {
+			t.Errorf("%v, %v: %q", err, w.failed.items, w.calls())
+		}
+		stop(t, a)
+	})
+}

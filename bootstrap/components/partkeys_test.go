@@ -1,6 +1,7 @@
 package components_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -150,6 +151,54 @@ func TestReusedIDIsNotMistakenForTheFileOfAnother(t *testing.T) {
 	outcome, err := w.RetryFailed(within(t), failed.MessageID)
 	if !strings.Contains(failed.Error, "already exists with other content") || outcome.State != adapter.RetryFailedAgain {
 		t.Errorf("%s; retry: %+v, %v", failed.Error, outcome, err)
+	}
+}
+
+// The message may have been written, and its content varies. Even so, the retry must not take any file of that name for its own.
+func TestReusedIDAfterAnOutage(t *testing.T) {
+	done := filepath.Join(t.TempDir(), "done")
+	var calls atomic.Int64
+	outage := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if calls.Add(1) == 2 {
+			if err := errors.Join(os.Rename(done, done+".away"), os.WriteFile(done, nil, 0o600)); err != nil {
+				t.Error(err)
+			}
+		}
+	}))
+	t.Cleanup(outage.Close)
+	w := run(t, workflow("message-id: this.id", "retry: {max: 0}",
+		`consumer: {generate: {mapping: 'root = {"id": 1, "pays": counter()}', count: 2, interval: ""}}`,
+		fmt.Sprintf("services: [{http: {url: %q}}, {mapping: 'root = uuid_v4()'}]", outage.URL),
+		fmt.Sprintf("producer: {fs: {directory: %q, create: true}}", done)))
+	failed := w.awaitStored(t)
+	must(t, os.Remove(done))
+	must(t, os.Rename(done+".away", done))
+	if outcome, err := w.RetryFailed(within(t), failed.MessageID); outcome.State != adapter.RetryFailedAgain {
+		t.Errorf("%s; retry: %+v, %v", failed.Error, outcome, err)
+	}
+}
+
+func TestRetryPassesTheFileOfADeliveredBranch(t *testing.T) {
+	receiver := newKeyedReceiver(t, http.StatusServiceUnavailable)
+	w := run(t, workflow("retry: {max: 0}", fromFolder, `services: [{mapping: 'root = "bad" + uuid_v4()'}]`,
+		fmt.Sprintf("producer: {all: [{fs: {directory: DIR/done, create: true}}, {http: {url: %q, retries: 0}}]}", receiver.url)))
+	w.drop(t, "order", "x")
+	id := w.awaitStored(t).MessageID
+	receiver.status.Store(0)
+	if outcome, err := w.RetryFailed(within(t), id); err != nil || outcome.State != adapter.RetryDone {
+		t.Errorf("retry: %+v, %v", outcome, err)
+	}
+}
+
+// Both branches remove duplicates, but the first would take an edited message as a new one.
+func TestDeliveredBranchIsReportedInTheStore(t *testing.T) {
+	taken := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(taken, "order"), []byte("other"), 0o600))
+	w := run(t, workflow(fromFolder, fmt.Sprintf(`producer: {all: [{fs: {directory: DIR/done, create: true}}, `+
+		`{fs: {directory: %q, name: '${! meta("fs_name") }', if-exists: fail-if-other}}]}`, taken)))
+	w.drop(t, "order", "x")
+	if failed := w.awaitStored(t); !failed.MayHaveArrived() {
+		t.Error(failed.Error)
 	}
 }
 

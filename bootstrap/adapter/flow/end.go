@@ -20,7 +20,7 @@ func (m *Message) finished(o Outcome) {
 	if len(m.children.known) > 0 {
 		m.emit(ForgetSplits{})
 	}
-	if m.origin.isFromStore() {
+	if m.origin.isFromStore() || m.failures.stored {
 		m.emit(RemoveStored{})
 	}
 	m.acknowledge(o)

@@ -16,6 +16,10 @@ type failures struct {
 	attempts int
 	// suspect says that it may be what crashes nodes.
 	suspect bool
+	// inDoubt says that a produce has failed which may have arrived.
+	inDoubt bool
+	// stored says that this attempt has put the message into the store.
+	stored bool
 }
 
 // attemptsBeforeStore is how often an owned message goes through a failing service before it is stored. With the pauses between them the
@@ -89,12 +93,16 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 		MessageID: m.id, ErrorStep: f.Step, Error: f.Reason(), Attempts: 1, Receipt: string(m.result()),
 		PossibleDuplicate: m.keptAsSent() || len(m.children.known) > 0, // the store outlives the knowledge of which parts to leave out
 	}
+	if m.failures.inDoubt && !failed.PossibleDuplicate {
+		failed.Error = redact.Shorten(failed.Error+ports.InDoubtNotice, redact.MaxError)
+	}
 	if m.origin.order != nil {
 		failed.Attempts += m.origin.order.Attempts
 	}
 	m.await(Store{Failed: failed, AfterServices: m.mustKeepParts()}, func(e Event) {
 		switch {
 		case e.Result == OK:
+			m.failures.stored = true
 		case m.origin.isFromStore():
 			m.note(NoteNotUpdated, e.Err)
 		default:

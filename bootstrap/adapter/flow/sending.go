@@ -148,7 +148,7 @@ func (s *sending) sent(e Event, try int) {
 	switch {
 	case e.interrupted():
 		if e.Attempted {
-			s.expose(s.reach(s.isOnError()))
+			s.doubt()
 		}
 		s.interrupt(e)
 	case e.Result == OK && s.onError.OnlyResponds && !s.hasResponse():
@@ -170,7 +170,7 @@ func (s *sending) sent(e Event, try int) {
 		}
 		s.batchDone()
 	case e.Result == InDoubt:
-		s.expose(s.reach(s.isOnError()))
+		s.doubt()
 		s.send(try)
 	case e.Result == Fenced:
 		s.emit(Note{Kind: NoteFenced, Step: s.producer, Err: e.Err})
@@ -180,6 +180,12 @@ func (s *sending) sent(e Event, try int) {
 	default:
 		s.sendFailed(&Failure{Step: s.producer, Err: e.Err}, try)
 	}
+}
+
+// doubt records a failed produce that may have arrived.
+func (s *sending) doubt() {
+	s.failures.inDoubt = true
+	s.expose(s.reach(s.isOnError()))
 }
 
 // sortParts handles a batch that the receiver has refused in part. Delivered parts are done, parts whose content is at fault are split
@@ -221,7 +227,7 @@ func (s *sending) sendFailed(f *Failure, try int) {
 	reasons := s.cursor.reasons(f.Err)
 	if s.onError.Original || s.onError.HasServices ||
 		slices.ContainsFunc(reasons, func(reason error) bool { return !component.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
-		s.expose(s.reach(s.isOnError()))
+		s.doubt()
 	}
 	usedUp := try >= s.policy.Retry.Max
 	switch {

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // This file has how the work on a message begins with a record. For a delivery, see admission.
@@ -87,6 +90,7 @@ func (m *Message) resume(r *Record) {
 	}
 	m.entry, m.parts, m.cursor.sentHere = entryOf(r), r.Parts, r.SentHere
 	m.at.step, m.children.diverted = r.Step, r.diverted
+	m.failures.inDoubt = strings.Contains(r.Reason, ports.InDoubtNotice)
 	m.at.replayed, m.payload.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)

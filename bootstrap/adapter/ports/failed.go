@@ -3,6 +3,7 @@ package ports
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 )
 
@@ -33,6 +34,15 @@ type Failed struct {
 	Bytes int64
 	// Source is the file that the message came from; "" if it was none, or is not known. The store finds it in the metadata.
 	Source string
+}
+
+// InDoubtNotice ends the Error of a message that is no PossibleDuplicate only because its receiver recognises the key. As a part of that
+// text it is in the mirror, in backups and beside the files that an operator edits.
+const InDoubtNotice = "; a receiver may have the message, and would not recognise it after an edit"
+
+// MayHaveArrived reports whether an operator has to expect that a receiver has the message.
+func (f *Failed) MayHaveArrived() bool {
+	return f.PossibleDuplicate || strings.HasSuffix(f.Error, InDoubtNotice)
 }
 
 // The errors of a FailedStore.

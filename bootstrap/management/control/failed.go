@@ -38,7 +38,7 @@ func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
 	return &controlv1.FailedMessage{
 		MessageId: Text(m.MessageID), Channel: m.Channel, Workflow: Text(m.Workflow), ErrorStep: Text(m.ErrorStep),
 		Error:    Text(redact.Shorten(m.Error, maxShownError)),
-		Attempts: uint32(m.Attempts), Term: m.Term, Step: Text(m.Step), PossibleDuplicate: m.PossibleDuplicate, Bytes: m.Bytes,
+		Attempts: uint32(m.Attempts), Term: m.Term, Step: Text(m.Step), PossibleDuplicate: m.MayHaveArrived(), Bytes: m.Bytes,
 		Held: m.Held, Mirrored: m.Mirrored, ReceivedUnixNano: unixNano(m.Received), FailedUnixNano: unixNano(m.Failed.Failed),
 		Source: Text(redact.Shorten(m.Source, redact.MaxName)),
 	}
