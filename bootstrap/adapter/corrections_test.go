@@ -169,6 +169,9 @@ func TestUnansweredWriteIsReportedInTheStore(t *testing.T) {
 						t.Errorf("attempt %d: %q, %v", f.Attempts, f.Error, err)
 					}
 				}
+				if d, err := second.Drop(t.Context(), "m", force()); err != nil || d.PossibleDuplicate != test.want {
+					t.Errorf("drop: %+v, %v", d, err)
+				}
 				stop(t, second)
 			})
 		})

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
@@ -90,7 +89,7 @@ func (m *Message) resume(r *Record) {
 	}
 	m.entry, m.parts, m.cursor.sentHere = entryOf(r), r.Parts, r.SentHere
 	m.at.step, m.children.diverted = r.Step, r.diverted
-	m.failures.inDoubt = strings.Contains(r.Reason, ports.InDoubtNotice)
+	m.failures.inDoubt = ports.IsInDoubt(r.Reason)
 	m.at.replayed, m.payload.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)

@@ -38,12 +38,16 @@ type Failed struct {
 
 // InDoubtNotice ends the Error of a message that is no PossibleDuplicate only because its receiver recognises the key. As a part of that
 // text it is in the mirror, in backups and beside the files that an operator edits.
-const InDoubtNotice = "; a receiver may have the message, and would not recognise it after an edit"
+const InDoubtNotice = "; a receiver may have the message, and may not recognise it after an edit"
+
+// IsInDoubt reports whether an error, or the reason of a held entry, has the InDoubtNotice.
+func IsInDoubt(text string) bool { return strings.Contains(text, InDoubtNotice) }
+
+// Cause returns Error without the InDoubtNotice.
+func (f *Failed) Cause() string { return strings.TrimSuffix(f.Error, InDoubtNotice) }
 
 // MayHaveArrived reports whether an operator has to expect that a receiver has the message.
-func (f *Failed) MayHaveArrived() bool {
-	return f.PossibleDuplicate || strings.HasSuffix(f.Error, InDoubtNotice)
-}
+func (f *Failed) MayHaveArrived() bool { return f.PossibleDuplicate || IsInDoubt(f.Error) }
 
 // The errors of a FailedStore.
 var (

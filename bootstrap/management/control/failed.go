@@ -37,7 +37,7 @@ type failedHandler struct {
 func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
 	return &controlv1.FailedMessage{
 		MessageId: Text(m.MessageID), Channel: m.Channel, Workflow: Text(m.Workflow), ErrorStep: Text(m.ErrorStep),
-		Error:    Text(redact.Shorten(m.Error, maxShownError)),
+		Error:    Text(redact.Shorten(m.Cause(), maxShownError)),
 		Attempts: uint32(m.Attempts), Term: m.Term, Step: Text(m.Step), PossibleDuplicate: m.MayHaveArrived(), Bytes: m.Bytes,
 		Held: m.Held, Mirrored: m.Mirrored, ReceivedUnixNano: unixNano(m.Received), FailedUnixNano: unixNano(m.Failed.Failed),
 		Source: Text(redact.Shorten(m.Source, redact.MaxName)),

@@ -65,7 +65,7 @@ func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequ
 
 // mentions reports whether the id, the source or the error of a message contains a text, which is in lower case.
 func mentions(m *adapter.FailedMessage, text string) bool {
-	return contains(m.MessageID, text) || contains(m.Source, text) || contains(m.Error, text)
+	return contains(m.MessageID, text) || contains(m.Source, text) || contains(m.Cause(), text)
 }
 
 // random matches UUIDs and hashes. Among thousands of them, some contain any text that is shorter than minInRandom by chance.
@@ -125,7 +125,8 @@ func (t *causeTable) groupOf(m *adapter.FailedMessage) *causeGroup {
 	t.key = append(append(t.key[:0], m.Workflow...), 0)
 	t.key = append(append(t.key, m.ErrorStep...), 0)
 	t.key = strconv.AppendBool(t.key, m.Held)
-	t.key = appendPattern(t.key, m.Error[:min(len(m.Error), maxListedError)], m.Source[strings.LastIndexAny(m.Source, `/\`)+1:])
+	text := m.Cause()
+	t.key = appendPattern(t.key, text[:min(len(text), maxListedError)], m.Source[strings.LastIndexAny(m.Source, `/\`)+1:])
 	group := t.groups[string(t.key)]
 	if group == nil {
 		sum := sha256.Sum256(t.key)
@@ -142,7 +143,7 @@ func (t *causeTable) largest() (causes []*controlv1.FailedCause, leftOut uint64)
 	for _, g := range groups[:min(len(groups), maxCauses)] {
 		m := g.newest
 		causes = append(causes, &controlv1.FailedCause{
-			Id: g.id, Workflow: Text(m.Workflow), ErrorStep: Text(m.ErrorStep), Error: Text(redact.Shorten(m.Error, maxListedError)), Held: m.Held,
+			Id: g.id, Workflow: Text(m.Workflow), ErrorStep: Text(m.ErrorStep), Error: Text(redact.Shorten(m.Cause(), maxListedError)), Held: m.Held,
 			Count: g.count, FirstUnixNano: unixNano(g.oldest.Failed.Failed), LastUnixNano: unixNano(m.Failed.Failed),
 		})
 	}

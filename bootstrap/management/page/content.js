@@ -83,7 +83,7 @@ export function editMessage({ id }, refresh) {
     const saveOnly = button('Save', { type: 'submit' });
     const form = openDialog(title, messageLine(id), summary(message),
       message.step && paragraph('quiet', `This is the result of the service ${message.step}; a retry continues after it.`),
-      message.possibleDuplicate && warnings(['The receiver may have the original, and may ignore a correction with the same id.']),
+      message.possibleDuplicate && warnings(['The receiver may have the original. Check there first: it may take a correction as a second message, or ignore it.']),
       editors.map((editor) => editor.view), fault, buttons(closeButton('Cancel'), saveOnly, mainButton('Save and retry')));
     let revision = shown;
     let saving = false;
