@@ -50,7 +50,7 @@ func TestRareSchedules(t *testing.T) {
 		newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273),
 		newGroupingPlan(480), newGroupingPlan(2095), newGroupingPlan(40848), newBranchingPlan(803), newBranchingPlan(4476),
 		newDeployingPlan(1462), newDeployingPlan(3607), newDeployingPlan(3959), newDeployingPlan(5351), newDeployingPlan(6773),
-		newDeployingPlan(13104), newDeployingPlan(49224),
+		newDeployingPlan(13104), newDeployingPlan(49224), newGroupingPlan(21576),
 	} {
 		if w := simulate(t, p, file); len(w.violations) > 0 {
 			t.Errorf("-seed=%d: %s", p.seed, strings.Join(w.violations, "; "))

@@ -165,6 +165,12 @@ func (m *mirrorEntry) finish() flow.Event {
 	if l.countOnly() && l.term.Mirror.Done(l.ctx, m.id) == nil {
 		return flow.Event{}
 	}
+	return m.end()
+}
+
+// end commits that the message is done or dropped.
+func (m *mirrorEntry) end() flow.Event {
+	l := m.loop
 	_, err := l.writer.Done(l.ctx, m.id)
 	if err != nil && l.ctx.Err() != nil && l.term.Halted() == nil { // only the workflow stops, and the cancelled write may have been committed
 		ctx, cancel := l.lingering()

@@ -46,8 +46,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	case flow.Finish:
 		return t.mirror.finish()
 	case flow.Drop:
-		_, err := l.writer.Done(l.ctx, t.id)
-		return halted(err)
+		return t.mirror.end()
 	case flow.Release:
 		t.rememberReturned()
 		return t.mirror.release(r.AtStop)
