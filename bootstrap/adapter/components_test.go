@@ -359,6 +359,10 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 			return component.ErrNotSent
 		}
 	}
+	if errors.Is(err, errUnanswered) {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	if errors.Is(err, errAnsweredLate) {
 		<-ctx.Done()
 		return nil
@@ -368,6 +372,9 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 	}
 	return ctx.Err()
 }
+
+// errUnanswered, as the planned failure of a produce, lets it wait until it is cancelled.
+var errUnanswered = errors.New("unanswered")
 
 // errAnsweredLate, as the planned failure of a produce, is none: the receiver has the message when the produce is cancelled.
 var errAnsweredLate = errors.New("answered late")

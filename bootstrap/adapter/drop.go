@@ -7,7 +7,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
 
@@ -69,7 +68,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 	case absent && !found:
 		return Dropped{}, fmt.Errorf("%w: %q; it has just come to its end, or gone back to its source", ErrNoSuchInFlight, id)
 	}
-	out := Dropped{Workflow: w.WorkflowID, PossibleDuplicate: flow.MayBeSent(&w.Entry.Entry) || ports.IsInDoubt(w.Reason)}
+	out := Dropped{Workflow: w.WorkflowID, PossibleDuplicate: w.MayHaveArrived()}
 	if with.FinishedBy != "" {
 		// Only a produce of this node makes a duplicate. For a stored message it is not known which node tried that.
 		out.PossibleDuplicate = w.SentHere || w.Status == flow.InStore && w.PossibleDuplicate

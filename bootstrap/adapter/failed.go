@@ -42,7 +42,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 			return
 		}
 		if i, stored := index.Position[id]; stored {
-			out[i].Mirrored = !w.StoreOnly
+			out[i] = storedMessage(out[i].Failed, w)
 			return
 		}
 		m := failedMessage(*w)
@@ -64,6 +64,15 @@ func indexOf(ctx context.Context, store ports.FailedStore) (ports.FailedIndex, e
 		return ports.FailedIndex{}, nil
 	}
 	return store.Index(ctx)
+}
+
+// storedMessage completes a message of the store with what the master knows. The store does not learn of a retry that was interrupted.
+func storedMessage(f *ports.Failed, w *inflight.Waiting) FailedMessage {
+	if w.MayHaveArrived() && !f.MayHaveArrived() {
+		f = new(*f)
+		f.PossibleDuplicate = true
+	}
+	return FailedMessage{Failed: f, Mirrored: w.Status.ForOperator() && !w.StoreOnly}
 }
 
 // failedMessage returns the message as an operator sees it.
@@ -88,14 +97,13 @@ func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, 
 	if a.current.Load() != nil {
 		w = a.table.Get(id)
 	}
-	found := w.Status.ForOperator()
 	if a.options.Failed != nil {
 		f, err := a.options.Failed.Get(ctx, id)
 		if !errors.Is(err, ports.ErrNoSuchFailed) {
-			return FailedMessage{Failed: &f, Mirrored: found && !w.StoreOnly}, err
+			return storedMessage(&f, &w), err
 		}
 	}
-	if found {
+	if w.Status.ForOperator() {
 		return failedMessage(w), nil
 	}
 	return FailedMessage{}, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)

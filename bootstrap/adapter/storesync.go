@@ -204,6 +204,7 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 	if mirrored && was.Status == flow.InStore && recovery.IsLater(&was.Record, f) { // a retry may need it before the store has it
 		record.Payload, record.Step, record.Reason = was.Payload, was.Step, was.Reason
 	}
+	record.InheritDoubt(&was.Record)
 	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored})
 	return true
 }
@@ -238,7 +239,9 @@ func (s *storeSync) remirror(ctx context.Context, claim *inflight.Claim, id stri
 		return
 	}
 	whole.PossibleDuplicate = known.PossibleDuplicate
-	done, mirrored, err := s.writer().InsertFailed(ctx, flow.RecordOf(&whole).Entry)
+	record := flow.RecordOf(&whole)
+	record.InheritDoubt(&known.Record)
+	done, mirrored, err := s.writer().InsertFailed(ctx, record.Entry)
 	switch {
 	case err != nil: // this node stops leading, and tries again in its next term
 	case done:

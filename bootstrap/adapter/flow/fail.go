@@ -16,7 +16,7 @@ type failures struct {
 	attempts int
 	// suspect says that it may be what crashes nodes.
 	suspect bool
-	// inDoubt says that a produce has failed which may have arrived.
+	// inDoubt says that a produce may have arrived which has failed or was interrupted.
 	inDoubt bool
 	// stored says that this attempt has put the message into the store.
 	stored bool
@@ -94,7 +94,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 		PossibleDuplicate: m.keptAsSent() || len(m.children.known) > 0, // the store outlives the knowledge of which parts to leave out
 	}
 	if m.failures.inDoubt && !failed.PossibleDuplicate {
-		failed.Error = redact.Shorten(failed.Error+ports.InDoubtNotice, redact.MaxError)
+		failed.Error = withNotice(failed.Error)
 	}
 	if m.origin.order != nil {
 		failed.Attempts += m.origin.order.Attempts

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // This file has how the work on a message begins with a record. For a delivery, see admission.
@@ -89,7 +87,7 @@ func (m *Message) resume(r *Record) {
 	}
 	m.entry, m.parts, m.cursor.sentHere = entryOf(r), r.Parts, r.SentHere
 	m.at.step, m.children.diverted = r.Step, r.diverted
-	m.failures.inDoubt = ports.IsInDoubt(r.Reason)
+	m.failures.inDoubt = beginsInDoubt(r, m.facts.Idempotent)
 	m.at.replayed, m.payload.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)
@@ -113,7 +111,7 @@ func (m *Message) resume(r *Record) {
 			m.emit(AwaitStandby{})
 		}
 		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.exposure == MaybeSent})
-		m.work()
+		m.workWithDoubtRecorded(r)
 	})
 }
 

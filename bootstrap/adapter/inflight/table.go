@@ -49,6 +49,8 @@ type Waiting struct {
 	Status flow.Status
 	// StoreOnly says that the failed-message store has the message, and the mirror does not.
 	StoreOnly bool
+	// Interrupted says that its last retry or release did not finish, so its entry may no longer be held.
+	Interrupted bool
 	// Unstored is when the store failed to take the payload, of which a receiver may have parts. It is zero otherwise.
 	Unstored time.Time
 	// arrived says that its source has delivered it, and the delivery is on its way to a worker.

@@ -75,6 +75,7 @@ func (c *Copy) Retry(stored *ports.Failed) flow.Record {
 			r.Payload, r.Step, r.PossibleDuplicate = c.Payload, c.Step, true
 		}
 		r.Correction, r.Receipt = c.Correction, cmp.Or(c.Receipt, stored.Receipt)
+		r.InheritDoubt(&c.Record)
 	}
 	// The mirror has the entry as held, so the next produce has to be recorded again.
 	r.State, r.PossibleDuplicate = cluster.EntryHeld, r.PossibleDuplicate || flow.MayBeSent(&c.Entry.Entry)

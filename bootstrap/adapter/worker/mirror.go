@@ -85,10 +85,14 @@ func (w Writer) Hold(ctx context.Context, id, reason string) error {
 	return w.Write(ctx, id, "held", func(ctx context.Context) error { return w.mirror.Hold(ctx, id, reason) })
 }
 
+func (w Writer) tryHold(ctx context.Context, id, reason string) (refused, err error) {
+	return w.Try(ctx, id, "failed", func(ctx context.Context) error { return w.mirror.Hold(ctx, id, reason) })
+}
+
 // HoldFailed holds a message that the store has, so that no master replays it. If the mirror refuses, or keeps nothing, the entry is
 // released, and mirrored is false.
 func (w Writer) HoldFailed(ctx context.Context, id, reason string) (mirrored bool, err error) {
-	refused, err := w.Try(ctx, id, "failed", func(ctx context.Context) error { return w.mirror.Hold(ctx, id, reason) })
+	refused, err := w.tryHold(ctx, id, reason)
 	if refused != nil {
 		return false, w.Release(ctx, id)
 	}

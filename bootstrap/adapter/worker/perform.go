@@ -56,6 +56,8 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		return halted(l.writer.Hold(l.ctx, t.id, r.Reason))
 	case flow.HoldFailed:
 		return t.mirror.holdFailed(r.Reason)
+	case flow.RecordDoubt:
+		return t.recordDoubt()
 	case flow.Resume:
 		return t.mirror.resume(r.Step)
 

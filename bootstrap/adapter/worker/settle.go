@@ -84,9 +84,20 @@ func (t *task) rest(e *flow.Rest) {
 	l.term.Table.Put(w)
 }
 
+// recordDoubt performs flow.RecordDoubt. A mirror that refuses the change does not prevent the retry.
+func (t *task) recordDoubt() flow.Event {
+	l, was := t.loop, &t.retry.Was
+	if was.Doubt(); was.Interrupted || !was.HasFailed() { // a new hold would keep the next master from continuing the earlier retry
+		return flow.Event{}
+	}
+	_, err := l.writer.tryHold(l.ctx, t.id, was.Reason)
+	return halted(err)
+}
+
 // putBack performs flow.PutBack. A held message keeps the progress that the mirror has, so that its next release repeats no service.
 func (t *task) putBack(e flow.PutBack) {
 	was := t.retry.Was
+	was.Interrupted = true
 	was.PossibleDuplicate, was.Parts = was.PossibleDuplicate || e.Duplicate, e.Parts
 	if step := t.content.step; was.Status == flow.OnHold && step != "" && step != was.Step {
 		was.Step = step
