@@ -190,7 +190,9 @@ func (m mirror) Receive(_ context.Context, e ports.Entry) (bool, error) {
 	if m.done[e.MessageID] {
 		return true, nil
 	}
-	m.entries[e.MessageID] = e
+	if _, inFlight := m.entries[e.MessageID]; !inFlight {
+		m.entries[e.MessageID] = e
+	}
 	return false, nil
 }
 

@@ -205,7 +205,7 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 		record.Payload, record.Step, record.Reason = was.Payload, was.Step, was.Reason
 	}
 	record.InheritDoubt(&was.Record)
-	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored})
+	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored, Interrupted: mirrored && !was.HasFailed()})
 	return true
 }
 

@@ -39,12 +39,13 @@ func beginsInDoubt(r *Record, idempotent bool) bool {
 	return ports.IsInDoubt(r.Reason) || idempotent && !r.HasFailed()
 }
 
-// workWithDoubtRecorded is work for a record. A retry may be interrupted at any time, so the doubt is recorded before it begins. If it fails
-// again, the new reason replaces that record.
-func (m *Message) workWithDoubtRecorded(r *Record) {
-	if retried := m.origin.order != nil && m.origin.order.From == InStore; !retried || m.reach(false) == MaybeSent || r.MayHaveArrived() {
-		m.work()
+// beforeRetry records the doubt ahead of a retry, which may be interrupted at any time. If it fails again, the new reason replaces that
+// record. A retry that begins after a service records its produce instead. next gets the record as the mirror should hold it.
+func (m *Message) beforeRetry(r Record, next func(held Record)) {
+	if !m.facts.Idempotent || m.origin.order.From != InStore || r.Step != "" || r.MayHaveArrived() {
+		next(r)
 		return
 	}
-	m.await(RecordDoubt{}, func(Event) { m.work() })
+	r.Doubt()
+	m.await(RecordDoubt{}, func(Event) { next(r) })
 }

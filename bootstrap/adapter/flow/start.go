@@ -56,11 +56,13 @@ func Retried(p *Policy, r *Record, splits Splits, order Order, open bool) *Messa
 			return
 		}
 		m.emit(Note{Kind: NoteRetried, Step: r.Step})
-		if order.Stored {
-			m.await(Insert{Record: *r}, func(e Event) { m.reinserted(e, r) }) // the mirror may have lost it
-			return
-		}
-		m.resume(r)
+		m.beforeRetry(*r, func(held Record) {
+			if order.Stored {
+				m.await(Insert{Record: held}, func(e Event) { m.reinserted(e, r) }) // the mirror may have lost it
+				return
+			}
+			m.resume(r)
+		})
 	})
 }
 
@@ -111,7 +113,7 @@ func (m *Message) resume(r *Record) {
 			m.emit(AwaitStandby{})
 		}
 		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.exposure == MaybeSent})
-		m.workWithDoubtRecorded(r)
+		m.work()
 	})
 }
 

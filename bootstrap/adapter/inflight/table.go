@@ -49,7 +49,7 @@ type Waiting struct {
 	Status flow.Status
 	// StoreOnly says that the failed-message store has the message, and the mirror does not.
 	StoreOnly bool
-	// Interrupted says that its last retry or release did not finish, so its entry may no longer be held.
+	// Interrupted says that its last retry or release did not finish, so its entry may no longer be held as failed.
 	Interrupted bool
 	// Unstored is when the store failed to take the payload, of which a receiver may have parts. It is zero otherwise.
 	Unstored time.Time

@@ -84,14 +84,19 @@ func (t *task) rest(e *flow.Rest) {
 	l.term.Table.Put(w)
 }
 
-// recordDoubt performs flow.RecordDoubt. A mirror that refuses the change does not prevent the retry.
+// recordDoubt performs flow.RecordDoubt. It changes only an entry that is held as failed: any other has to continue as it would
+// have. A mirror that refuses the change does not prevent the retry.
 func (t *task) recordDoubt() flow.Event {
 	l, was := t.loop, &t.retry.Was
-	if was.Doubt(); was.Interrupted || !was.HasFailed() { // a new hold would keep the next master from continuing the earlier retry
+	if was.Doubt(); was.StoreOnly || was.Interrupted || !was.HasFailed() {
 		return flow.Event{}
 	}
-	_, err := l.writer.tryHold(l.ctx, t.id, was.Reason)
-	return halted(err)
+	ctx, cancel := outlasting(l.ctx, l.term.Grace/4) // the next retry does not repeat this write
+	defer cancel()
+	if _, err := l.term.Writer(l.Workflow.Log).tryHold(ctx, t.id, was.Reason); err != nil {
+		return halted(cmp.Or(l.halted(), err))
+	}
+	return flow.Event{}
 }
 
 // putBack performs flow.PutBack. A held message keeps the progress that the mirror has, so that its next release repeats no service.
