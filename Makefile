@@ -135,7 +135,8 @@ picture: dist ## take the README's screenshot of the web page again; needs Chrom
 .PHONY: test
 test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real nodes on loopback
 # Many packages wait for processes and connections most of the time, so more of them run at once than there are processors.
-	$(call go-test,-short -vet=off -shuffle=on -p=4,$(UNIT) ./test/e2e/docs ./test/e2e/pipelines)
+# Linking is a third of the work. The tests must not inherit its GOGC, because some of them measure memory.
+	GOGC=400 $(call go-test,-exec='env -u GOGC' -short -vet=off -shuffle=on -p=6,$(UNIT) ./test/e2e/docs ./test/e2e/pipelines)
 	$(call go-test,-count=1 -vet=off -parallel=4 -run='$(STORIES)',./test/e2e)
 
 .PHONY: stories

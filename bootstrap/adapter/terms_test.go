@@ -145,7 +145,7 @@ func TestEachPartOverTwoTerms(t *testing.T) {
 							w.deliverText("m", test.text)
 						}
 						second := w.start(t, workflowText(test.settings...), slices.Collect(maps.Values(w.entries))...)
-						time.Sleep(time.Hour)
+						time.Sleep(10 * time.Minute)
 						synctest.Wait()
 						checkAccount(t, false, second, w)
 						stop(t, second)

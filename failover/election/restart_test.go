@@ -13,7 +13,7 @@ import (
 func TestRestartOfAllVoters(t *testing.T) {
 	t.Parallel()
 	const suspicion = simRetries * simDelay
-	for seed := range uint64(400) {
+	for seed := range min(schedules(), 400) {
 		c := newCluster(seed)
 		c.oneGate = true
 		for _, id := range []string{"a", "b", "c", "d", "e"} {

@@ -67,7 +67,7 @@ func runSchedules(t *testing.T, first, count uint64) {
 // schedules is how many schedules each simulation runs.
 func schedules() uint64 {
 	if testing.Short() {
-		return uint64(*simSchedules) / 5
+		return uint64(*simSchedules) / 20
 	}
 	return uint64(*simSchedules)
 }

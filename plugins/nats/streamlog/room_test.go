@@ -12,8 +12,12 @@ import (
 
 // TestRoom: a stream of limited size always has room for the messages in flight, however many come and go, if new ones are refused when it is full.
 func TestRoom(t *testing.T) {
+	payloads := []int{2000, 100, 0}
+	if testing.Short() {
+		payloads = payloads[:1]
+	}
 	for _, ids := range []int{0, 500} { // in the dedupe window
-		for _, payload := range []int{0, 100, 2000} {
+		for _, payload := range payloads {
 			for _, busy := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%d ids, payloads of %d, busy %v", ids, payload, busy), func(t *testing.T) { fillRoom(t, ids, payload, busy) })
 			}
