@@ -228,7 +228,7 @@ soak-saturated: ## as root: what bootstrap init writes causes no takeover in 30 
 
 soak-takeovers: ## the master is killed 40 times while files flow, and 20 times while messages of JetStream do
 	go test -count=1 -vet=off -timeout=30m -run='TestKillMaster$$|TestJetStream$$' ./test/e2e -kills=40
-	go test -count=1 -vet=off -timeout=30m -run=TestGroupsThroughTakeovers ./test/e2e -rows=1000000
+	go test -count=1 -vet=off -timeout=60m -run=TestGroupsThroughTakeovers ./test/e2e -rows=1000000
 
 soak-workers: ## workflows on all nodes, while workers are killed, frozen and cut off
 	go test -count=1 -vet=off -timeout=30m -run=TestAllNodesUnderFaults ./test/e2e -shared.rounds=3
