@@ -118,9 +118,11 @@ func newSink(t *testing.T) *sink {
 			return
 		}
 		select {
-		case <-request.Context().Done():
-			return
 		case <-s.open:
+		default:
+			// This request is never taken: the door may open before the server notices that its sender was killed.
+			<-request.Context().Done()
+			return
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
