@@ -275,9 +275,10 @@ fuzz: ## every fuzz target, FUZZTIME=10s each
 tools: $(TEST_TOOLS) $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) $(PROTOC_GEN_GO) $(PROTOC_GEN_GO_GRPC) $(PROTOC_GEN_VTPROTO) $(NFPM) ## install the tools of make check into .tools/
 	go -C packaging/tool mod download
 
+# Each checkout has its own cache: a shared one returns findings under the paths of another checkout, where exclusions do not apply.
 .PHONY: lint
 lint: $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) ## golangci-lint with go vet, buf lint, actionlint
-	$(GOLANGCI_LINT) run ./...
+	GOLANGCI_LINT_CACHE=$(TOOLS)/lint-cache $(GOLANGCI_LINT) run ./...
 	$(BUF) lint
 	$(ACTIONLINT) .github/workflows/*.yml
 
