@@ -39,13 +39,6 @@ func untuned(tb testing.TB, workflow string) *cluster.Cluster {
 	return c
 }
 
-func check(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
-}
-
 // job is a workflow that moves the numbered records of a file. arrived returns how many the receiver has.
 type job struct {
 	*cluster.Cluster

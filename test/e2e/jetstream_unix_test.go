@@ -265,7 +265,7 @@ func (b *broker) underFaults(t *testing.T, c *cluster.Cluster, freezes int) int 
 		if err := back(); err != nil {
 			t.Fatal(err)
 		}
-		settled(t, c)
+		releaseSuspects(t, settled(t, c)) // within the stream's duplicate window
 	}
 	for range brokerRestarts {
 		b.producing(t, "")
@@ -276,6 +276,7 @@ func (b *broker) underFaults(t *testing.T, c *cluster.Cluster, freezes int) int 
 	b.masterAlone(t)
 	cancel()
 	feeding.Wait()
+	releaseSuspects(t, settled(t, c))
 	b.acknowledged(t)
 	return sent
 }

@@ -311,3 +311,10 @@ func runningFrom(dir string) []string {
 	}
 	return running
 }
+
+func check(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
