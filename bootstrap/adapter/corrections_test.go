@@ -138,7 +138,7 @@ func TestCorrectionOfAReturningNode(t *testing.T) {
 }
 
 // An edit changes the key, so the operator has to know of a write that may have arrived, also after a takeover and another failure.
-// An unchanged retry needs no mark.
+// Only the retry of such a write is marked.
 func TestUnansweredWriteIsReportedInTheStore(t *testing.T) {
 	const produce = "produce files/w/producer first as m"
 	noAnswer := errors.New("no answer")
@@ -160,12 +160,17 @@ func TestUnansweredWriteIsReportedInTheStore(t *testing.T) {
 				stop(t, first)
 
 				second, store := w.startEditable(t)
-				w.plan(produce, always(errContent)...)
+				retried := produce
+				if test.want {
+					retried += " possible-duplicate=true"
+				}
+				w.plan(retried, always(errContent)...)
 				if o, err := second.RetryFailed(t.Context(), "m"); o.State != adapter.RetryFailedAgain {
 					t.Error(o, err, w.calls())
 				}
 				for _, s := range []*failedStore{w.failed, store.failedStore} {
-					if f, err := s.Get(t.Context(), "m"); err != nil || f.MayHaveArrived() != test.want {
+					// A stored mark would keep the next retry from comparing its content with the receiver's.
+					if f, err := s.Get(t.Context(), "m"); err != nil || f.MayHaveArrived() != test.want || f.PossibleDuplicate {
 						t.Errorf("attempt %d: %q, %v", f.Attempts, f.Error, err)
 					}
 				}

@@ -73,7 +73,8 @@ func TestInterruptedRetryMayHaveArrived(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed, w.factory.idempotent["files/w/producer"] = newFailedStore(w), true
-				w.plan(produceFirst, errContent, errUnanswered, errContent)
+				w.plan(produceFirst, errContent, errUnanswered)
+				w.plan(produceFirst+" possible-duplicate=true", errContent)
 				a := w.start(t, text, failedEntry("m", "first"))
 				retryFor(t, a, adapter.RetryFailedAgain)
 				a = interrupt(t, w, a)

@@ -63,6 +63,63 @@ func TestInterruptedRetryIsReported(t *testing.T) {
 	stop(t, c)
 }
 
+// A stream takes a message and does not answer. The repeat comes after the stream has forgotten the key, so it needs the mark.
+func TestLateRepeatIsMarked(t *testing.T) {
+	t.Parallel()
+	binaries(t) // or skip
+	const window = 100 * time.Millisecond
+	for name, story := range map[string]struct {
+		workflow, timeout, command string
+		kill                       bool
+	}{
+		"release": {"on-takeover: hold", "5m", "inflight release --all", true},
+		"retry":   {"on-error: store\n          retry: {timeout: 1ms}", "1s", "failed retry --all", false},
+		"outage":  {"", "1s", "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBroker(t, window)
+			c := newCluster(t, cluster.Options{Adapter: fmt.Sprintf(`adapter:
+  id: e2e
+  channels:
+    - id: nats
+      workflows:
+        - id: in-to-out
+          %s
+          consumer: {jetstream: {url: %[2]q, stream: IN, durable: work, ack-wait: 2s}}
+          producer: {jetstream: {url: %[2]q, stream: OUT, subject: out.done, timeout: %s, duplicate-window: %s}}
+          services: [{mapping: root = content().uppercase()}]
+`, story.workflow, b.url, story.timeout, window)}.Recommended())
+			master := up(t, c)
+			out := b.configureOut(t, jetstream.StreamConfig{NoAck: true, Duplicates: window})
+			_, err := b.js.Publish(t.Context(), "in.x", []byte("message-0"))
+			check(t, err)
+			eventually(t, "the stream has the message", func() error {
+				_, err := out.GetMsg(t.Context(), 1)
+				return err
+			})
+			if story.kill {
+				b.configureOut(t, jetstream.StreamConfig{Duplicates: window}) // the next master would refuse a silent stream
+				master.Kill()
+				master = settled(t, c)
+			}
+			if story.command != "" {
+				waiting(t, master, 1)
+			}
+			<-time.After(10 * window)
+			b.configureOut(t, jetstream.StreamConfig{Duplicates: window})
+			if story.command != "" {
+				_, err := master.Command(within(t), strings.Fields(story.command)...)
+				check(t, err)
+			}
+			b.acknowledged(t)
+			stop(t, c)
+			if got := b.count(t, 1); got.twice == 0 || got.marked != got.twice {
+				t.Errorf("%d repeats, %d of them marked; want at least one, and all marked", got.twice, got.marked)
+			}
+		})
+	}
+}
+
 // configureOut replaces the settings of the stream OUT.
 func (b *broker) configureOut(t *testing.T, config jetstream.StreamConfig) jetstream.Stream {
 	t.Helper()

@@ -5,8 +5,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
-// A produce to a receiver that removes duplicates is not recorded, and its repeat needs no mark. But an edit changes the key, so the
-// operator of a failed message has to know that it may have arrived. The doubt is only reported, and changes no delivery.
+// A produce to a receiver that removes duplicates is not recorded, and a prompt repeat needs no mark. But an edit changes the key, and
+// receivers keep keys only for a limited time. So the doubt is reported to the operator, whose retry or release gets the mark.
 
 // withNotice returns an error text that ends with ports.InDoubtNotice.
 func withNotice(text string) string {
@@ -34,9 +34,14 @@ func (r *Record) InheritDoubt(other *Record) {
 // MayHaveArrived reports whether an operator has to expect that a receiver has the message.
 func (r *Record) MayHaveArrived() bool { return MayBeSent(&r.Entry.Entry) || ports.IsInDoubt(r.Reason) }
 
-// beginsInDoubt reports whether an earlier attempt may have made an unrecorded produce. Only a failure says how that attempt ended.
-func beginsInDoubt(r *Record, idempotent bool) bool {
-	return ports.IsInDoubt(r.Reason) || idempotent && !r.HasFailed()
+// resumeDoubt decides whether an earlier attempt may have made an unrecorded produce. Only a failure says how that attempt ended. The repeat
+// can be late if it waited for an operator, or if the producer has not reached its receiver yet, and so does not know its capabilities.
+func (m *Message) resumeDoubt(r *Record, e *Envelope) {
+	wasIdempotent := m.facts.Idempotent || e.Layout != ""
+	m.failures.inDoubt = ports.IsInDoubt(r.Reason) || wasIdempotent && !r.HasFailed()
+	if m.failures.inDoubt && (m.isOrdered(r) || !m.facts.Idempotent) {
+		m.expose(Expirable)
+	}
 }
 
 // beforeRetry records the doubt ahead of a retry, which may be interrupted at any time. If it fails again, the new reason replaces that

@@ -13,6 +13,8 @@ const (
 	// Deduplicated: only where a repeat is recognised may it have arrived. That is a receiver which removes duplicates, or the engine itself,
 	// which leaves out parts that were split off. An on-error has another receiver, and gets the mark.
 	Deduplicated
+	// Expirable: as Deduplicated, but the receiver may have forgotten the key by now, so it gets the mark. Nothing is recorded for that.
+	Expirable
 	// MaybeSent: any receiver may have the message, and gets the mark.
 	MaybeSent
 )
@@ -20,7 +22,7 @@ const (
 func (m *Message) expose(e Exposure) { m.exposure = max(m.exposure, e) }
 
 // marks reports whether a batch gets the mark possible-duplicate.
-func (e Exposure) marks(toOnError bool) bool { return e == MaybeSent || e == Deduplicated && toOnError }
+func (e Exposure) marks(toOnError bool) bool { return e >= Expirable || e == Deduplicated && toOnError }
 
 // reach is the exposure after a produce that may have arrived. A receiver identifies parts by their numbers, which can differ when a
 // message starts over, so it only recognises the repeat of a message with one part.

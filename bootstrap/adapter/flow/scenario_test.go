@@ -141,6 +141,8 @@ func (s *scenario) set(words string) {
 			s.known.Splits.Add(part, FailedStep{})
 		case "unfinished":
 			s.unfinished = s.known.Splits.IDs("m")
+		case "was-idempotent":
+			s.envelope.Layout = "layout"
 		case "rekeyed":
 			s.envelope.Route, s.envelope.Writers = p.Route.String(), []ports.Writer{{Receiver: "shop", Key: "old"}}
 			p.Writers = [][]ports.Writer{{{Path: "producer.new", Receiver: "shop", Key: "new"}}}

@@ -89,10 +89,10 @@ func (m *Message) resume(r *Record) {
 	}
 	m.entry, m.parts, m.cursor.sentHere = entryOf(r), r.Parts, r.SentHere
 	m.at.step, m.children.diverted = r.Step, r.diverted
-	m.failures.inDoubt = beginsInDoubt(r, m.facts.Idempotent)
 	m.at.replayed, m.payload.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)
+		m.resumeDoubt(r, &e.Content.Envelope)
 		switch err := m.locate(r, &e.Content); {
 		case err != nil:
 			m.hold(err.Error())
@@ -112,9 +112,14 @@ func (m *Message) resume(r *Record) {
 		if m.failures.suspect = m.policy.IsSuspect(r); m.failures.suspect {
 			m.emit(AwaitStandby{})
 		}
-		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.exposure == MaybeSent})
+		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.exposure.marks(false)})
 		m.work()
 	})
+}
+
+// isOrdered reports whether a record continues by an operator's order, which an earlier master may have got.
+func (m *Message) isOrdered(r *Record) bool {
+	return m.origin.order != nil || r.Released && !IsPart(m.id) // the engine itself releases a part that it splits off
 }
 
 // locate finds the next step of a record in the workflow as it is now.
@@ -128,7 +133,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		return err
 	}
 	if path := p.Rekeyed(c.Envelope.Writers, b); path != "" {
-		if m.origin.order == nil && (!r.Released || IsPart(m.id)) { // the engine itself releases a part that it splits off
+		if !m.isOrdered(r) {
 			return errors.New(RekeyedReason(path))
 		}
 		m.expose(MaybeSent)

@@ -38,14 +38,21 @@ func (p *publisher) chain(ctx context.Context, previous outgoing, parts []outgoi
 	}
 	ctx, done := p.conn.while(ctx)
 	defer done()
-	for _, answer := range p.sendChain(ctx, previous, parts[:min(len(parts), 2*int(p.chained.Load())+1)], options) {
+	answers := p.sendChain(ctx, previous, parts[:min(len(parts), 2*int(p.chained.Load())+1)], options)
+	for _, answer := range answers {
 		select {
 		case ack := <-answer.Ok():
 			p.confirm(parts[confirmed].part, parts[confirmed].msg, ack)
 			confirmed++
 			continue
-		case <-answer.Err():
+		case err = <-answer.Err():
 		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if p.mayBeStored(err) { // otherwise the stream has refused this part, and so all that follow it
+			for _, sent := range parts[confirmed:len(answers)] {
+				p.unanswered.add(sent.msg)
+			}
 		}
 		p.chained.Store(0)
 		break
@@ -60,6 +67,7 @@ func (p *publisher) sendChain(ctx context.Context, previous outgoing, parts []ou
 		if ctx.Err() != nil || previous.part.ID == "" || next.part.ID == "" || next.msg.Subject == p.fence.subject {
 			break
 		}
+		p.unanswered.markRepeat(next.msg)
 		msg := &nats.Msg{Subject: next.msg.Subject, Header: maps.Clone(next.msg.Header), Data: next.msg.Data}
 		msg.Header.Set(jetstream.ExpectedLastMsgIDHeader, previous.msg.Header.Get(jetstream.MsgIDHeader))
 		answer, err := p.conn.current.Load().js.PublishMsgAsync(msg, options...)

@@ -68,7 +68,7 @@ var producerSpec = component.Spec{
 	Options: slices.Concat(commonOptions, []component.Option{
 		{Name: "subject", Type: component.TypeTemplate, Required: true, Example: "orders.done", Doc: "The subject, which may contain `${! ... }`."},
 		{Name: "duplicate-window", Type: component.TypeDuration, Default: "2m", Doc: "The least duplicate window of the stream; a stream with less is refused. Make it longer " +
-			"than the cluster may ever be without a master. With `0s` it is not relied on, and possible duplicates are marked."},
+			"than it may take to publish again after a crash or a stop. With `0s` it is not relied on, and possible duplicates are marked."},
 		{Name: "fence", Type: component.TypeString, Doc: "A subject of the stream that records the newest term. The server then refuses what an older master " +
 			"publishes, however late ([fencing](../build/fencing.md#nats))."},
 		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for one produce, including the wait for a connection."},

@@ -175,7 +175,8 @@ type publisher struct {
 	fence     *fence
 	remembers *atomic.Bool
 	// chained is the length of the longest chain since one has broken.
-	chained atomic.Int64
+	chained    atomic.Int64
+	unanswered unanswered
 
 	mu sync.Mutex
 	// stream is nil until it was found and fits, and works only with the client foundBy; both are guarded by mu.
@@ -273,11 +274,7 @@ func (p *publisher) publish(ctx context.Context, msg *nats.Msg, part *component.
 			return err
 		}
 		last = err
-		if !errors.Is(err, errNotSent) {
-			if begun = true; !p.remembers.Load() {
-				msg.Header.Set(HeaderPossibleDuplicate, "true")
-			}
-		}
+		begun = begun || !errors.Is(err, errNotSent)
 		if err := p.pause(ctx, wait.NextBackOff(), begun && p.config.DuplicateWindow == 0); err != nil {
 			return gaveUp(err, last)
 		}
@@ -339,11 +336,15 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *compon
 	}
 	ctx, done := p.conn.while(ctx)
 	defer done()
+	p.unanswered.markRepeat(msg)
 	ack, err := p.fence.publish(ctx, p.conn.current.Load().js, stream, msg, part.Term.String())
 	if errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, jetstream.ErrStreamNotFound) {
 		p.forget(stream)
 	}
 	if err != nil {
+		if p.mayBeStored(err) {
+			p.unanswered.add(msg)
+		}
 		return orCause(ctx, err)
 	}
 	p.confirm(part, msg, ack)
@@ -352,6 +353,7 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *compon
 
 // confirm records the answer of the stream.
 func (p *publisher) confirm(part *component.Message, msg *nats.Msg, ack *jetstream.PubAck) {
+	p.unanswered.remove(msg)
 	if part.Answer = fmt.Sprintf("stream %s, sequence %d", ack.Stream, ack.Sequence); ack.Duplicate {
 		part.Answer += ", published before"
 		p.conn.log.Info("message was produced before, the stream has it", "message-id", msg.Header.Get(HeaderMessageID), "subject", msg.Subject)

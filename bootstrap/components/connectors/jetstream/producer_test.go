@@ -430,6 +430,9 @@ func TestChainedPartsDoNotOvertake(t *testing.T) {
 	defer cancel()
 	attempts := 0
 	_, err := conn.Subscribe("DONE.x", func(msg *nats.Msg) {
+		if msg.Header.Get("Understudy-Possible-Duplicate") != "" {
+			t.Error("a refused part is marked")
+		}
 		if msg.Data[0] != '5' {
 			return
 		}
@@ -445,6 +448,42 @@ func TestChainedPartsDoNotOvertake(t *testing.T) {
 	}
 	if stored := b.stored("DONE"); len(stored) != 4 || stored[3].Header.Get(natsjs.ExpectedLastMsgIDHeader) == "" {
 		t.Errorf("%d messages are stored, want 4, the last of them from a chain", len(stored))
+	}
+}
+
+// The last two parts go to subjects with a silent subscriber, which the stream takes only later.
+func TestUnansweredChainIsMarked(t *testing.T) {
+	b := newBroker(t)
+	js := b.client(natsjs.StreamConfig{Name: "DONE"})
+	p := newProducer(t, &logBuffer{}, "url: "+b.ClientURL(), "stream: DONE", "subject: '${! content() }'", "timeout: 1m", "groups: true")
+	open(t, p)
+	var parts service.MessageBatch
+	for _, subject := range []string{"DONE.1", "DONE.2", "DONE.3", "late.4", "late.5"} {
+		parts = append(parts, batch(subject, ports.MetaMessageID, "id").View()...)
+	}
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	_, err := js.Conn().Subscribe("late.*", func(msg *nats.Msg) {
+		if msg.Subject == "late.5" {
+			cancel()
+		}
+	})
+	if err := errors.Join(err, js.Conn().Flush()); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Produce(ctx, message.NewBatch(parts)); err == nil {
+		t.Fatal("an unanswered part was accepted")
+	}
+	_, err = js.UpdateStream(within(t), natsjs.StreamConfig{Name: "DONE", Subjects: []string{"DONE.>", "late.*"}})
+	if err := errors.Join(err, p.Produce(within(t), message.NewBatch(parts))); err != nil {
+		t.Fatal(err)
+	}
+	var marks []string
+	for _, msg := range b.stored("DONE") {
+		marks = append(marks, msg.Header.Get("Understudy-Possible-Duplicate"))
+	}
+	if got := strings.Join(marks, ","); got != ",,,true,true" {
+		t.Errorf("marks %q, want them on the last two of five parts", got)
 	}
 }
 
