@@ -39,7 +39,7 @@ func (r *Record) MayHaveArrived() bool { return MayBeSent(&r.Entry.Entry) || por
 func (m *Message) resumeDoubt(r *Record, e *Envelope) {
 	wasIdempotent := m.facts.Idempotent || e.Layout != ""
 	m.failures.inDoubt = ports.IsInDoubt(r.Reason) || wasIdempotent && !r.HasFailed()
-	if m.failures.inDoubt && (m.isOrdered(r) || !m.facts.Idempotent) {
+	if m.failures.inDoubt && (m.isResumedByOperator(r) || !m.facts.Idempotent) {
 		m.expose(Expirable)
 	}
 }

@@ -117,8 +117,8 @@ func (m *Message) resume(r *Record) {
 	})
 }
 
-// isOrdered reports whether a record continues by an operator's order, which an earlier master may have got.
-func (m *Message) isOrdered(r *Record) bool {
+// isResumedByOperator reports whether an operator has retried or released a record, on this master or an earlier one.
+func (m *Message) isResumedByOperator(r *Record) bool {
 	return m.origin.order != nil || r.Released && !IsPart(m.id) // the engine itself releases a part that it splits off
 }
 
@@ -133,7 +133,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 		return err
 	}
 	if path := p.Rekeyed(c.Envelope.Writers, b); path != "" {
-		if !m.isOrdered(r) {
+		if !m.isResumedByOperator(r) {
 			return errors.New(RekeyedReason(path))
 		}
 		m.expose(MaybeSent)
