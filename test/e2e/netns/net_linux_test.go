@@ -54,7 +54,8 @@ func newNetwork(t testing.TB, hosts int) *network {
 		t.Skipf("no network namespaces here: %v: %s", err, out)
 	}
 	t.Cleanup(func() { n.must("netns", "del", n.hub()) })
-	n.must("-n", n.hub(), "link", "add", "br0", "type", "bridge", "mcast_snooping", "0")
+	// By default a bridge takes the MAC address of a port, whose host could then send to servers in the switch after a cut.
+	n.must("-n", n.hub(), "link", "add", "br0", "address", "02:00:00:00:00:c8", "type", "bridge", "mcast_snooping", "0")
 	n.must("-n", n.hub(), "link", "set", "br0", "up")
 	// The other side of a partition; no cable is in it before split.
 	n.must("-n", n.hub(), "link", "add", "br1", "type", "bridge", "mcast_snooping", "0")
