@@ -45,7 +45,7 @@ func TestEachDefaultIsValidAndDocumented(t *testing.T) {
 	}
 	for _, d := range table {
 		setting := d.Option + ": " + d.Value
-		if err := yaml.Unmarshal([]byte(setting), new(yaml.Node)); err != nil || Base.has(d) || V02.has(d) == V04.has(d) {
+		if err := yaml.Unmarshal([]byte(setting), new(yaml.Node)); err != nil || Base.has(d) || V02.has(d) == Newest.has(d) {
 			t.Errorf("%s %s: it is not YAML (%v), or applies at the wrong levels", d.Types, setting, err)
 		}
 		if !strings.Contains(string(page), "`"+setting+"`") {

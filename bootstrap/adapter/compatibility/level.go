@@ -12,15 +12,16 @@ const (
 	V02 Level = "0.2"
 	V03 Level = "0.3"
 	V04 Level = "0.4"
+	V05 Level = "0.5"
 
 	// Base is the level of a file that sets none, and the one whose defaults the components declare.
 	Base = V03
 	// Newest is the level of new files.
-	Newest = V04
+	Newest = V05
 )
 
 // Levels returns all levels, the oldest first.
-func Levels() []string { return []string{string(V02), string(V03), string(V04)} }
+func Levels() []string { return []string{string(V02), string(V03), string(V04), string(V05)} }
 
 // has reports whether a row of the table applies at this level, which it does from its own level on, away from Base.
 func (l Level) has(d Default) bool {

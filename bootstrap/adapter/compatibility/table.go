@@ -50,7 +50,7 @@ var table = []Default{
 	{V02, OuterService, "command", "temporary_exit_codes", "all", nil},
 	{V02, OuterService, "subprocess", "retry_rejected", "true", nil},
 
-	// Better defaults for new files.
+	// The defaults of 0.4.0.
 	{V04, Producer, "amqp", "rabbitmq-text", "data", nil},
 	{V04, Producer, "amqp", "trace-context", "true", nil},
 	{V04, Producer, "amqp", "if-exchange-rejects", "fail", nil},
@@ -70,6 +70,8 @@ var table = []Default{
 	{V04, Service, "javascript", "strict", "true", nil},
 	{V04, Method, "ts_parse_pattern", "other_zone", "fail", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
+
+	// Safer defaults for new files.
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

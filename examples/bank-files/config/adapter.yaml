@@ -1,6 +1,6 @@
 adapter:
   id: bank-files
-  compatibility: "0.4"
+  compatibility: "0.5"
   channels:
     - id: bank
       workflows:

@@ -1,6 +1,6 @@
 adapter:
   id: kafka-to-api
-  compatibility: "0.4"
+  compatibility: "0.5"
   channels:
     - id: shipping
       workflows:

@@ -1,6 +1,6 @@
 adapter:
   id: order-routing
-  compatibility: "0.4"
+  compatibility: "0.5"
   http: {address: "${LISTEN}"}
   channels:
     - id: shop

@@ -1,6 +1,6 @@
 adapter:
   id: accounts
-  compatibility: "0.4"
+  compatibility: "0.5"
   channels:
     - id: bank
       workflows:

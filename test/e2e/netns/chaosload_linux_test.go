@@ -35,7 +35,7 @@ func chaosAdapter(dir string, parts *cluster.Lines) string {
               sleep: {duration: 60ms}`
 	const adapter = `adapter:
   id: e2e
-  compatibility: "0.4"
+  compatibility: "0.5"
   channels:
     - id: chaos
       workflows:
