@@ -25,7 +25,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/track"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -61,6 +63,8 @@ type Options struct {
 	Registry *component.Registry
 	// Launcher starts the programs of workflows. Default: without a shim. A factory with After keeps the launcher of that.
 	Launcher child.Launcher
+	// Problems gets the health reasons that components report. It may be nil. A factory with After keeps the board of that.
+	Problems *health.Board
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
 	// After is the factory of the previous file in a reload. Resources that both files define identically are kept.
@@ -112,6 +116,7 @@ func New(options Options) (*Factory, error) {
 	component.Shared(process, func() *httpserver.Mux { return mux })
 	component.Shared(process, func() *httpclient.Shared { return f.clients })
 	child.Share(process, options.Launcher)
+	problem.Share(process, options.Problems)
 
 	a := &analyzer{
 		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},

@@ -77,6 +77,8 @@ type Reason struct {
 	Remedy   string `json:"remedy"`
 	// Since is when the condition began, or zero if that is unknown.
 	Since time.Time `json:"since,omitzero"`
+	// Until is when a reason on a Board expires, or zero if it stays until its source removes it.
+	Until time.Time `json:"-"`
 	// Count is the number of failed messages that the reason is about. An increase is notified.
 	Count int64 `json:"count,omitempty"`
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/node/loader"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/cachesync/ehcache"
@@ -29,6 +30,8 @@ type assembly struct {
 	components componentPlugins
 	// budget is nil until the node runs, and on a node without an adapter.
 	budget *budget.Budget
+	// board gets the health reasons of components. It is nil until the node runs.
+	board *health.Board
 	// traces is set, once the plugins run, if an agent exports spans.
 	traces bool
 	// sources are those of the adapter file as it was read last; nil without one.
@@ -42,7 +45,7 @@ func (s *assembly) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.L
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv, Relocate: cfg.Relocate, Registry: registry,
 		StateDir: filepath.Join(s.cfg.DataDir, positionsFolder), TokenDir: filepath.Join(s.cfg.DataDir, tokensFolder), After: after,
 		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs,
-		Level: cfg.Compatibility.Level, Traces: s.traces,
+		Level: cfg.Compatibility.Level, Traces: s.traces, Problems: s.board,
 	})
 	return factory, errors.Join(conflicts, err)
 }

@@ -87,6 +87,7 @@ func runOnce(ctx context.Context, options Options, restart func(error)) (err err
 		return err
 	}
 	r := &runner{setup: s.setup, assembly: s.assembly, nodeID: nodeID, started: time.Now()}
+	s.board = &r.problems
 	r.log = s.logger(options.Stderr, r.attrs)
 	for _, warning := range slices.Concat(s.warnings, s.missing, s.sourceWarnings()) {
 		r.log.Warn(warning)

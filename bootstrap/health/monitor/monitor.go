@@ -7,6 +7,7 @@ package monitor
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -161,7 +162,8 @@ func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time)
 	own := &m.own
 	own.Node, own.Time, own.Uptime = m.options.NodeID, now, time.Duration(status.GetUptimeNanos())
 	own.View, own.PluginsDown = viewOf(status), pluginsDown(status)
-	own.Problems = append(m.options.Problems.Reasons(), m.channelReasonsLocked()...)
+	expired := func(r health.Reason) bool { return !r.Until.IsZero() && now.After(r.Until) }
+	own.Problems = append(slices.DeleteFunc(m.options.Problems.Reasons(), expired), m.channelReasonsLocked()...)
 	if now.Sub(m.sampled) >= resample {
 		m.sampled, own.Workflows = now, m.meters.measure(m.node.Workflows(), now)
 		m.recordArrivalsLocked(now)

@@ -1,0 +1,58 @@
+// Package problem lets a built-in component add a reason to the health verdict, for a condition that no failed message would show.
+package problem
+
+import (
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Problem makes the verdict degraded. Its texts are shown without a login, so they contain neither secrets nor the content of a message.
+type Problem struct {
+	// Code is listed in docs/operate/health.md.
+	Code string
+	// Text continues the words "workflow NAME", as in "has skipped a tick". Remedy consists of whole sentences.
+	Text, Remedy string
+	// Until, if it is not zero, is when the problem ends without a call of Clear.
+	Until time.Time
+}
+
+// Reporter reports the problems of one component, at most one for each code. A problem outlasts the instance, so a component clears
+// those without Until in Close. The zero value reports nothing. It is safe for concurrent use.
+type Reporter struct {
+	board *health.Board
+	path  string
+}
+
+// For returns the reporter of a component.
+func For(env component.Env) Reporter { return Reporter{Board(env.Process), env.Path} }
+
+// Share makes the components of a process report to a board. It is called before the first component is built.
+func Share(process *component.Scope, board *health.Board) {
+	component.Shared(process, func() *health.Board { return board })
+}
+
+// Board returns the board that the components of a process report to.
+func Board(process *component.Scope) *health.Board {
+	return component.Shared(process, func() *health.Board { return &health.Board{} })
+}
+
+// Set reports a problem in place of the earlier one with its code.
+func (r Reporter) Set(p Problem) {
+	reason := health.Reason{Code: p.Code, Level: health.Degraded, Step: r.path, Text: r.path + " " + p.Text, Remedy: p.Remedy, Until: p.Until}
+	if names := strings.SplitN(r.path, "/", 4); len(names) == 4 { // adapter, channel, workflow and step
+		reason.Workflow, reason.Step, reason.Text = names[2], names[3], "workflow "+names[2]+" "+p.Text
+	}
+	r.replace(p.Code, reason)
+}
+
+// Clear ends the problem with a code, if there is one.
+func (r Reporter) Clear(code string) { r.replace(code) }
+
+func (r Reporter) replace(code string, reasons ...health.Reason) {
+	if r.board != nil {
+		r.board.Set(r.path+" "+code, reasons)
+	}
+}

@@ -1,0 +1,19 @@
+package problem
+
+import (
+	"testing"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+func TestOneProblemForEachCode(t *testing.T) {
+	env := component.Env{Path: "shop/in/orders/consumer", Process: &component.Scope{}}
+	For(env).Set(Problem{Code: "a", Text: "is first"})
+	For(env).Set(Problem{Code: "a", Text: "is second"})
+	For(env).Set(Problem{Code: "b"})
+	For(env).Clear("b")
+	Reporter{}.Set(Problem{Code: "c"})
+	if got := Board(env.Process).Reasons(); len(got) != 1 || got[0].Key() != "a/orders/consumer" || got[0].Text != "workflow orders is second" {
+		t.Errorf("got %+v", got)
+	}
+}
