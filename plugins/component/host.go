@@ -178,8 +178,10 @@ const (
 	FormatRows
 	// FormatKeys makes [Message.Key] unique across clusters, edits and reused ids.
 	FormatKeys
+	// FormatReplies keeps the reply to a request with its id.
+	FormatReplies
 	// FormatNewest is the newest format of this release.
-	FormatNewest = FormatKeys
+	FormatNewest = FormatReplies
 )
 
 type hostKey struct{}

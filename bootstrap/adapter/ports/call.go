@@ -43,6 +43,8 @@ type Call struct {
 	Cluster func() string
 	// Exact is component.Verifier.Exact.
 	Exact bool
+	// InDoubt is set for a producer if an earlier write of the message has failed or was interrupted, and so may have arrived.
+	InDoubt bool
 	// RetriesServices is set in a workflow with retry: {steps: all}. A service that cannot classify a failure treats it as temporary there.
 	RetriesServices bool
 	// Stopping ends when the workflow begins to stop and another node can continue the message. The context of the call ends later, because

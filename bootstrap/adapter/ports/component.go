@@ -18,6 +18,11 @@ type Delivery struct {
 	// Digest, if not empty, is a short one-line fingerprint of the content. A delivery with a known MessageID and a different Digest is not
 	// a duplicate, and is settled with ErrIDReused. A duplicate is settled with the result of the first delivery.
 	Digest string
+	// Amendable is set if the id is the workflow's choice, so that the sender has not promised the same content for it. A delivery with a
+	// known id and another Digest then becomes a failed message.
+	Amendable bool
+	// Reply, if not nil, returns what sync_response has made for the sender, or nil. It may be called once, after the last step.
+	Reply func(ctx context.Context) *component.Response
 	// Redelivered is set if the source may have delivered the message before, and the mirror cannot know. It marks the message as a possible duplicate.
 	Redelivered bool
 	// Fault, if not nil, is why the message must not be processed without a decision of the operator. The message fails with it before

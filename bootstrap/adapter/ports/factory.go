@@ -22,6 +22,9 @@ type Spec struct {
 	Node *yaml.Node
 	// MessageID is the message-id expression of a consumer, as written in the file. It is nil if the consumer assigns its own ids, or none.
 	MessageID *yaml.Node
+	// Repeats and NeedsID are the settings repeats and without-id: fail of that workflow.
+	Repeats Repeats
+	NeedsID bool
 	// Track maps the names of the business keys of a consumer's workflow to their expressions. It is nil if there are none.
 	Track *yaml.Node
 	// Marked is set for a service or a producer that can receive parts with errors, because no on-error removes the parts that failed in an
@@ -32,6 +35,15 @@ type Spec struct {
 	// MayStream is set for a consumer whose workflow does not need the content of a message; see Traits.Streams.
 	MayStream bool
 }
+
+// Repeats is what a workflow states about deliveries with the same message-id. It is empty if the workflow states nothing.
+type Repeats string
+
+// The values of Repeats.
+const (
+	RepeatsIdentical Repeats = "identical"
+	RepeatsMayDiffer Repeats = "may-differ"
+)
 
 // Traits are the properties of a component that the engine needs before it is built.
 type Traits struct {

@@ -72,14 +72,14 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		}
 	}
 	parts := Import(from.Parts)
-	if c.in.Spec.Capabilities.SenderWaits {
-		message.Request{ID: from.ID, Digest: from.Digest}.AttachTo(parts)
-	}
-	if c.in.Unnamed {
+	if c.in.Unnamed || from.ID == "" {
 		delivery.MessageID, delivery.Digest = "", ""
 	}
 	if from.Reply != nil || from.Respond != nil {
-		parts, delivery.Settle = c.replier(parts, from, delivery.Settle)
+		parts = c.addReplies(delivery, parts, from)
+	}
+	if c.in.Spec.Capabilities.SenderWaits {
+		message.Request{ID: from.ID, Digest: from.Digest, Reply: delivery.Reply}.AttachTo(parts)
 	}
 	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
 		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))
@@ -104,16 +104,28 @@ func Import(parts []*component.Message) service.MessageBatch {
 	return messages
 }
 
-// replier returns parts that steps can reply to, and a settle that passes the response or the replies to the consumer before it
+// replyRenderer is a consumer that can convert replies to its response without sending it. The result is nil if that fails.
+type replyRenderer interface {
+	RenderReply(ctx context.Context, parts []*component.Message) *component.Response
+}
+
+// addReplies returns parts that steps can reply to. The delivery passes the response or the replies to the consumer before it
 // acknowledges the message.
-func (c *consumer) replier(
-	parts service.MessageBatch, from *component.Delivery, settle func(context.Context, error) error,
-) (service.MessageBatch, func(context.Context, error) error) {
+func (c *consumer) addReplies(delivery *ports.Delivery, parts service.MessageBatch, from *component.Delivery) service.MessageBatch {
 	parts, replies := parts.WithSyncResponseStore()
 	var made atomic.Pointer[component.Response]
 	message.AttachResponder(parts, func(response component.Response) { made.Store(&response) })
 	reply, respond := from.Reply, from.Respond // from has the content, which the engine may be done with long before
-	return parts, func(ctx context.Context, failure error) error {
+	if renderer, is := c.source.(replyRenderer); is && respond != nil {
+		delivery.Reply = func(ctx context.Context) *component.Response {
+			if messages := slices.Concat(replies.Read()...); len(messages) > 0 {
+				made.Store(renderer.RenderReply(c.in.Export(ctx, messages)))
+			}
+			return made.Load()
+		}
+	}
+	settle := delivery.Settle
+	delivery.Settle = func(ctx context.Context, failure error) error {
 		switch response, messages := made.Load(), slices.Concat(replies.Read()...); {
 		case failure != nil:
 		case response != nil && respond != nil:
@@ -125,6 +137,7 @@ func (c *consumer) replier(
 		}
 		return settle(ctx, failure)
 	}
+	return parts
 }
 
 func (c *consumer) settler(from *component.Delivery) func(context.Context, error) error {

@@ -92,6 +92,7 @@ func (p port) conclude(messages service.MessageBatch, write component.Write, err
 func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, adjust func(*component.Message)) (none component.Write, err error) {
 	p, parts := port{in}, make([]*component.Message, len(messages))
 	var metadata map[string]any
+	late := in.forgetsKeys() && ports.CallOf(ctx).InDoubt
 	for i, m := range messages {
 		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
 			metadata = metadataOf(m)
@@ -102,7 +103,7 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 		} else if name != "" {
 			m.MetaSetMut(name, key)
 		}
-		part.Key, part.PossibleDuplicate = key, isMarked(m)
+		part.Key, part.PossibleDuplicate = key, late || isMarked(m)
 		part.Trace = in.traceOf(ctx, m)
 		part.Index, part.Total = message.PlaceOf(messages, i)
 		if part.Term, err = component.ParseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
@@ -127,6 +128,12 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 
 func isMarked(m *service.Message) bool {
 	return message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
+}
+
+// forgetsKeys reports whether the receiver removes duplicates only within a window that an outage can outlast. Every repeat is then marked.
+func (in *Instance) forgetsKeys() bool {
+	producer, can := in.Component.(interface{ ForgetsKeys() bool })
+	return can && producer.ForgetsKeys()
 }
 
 // showsPositions reports whether Spec.KeyMetadata is the message.PositionalID, because users keep it in their own data.

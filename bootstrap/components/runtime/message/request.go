@@ -1,15 +1,21 @@
 package message
 
 import (
+	"context"
+
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Request is the identity that a waiting sender has given to its message. Both fields are empty if it has given none. It is kept in the
+// Request is the identity that a waiting sender has given to its message. ID is empty if it has given none. It is kept in the
 // contexts of the parts, where it passes through the inputs of Benthos.
-type Request struct{ ID, Digest string }
+type Request struct {
+	ID, Digest string
+	// Reply is ports.Delivery.Reply.
+	Reply func(context.Context) *component.Response
+}
 
 type requestKey struct{}
 
