@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
@@ -21,7 +20,7 @@ func New(cfg *spec.Config, factory ports.Factory, weaver ports.Weaver, logger *s
 		logger = slog.New(slog.DiscardHandler)
 	}
 	cfg = options.view(cfg)
-	b := &builder{factory: factory, weaver: weaver, log: logger, options: options.withDefaults(), level: cfg.Compatibility.Level}
+	b := &builder{factory: factory, weaver: weaver, log: logger, options: options.withDefaults(), imported: cfg.Compatibility.Imported}
 	a := &Adapter{
 		id: cfg.ID, cfg: cfg, codec: factory.Codec(), options: b.options, log: logger, builder: b, weaver: weaver, done: make(chan struct{}),
 		failed: make(chan error, 1), lifecycle: make(chan struct{}, 1),
@@ -52,8 +51,9 @@ type builder struct {
 	weaver  ports.Weaver
 	log     *slog.Logger
 	options Options
-	level   compatibility.Level
-	errs    []error
+	// imported is flow.Policy.Imported.
+	imported bool
+	errs     []error
 }
 
 // channel builds a channel. The caller attaches it to the adapter.
@@ -77,7 +77,7 @@ func (b *builder) unit(c *channel, cfg *spec.WorkflowConfig, counts *stats.Workf
 
 // withFactory returns a new builder, without errors, that uses this factory.
 func (b *builder) withFactory(factory ports.Factory) *builder {
-	return &builder{factory: factory, weaver: b.weaver, log: b.log, options: b.options, level: b.level}
+	return &builder{factory: factory, weaver: b.weaver, log: b.log, options: b.options, imported: b.imported}
 }
 
 func (b *builder) node(kind profiler.Kind, id, path, title, typ string) *node {

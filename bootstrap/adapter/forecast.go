@@ -49,7 +49,7 @@ func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bo
 // forecast returns what becomes of the messages of a workflow under another policy; nil stands for its removal.
 func (r *run) forecast(ctx context.Context, u *unit, after *flow.Policy) recovery.Forecast {
 	before := &u.workflow.Policy
-	if after != nil && after.Route.String() == before.Route.String() && sameWriters(before, after) {
+	if after != nil && after.Route.String() == before.Route.String() && sameWriters(before, after) && after.Imported == before.Imported {
 		return recovery.Forecast{}
 	}
 	return recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID))
@@ -71,7 +71,7 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	for _, u := range a.units() {
 		var after *flow.Policy
 		if w := workflows[u.cfg.ID]; w != nil {
-			after = &flow.Policy{Writers: b.writers(w)}
+			after = &flow.Policy{Writers: b.writers(w), Imported: cfg.Compatibility.Imported}
 			for _, s := range w.Services {
 				after.Services = append(after.Services, b.describeService(s))
 			}

@@ -115,7 +115,7 @@ func (n *reloadPlan) unstarted() error {
 // plan builds what is new. A workflow keeps the counters that it has in the adapter or, in a rollback, had in earlier.
 func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Factory, earlier []*unit) (*reloadPlan, error) {
 	b := a.builder.withFactory(factory)
-	b.level = cfg.Compatibility.Level
+	b.imported = cfg.Compatibility.Imported
 	change, stay := a.compare(cfg, b)
 	n := &reloadPlan{adapter: a, change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.errorNodes, failures: map[*unit]error{}}
 	n.rebuildAll = !a.sameHandler(a.cfg.OnError, cfg.OnError, b)

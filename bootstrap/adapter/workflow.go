@@ -29,7 +29,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		Consumer: cfg.Consumer.ID, Producer: cfg.Producer.ID, Windowed: cfg.Window > 1, MaxTakeovers: cfg.MaxTakeovers, AllNodes: cfg.AllNodes,
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
-		Since04: b.level.AtLeast(compatibility.V04),
+		Imported: b.imported,
 	}
 	handlers := append(b.onError(n, cfg.OnError), c.onError...)
 	onErrors := b.addOnErrors(w, handlers)
@@ -66,7 +66,7 @@ var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|r
 
 // describeService returns what the configuration of a service shows.
 func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
-	settings, found := spec.Canonical(s.Node), b.factory.Inspect(s.Spec)
+	settings, found := spec.Canonical(compatibility.Identifying(s.Node)), b.factory.Inspect(s.Spec)
 	return flow.Service{
 		ID: s.ID, Type: s.Type, Digest: ports.DigestOf(settings).String(), Target: b.traits(s.Spec).Target,
 		Checkpoint: s.Checkpoint, Logic: ports.DigestOf(found.Logic).String(),

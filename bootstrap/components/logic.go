@@ -7,12 +7,14 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 // logic returns the ports.Inspection.Logic of a configuration.
 func (f *fileDigests) logic(node *yaml.Node, selfContained bool) string {
 	l := logicReader{dir: f.dir, selfContained: selfContained, files: fileNames(node), seen: map[string]bool{}}
-	l.addNode(node)
+	l.addNode(compatibility.Identifying(node))
 	slices.Sort(l.texts) // the order of options means nothing
 	return strings.Join(l.texts, "\x00")
 }

@@ -131,20 +131,23 @@ func (a *applier) set(kind Kind, name string, options *yaml.Node) {
 		}
 	}
 	for _, d := range a.defaults {
-		if d.isFor(kind, name, options) && add(options, d.Option, d.Value) {
+		if d.isFor(kind, name, options) && add(options, d.Option, d.Value, d.isLater()) {
 			a.added = append(a.added, strings.TrimSpace(name+" "+d.Option+": "+d.Value))
 		}
 	}
 }
 
 // add sets an option unless it has a value, and reports whether it did.
-func add(options *yaml.Node, path, value string) bool {
+func add(options *yaml.Node, path, value string, isLater bool) bool {
 	name, rest, nested := strings.Cut(path, ".")
 	if existing := valueOf(options, name); existing != nil || nested {
-		return existing != nil && nested && add(existing, rest, value)
+		return existing != nil && nested && add(existing, rest, value, isLater)
 	}
 	if options.ShortTag() == "!!null" { // a type without options
-		*options = yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Line: options.Line, Column: options.Column}
+		spelling := options.Value
+		if *options = (yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Line: options.Line, Column: options.Column}); isLater {
+			options.Column, options.Value = addedLater, spelling
+		}
 	}
 	if options.Kind != yaml.MappingNode {
 		return false
@@ -153,7 +156,9 @@ func add(options *yaml.Node, path, value string) bool {
 	if err := yaml.Unmarshal([]byte(name+": "+value), &document); err != nil {
 		panic(fmt.Sprintf("the default of %s: %v", name, err)) // only the table could be wrong
 	}
-	moveTo(&document, options.Line)
+	if moveTo(&document, options.Line); isLater {
+		document.Content[0].Content[0].Column = addedLater
+	}
 	options.Content = append(options.Content, document.Content[0].Content...)
 	return true
 }

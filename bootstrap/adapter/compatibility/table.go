@@ -2,6 +2,7 @@ package compatibility
 
 import (
 	"regexp"
+	"slices"
 
 	"gopkg.in/yaml.v3"
 )
@@ -19,7 +20,10 @@ type Default struct {
 }
 
 // table has all defaults that depend on the level. docs/reference/compatibility.md explains each row. The rows of a released level never change.
-var table = []Default{
+var table = slices.Concat(identifying, later)
+
+// identifying has the rows of release 0.4.0; see Identifying.
+var identifying = []Default{
 	// The results of 0.1.0 and 0.2.0.
 	{V02, Service, "csv", "if-ambiguous", "guess", nil},
 	{V02, Service, "csv", "trim-quoted", "true", is("trim", "", "true")},
@@ -70,7 +74,10 @@ var table = []Default{
 	{V04, Service, "javascript", "strict", "true", nil},
 	{V04, Method, "ts_parse_pattern", "other_zone", "fail", nil},
 	{V04, Producer, "switch", "strict_mode", "true", nil},
+}
 
+// later has all rows since.
+var later = []Default{
 	// Safer defaults for new files.
 }
 

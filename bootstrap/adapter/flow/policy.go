@@ -18,8 +18,8 @@ type Policy struct {
 	Source Source
 	Retry  Retry
 	Errors ErrorPolicy
-	// Since04 says that the file has a compatibility level that versions up to 0.3.0 lack, as a newly imported one does.
-	Since04 bool
+	// Imported says that the file may be one in which import has merged steps; see CheckImported.
+	Imported bool
 	// Agents says that agents see each message before the produce.
 	Agents bool
 	// Windowed says that the mirror records the produce of several messages ahead.

@@ -166,7 +166,7 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 // several steps. An import makes one try or produce of them, which has the id of the first, and so moves the default ids that follow.
 func (p *Policy) CheckImported(b Bookmark) error {
 	next, _ := p.Route.after(b.Step) // Locate reports an unknown step
-	if !p.Since04 || b.Route != "" || next == 0 {
+	if !p.Imported || b.Route != "" || next == 0 {
 		return nil
 	}
 	passed := p.Route.Stations[:next]

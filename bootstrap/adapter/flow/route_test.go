@@ -96,9 +96,9 @@ func TestChangedMappingFileRenumbersTheSteps(t *testing.T) {
 func TestMessageWithoutRouteIsHeldInAMergedService(t *testing.T) {
 	p := policyOf("map:a ask=try:b map:c last=map:d write=produce:e")
 	for step, held := range map[string]bool{"": false, "service-1": false, "ask": true, "service-3": true, "last": false, "write": true} {
-		for _, p.Since04 = range []bool{false, true} {
-			if err := p.CheckImported(Bookmark{Step: step}); (err != nil) != (held && p.Since04) {
-				t.Errorf("after %q, level 0.4 %v: %v", step, p.Since04, err)
+		for _, p.Imported = range []bool{false, true} {
+			if err := p.CheckImported(Bookmark{Step: step}); (err != nil) != (held && p.Imported) {
+				t.Errorf("after %q, imported %v: %v", step, p.Imported, err)
 			}
 			if err := p.CheckImported(Bookmark{Route: p.Route.String(), Step: step}); err != nil {
 				t.Errorf("after %q with a route: %v", step, err)

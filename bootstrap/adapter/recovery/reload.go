@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -32,6 +33,7 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 		b, err := messages[id], errRemoved
 		if after != nil {
 			_, _, err = after.Locate(b)
+			err = cmp.Or(err, after.CheckImported(b))
 		}
 		if err != nil {
 			f.Held[err.Error()] = append(f.Held[err.Error()], id)

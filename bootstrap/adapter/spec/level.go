@@ -18,9 +18,14 @@ type Compatibility struct {
 	Level compatibility.Level
 	// Declared is set if the file sets the level.
 	Declared bool
+	// Imported is set if import has written the file, at a level at which it merges steps.
+	Imported bool
 	// added lists the defaults of the level by their place: the path of a workflow, a channel or the adapter.
 	added map[string][]string
 }
+
+// ImportMark is in the first comment of a file that import has written.
+const ImportMark = "by bootstrap import."
 
 var levelKinds = map[profiler.Kind]compatibility.Kind{
 	profiler.KindConsumer: compatibility.Consumer, profiler.KindService: compatibility.Service, profiler.KindProducer: compatibility.Producer,
@@ -29,6 +34,7 @@ var levelKinds = map[profiler.Kind]compatibility.Kind{
 func (r *reader) readLevel(adapter values) {
 	declared := compatibility.Level(r.word(adapter, "adapter", "compatibility", append([]string{""}, compatibility.Levels()...)...))
 	r.compatibility.Level, r.compatibility.Declared = cmp.Or(declared, r.compatibility.Level), declared != ""
+	r.compatibility.Imported = declared.AtLeast(compatibility.V04) && strings.Contains(r.texts[0], ImportMark)
 }
 
 func (c *Compatibility) apply(place string, kind compatibility.Kind, node *yaml.Node) {

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // gapKey is not a key of adapter files, so a file that has it cannot be loaded.
@@ -37,7 +38,7 @@ func (a *adapter) print(r *Result, level compatibility.Level) ([]byte, map[int]i
 		}
 	}
 	tree := node(fields("adapter", top.set("channels", listOrOpen(channels)).describe(a.root)).at(a.root))
-	tree.HeadComment = fmt.Sprintf("Translated from %q by bootstrap import. Keep this file in the same folder.", filepath.Base(a.root.file))
+	tree.HeadComment = fmt.Sprintf("Translated from %q %s Keep this file in the same folder.", filepath.Base(a.root.file), spec.ImportMark)
 	if a.common.imported {
 		fold(tree, "", 0)
 	}
