@@ -24,6 +24,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/track"
@@ -65,6 +66,8 @@ type Options struct {
 	Launcher child.Launcher
 	// Problems gets the health reasons that components report. It may be nil. A factory with After keeps the board of that.
 	Problems *health.Board
+	// FormerKeys reports whether receivers may have keys of a release up to 0.3.0. It may be nil. A factory with After keeps that of After.
+	FormerKeys func() bool
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
 	// After is the factory of the previous file in a reload. Resources that both files define identically are kept.
@@ -115,6 +118,7 @@ func New(options Options) (*Factory, error) {
 	mux, process := before.servers.mux, before.servers.process
 	component.Shared(process, func() *httpserver.Mux { return mux })
 	component.Shared(process, func() *httpclient.Shared { return f.clients })
+	formerkey.Share(process, options.FormerKeys)
 	child.Share(process, options.Launcher)
 	problem.Share(process, options.Problems)
 

@@ -26,7 +26,7 @@ func (r *runner) WriteBackup(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	w, data := backup.NewWriter(to, r.setup.cluster(), r.nodeID, r.Host().Role().Term.Number), os.DirFS(r.setup.cfg.DataDir)
-	for _, path := range []string{release.Folder, levelName, identityFile, positionsFolder, tokensFolder, control.AuditFolder} {
+	for _, path := range []string{release.Folder, levelName, keyFormName, identityFile, positionsFolder, tokensFolder, control.AuditFolder} {
 		var except []string
 		if path == positionsFolder {
 			except = []string{files.CopySuffix}

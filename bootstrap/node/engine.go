@@ -138,7 +138,7 @@ func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profi
 type workload struct {
 	*adapter.Adapter
 	// beforeStart is set for the workload of a term.
-	beforeStart func(context.Context, ports.Run) error
+	beforeStart func(context.Context, *ports.Run) error
 
 	mu sync.Mutex
 	// factory changes with a reload; guarded by mu.

@@ -29,7 +29,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 	options := monitor.Options{
 		NodeID: r.nodeID, Cluster: r.setup.cluster(), DataDir: cfg.DataDir, MinFree: uint64(cfg.Health.DiskMinFree),
 		CertificateWarning: cfg.Health.CertificateWarning, Delay: cfg.Notify.Delay, Interval: cfg.Notify.Interval, Problems: &r.problems, Log: r.log,
-		Compatibility: &r.setup.level,
+		Compatibility: &r.setup.level, KeyForm: &r.setup.level.keys,
 	}
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)

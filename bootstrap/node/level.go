@@ -34,6 +34,7 @@ const levelInterval = time.Second / 2
 // inheritedLevel is the level for files that set none. It is empty while nothing shows that the cluster was upgraded.
 type inheritedLevel struct {
 	path string
+	keys keyForm
 
 	mu    sync.Mutex
 	level string // guarded by mu
@@ -54,6 +55,9 @@ func (l *inheritedLevel) load(dataDir string) error {
 		return err == nil
 	}
 	l.path = filepath.Join(dataDir, levelName)
+	if err := l.keys.load(filepath.Join(dataDir, keyFormName)); err != nil {
+		return err
+	}
 	text, err := os.ReadFile(l.path)
 	l.level, l.saved = strings.TrimSpace(string(text)), err == nil
 	switch {
@@ -65,12 +69,20 @@ func (l *inheritedLevel) load(dataDir string) error {
 		l.level = string(compatibility.V03)
 	case has("lock") && has(failedFolder) && !has("history"):
 		l.level = string(compatibility.V02)
+	default:
+		return nil
 	}
+	l.keys.Offer(keysKept)
 	return nil
 }
 
 // save writes the level, also an empty one: the next start would otherwise take this version's folder for that of an old one.
 func (l *inheritedLevel) save() error {
+	if l.upgraded() { // first, because the level's file hides that the folder is from an old release
+		if err := l.keys.save(); err != nil {
+			return err
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.saved {
@@ -81,6 +93,9 @@ func (l *inheritedLevel) save() error {
 	l.saved = true
 	return nil
 }
+
+// upgraded reports whether the cluster has run a release up to 0.3.0.
+func (l *inheritedLevel) upgraded() bool { return l.Get() != "" || l.keys.inherited.Load() }
 
 // Get implements monitor.Inherited.
 func (l *inheritedLevel) Get() string {
@@ -106,12 +121,16 @@ var oldReleases = map[compatibility.Level]*regexp.Regexp{
 	compatibility.V03: regexp.MustCompile(`^v?0\.3\.0`),
 }
 
+// changesKeys matches the release that changes the keys of its cluster as soon as all nodes support that, and cannot report it.
+var changesKeys = regexp.MustCompile(`^v?0\.4\.0`)
+
 // followMaster takes the level of a master that runs an old release. That master produces the cluster's results, whereas the data folder
 // may be from a release that only this node has tried, or has skipped.
 func (l *inheritedLevel) followMaster(version string) {
 	for level, release := range oldReleases {
 		if release.MatchString(version) {
 			l.set(string(level), true)
+			l.keys.Offer(keysKept)
 		}
 	}
 }
@@ -126,8 +145,12 @@ func (l *inheritedLevel) apply(cfg *spec.Config, err error) (*spec.Config, error
 
 // followLevel rebuilds the workflows if the inherited level has changed since their file was read.
 func (e *engine) followLevel(ctx context.Context) error {
-	if e.host().Role().Forms == uint32(component.FormatParts) { // another node still runs 0.2.0
+	supported := component.Format(e.host().Role().Forms)
+	if supported == component.FormatParts { // another node still runs 0.2.0
 		e.setup.level.Offer(string(compatibility.V02))
+	}
+	if supported == component.FormatParts || supported == component.FormatRows {
+		e.setup.level.keys.Offer(keysKept)
 	}
 	if own, level := e.Config().Compatibility, e.setup.level.Get(); own.Declared || level == "" || level == string(own.Level) {
 		return nil
@@ -153,35 +176,55 @@ func (e *engine) followLevel(ctx context.Context) error {
 	return nil
 }
 
-// watchOldMasters queries the version of each new master until ctx ends, while the cluster has a node of an old release.
+// watchOldMasters queries the version of each new master until ctx ends, while the cluster has a node or the keys of an old release.
 func (e *engine) watchOldMasters(ctx context.Context, commands *control.Service) {
 	var queried contract.Term
+	var version string
 	for e.Config() != nil && wait.Sleep(ctx, levelInterval) {
 		role := e.host().Role()
-		if role.Role != contract.RoleStandby || role.MasterID == "" || role.MasterTerm == queried || role.Forms >= uint32(component.FormatKeys) {
+		upgraded := role.Forms >= uint32(component.FormatKeys)
+		if role.Role != contract.RoleStandby || role.MasterID == "" || upgraded && e.setup.level.keys.Get() != keysKept {
 			continue
 		}
-		if version, err := commands.VersionOf(ctx, role.MasterID); err == nil {
-			queried = role.MasterTerm
+		if role.MasterTerm != queried {
+			answer, err := commands.VersionOf(ctx, role.MasterID)
+			if err != nil {
+				continue
+			}
+			queried, version = role.MasterTerm, answer
 			e.setup.level.followMaster(version)
+		}
+		if upgraded && changesKeys.MatchString(version) {
+			e.setup.level.keys.Offer(keysCurrent)
 		}
 	}
 }
 
-// followMirror is called before the workflows of a term start.
-func (e *engine) followMirror(ctx context.Context, run ports.Run) error {
-	e.setup.level.set(ports.NewMemory(run.InFlight, nil, nil).Recall(levelName), true)
+// followMirror is called before the workflows of a term start. It limits their format to that of the cluster's keys.
+func (e *engine) followMirror(ctx context.Context, run *ports.Run) error {
+	memory, level, supported := ports.NewMemory(run.InFlight, nil, nil), &e.setup.level, run.Format
+	level.set(memory.Recall(levelName), true)
+	level.keys.Offer(memory.Recall(keyFormName))
+	if supported == nil {
+		supported = component.Standalone{}.Format
+	}
+	run.Format = func() ports.FormatVersion { return level.keys.format(supported(), e.Config().Compatibility.Level) }
 	return e.followLevel(ctx)
 }
 
-// mirrorLevel writes the level into the mirror, if this node is the master.
+// mirrorLevel writes the level and the form of keys into the mirror, if this node is the master.
 func (e *engine) mirrorLevel(ctx context.Context) {
 	a, level := e.Adapter(), e.setup.level.Get()
-	if a == nil || e.Config().Compatibility.Declared {
+	if a == nil || !e.setup.level.upgraded() {
 		return
 	}
-	if memory := a.Memory(); memory != nil && memory.Format() >= component.FormatParts && memory.Recall(levelName) != level {
-		_ = memory.Remember(ctx, levelName, level) // the engine logs a failure, and the next call repeats the write
+	remember := func(name, text string) {
+		if memory := a.Memory(); memory != nil && memory.Format() >= component.FormatParts && memory.Recall(name) != text {
+			_ = memory.Remember(ctx, name, text) // the engine logs a failure, and the next call repeats the write
+		}
+	}
+	if remember(keyFormName, e.setup.level.keys.Get()); !e.Config().Compatibility.Declared {
+		remember(levelName, level)
 	}
 }
 

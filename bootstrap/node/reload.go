@@ -84,6 +84,9 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 			}
 		}
 		out.Forecast = append(out.Forecast, cfg.Compatibility.ChangesFrom(old.Compatibility)...)
+		if cfg.Compatibility.Level != old.Compatibility.Level {
+			out.Forecast = append(out.Forecast, e.setup.level.keys.notes(cfg.Compatibility.Level)...)
+		}
 		for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(releases.running, next))) {
 			out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
 		}

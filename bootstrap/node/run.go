@@ -50,7 +50,7 @@ func Check(ctx context.Context, options Options) error {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
 	if s.adapter != nil {
-		for _, note := range s.adapter.LevelNotes(release.ImportedMappings) {
+		for _, note := range append(s.adapter.LevelNotes(release.ImportedMappings), s.level.keys.notes(s.adapter.Compatibility.Level)...) {
 			fmt.Fprintln(options.Stdout, "note:", note)
 		}
 	}

@@ -92,7 +92,7 @@ func (w *termWork) Start(ctx context.Context, run ports.Run) error {
 		w.forwardFailure(watch, r.Failed())
 	}
 	if w.adapter != nil {
-		if err := w.adapter.beforeStart(ctx, run); err != nil {
+		if err := w.adapter.beforeStart(ctx, &run); err != nil {
 			return err
 		}
 		if err := w.adapter.Start(ctx, run); err != nil {

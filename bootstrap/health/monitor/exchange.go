@@ -25,8 +25,9 @@ type envelope struct {
 	State  state         `json:"state"`
 	// Workers are the reports that workers have sent to the master, which passes them on to the standbys.
 	Workers []health.Report `json:"workers,omitempty"`
-	// Compatibility is the value of Options.Compatibility.
+	// Compatibility and KeyForm are the values of those Options.
 	Compatibility string `json:"compatibility,omitempty"`
+	KeyForm       string `json:"keyForm,omitempty"`
 }
 
 // Inherited is a value that a new node takes from the other nodes. It travels with the reports.
@@ -97,7 +98,7 @@ func (m *Monitor) Serve(request []byte) ([]byte, error) {
 func (m *Monitor) envelopeLocked(withWorkers bool) ([]byte, error) {
 	e := envelope{Report: m.own, State: m.stateLocked()}
 	if level := m.options.Compatibility; level != nil {
-		e.Compatibility = level.Get()
+		e.Compatibility, e.KeyForm = level.Get(), m.options.KeyForm.Get()
 	}
 	for _, r := range m.others {
 		if withWorkers && r.View.Worker && !r.relayed && time.Since(r.at) <= reportLifetime {
@@ -117,6 +118,7 @@ func (m *Monitor) receive(data []byte) (fromWorker bool, err error) {
 	m.mergeLocked(e.State)
 	if level := m.options.Compatibility; level != nil {
 		level.Offer(e.Compatibility)
+		m.options.KeyForm.Offer(e.KeyForm)
 	}
 	m.others[e.Report.Node] = received{Report: e.Report, at: time.Now()}
 	for _, worker := range e.Workers {

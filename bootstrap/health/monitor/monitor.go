@@ -49,8 +49,8 @@ type Channel interface {
 
 // Options configure a Monitor.
 type Options struct {
-	// Compatibility is the level of an upgraded cluster. It may be nil.
-	Compatibility Inherited
+	// Compatibility is the level of an upgraded cluster, and KeyForm the form of its keys. Both or neither may be nil.
+	Compatibility, KeyForm Inherited
 
 	NodeID, Cluster, DataDir string
 	// MinFree is the free space below which the disk is a reason; 0 derives it from the size of the disk.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/ledger"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka/progress"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -68,6 +69,7 @@ type item struct {
 	record            kgo.Record
 	possibleDuplicate bool
 	key               ledger.Key
+	former            formerkey.Key
 	term              component.Term
 	// origin is set on all nodes for a part of a message from Kafka.
 	origin *origin
@@ -188,7 +190,8 @@ func (p *producer) ProduceGroup(ctx context.Context, writes []component.Write) [
 		c := &g.calls[i]
 		c.owner, c.byKey = owner, component.HostFrom(write.Context).Format() >= component.FormatKeys //nolint:contextcheck // each message has its own
 		for _, part := range write.Parts {
-			c.items = append(c.items, p.nextItem(c, part))
+			it := p.nextItem(c, part)
+			it.former, c.items = formerkey.Of(write.Context, part), append(c.items, it) //nolint:contextcheck // as above
 		}
 	}
 	if err := p.await(ctx, g); err != nil {

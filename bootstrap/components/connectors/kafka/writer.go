@@ -258,6 +258,9 @@ func (w *writer) withMarkers(ctx context.Context, term component.Term, items []*
 	for _, it := range items {
 		if w.ledger.Has(it.key) || it.possibleDuplicate && slices.ContainsFunc(w.former, func(l *ledger.Ledger) bool { return l.Has(it.key) }) {
 			it.succeed(answerRepeat)
+		} else if it.former.Text != "" && w.ledger.Has(ledger.KeyOf(w.topic.name, it.former.Text)) {
+			it.former.Found()
+			it.succeed(answerRepeat)
 		} else {
 			keys = append(keys, it.key)
 		}

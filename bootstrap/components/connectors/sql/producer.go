@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -73,7 +74,7 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 	members, valid := make([]member, len(group)), make([]*member, 0, len(group))
 	for i, write := range group {
 		m := &members[i]
-		if m.parts, m.term, m.result = p.parts(write.Parts); m.result == nil {
+		if m.parts, m.term, m.result = p.parts(write); m.result == nil {
 			m.result, valid = component.ErrNotAttempted, append(valid, m)
 		}
 	}
@@ -99,7 +100,8 @@ const metaKey = "sql_key"
 // ShowsPositions reports whether metaKey has the form that keys had up to 0.3.0.
 func (p *Producer) ShowsPositions() bool { return p.config.byPosition }
 
-func (p *Producer) parts(messages []*component.Message) (parts []*part, term string, err error) {
+func (p *Producer) parts(write component.Write) (parts []*part, term string, err error) {
+	messages := write.Parts
 	seen := make(map[string]int, len(messages))
 	for i, m := range messages {
 		id := m.Key
@@ -111,6 +113,9 @@ func (p *Producer) parts(messages []*component.Message) (parts []*part, term str
 			made.key = p.open.partKey(id)
 		} else if id != "" { // parts with the same id are no repeats of each other
 			made.key = p.open.partKey(id, strconv.Itoa(seen[id]))
+		}
+		if former := formerkey.Of(write.Context, m); former.Text != "" && seen[id] == 1 {
+			made.former = formerKey{former, p.open.partKey(former.Text)}
 		}
 		parts, term = append(parts, made), m.Term.String()
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -90,8 +91,10 @@ func (s *Service) run(ctx context.Context, messages []*component.Message, parts 
 		if p.rows, p.err = nil, nil; messages[i].Key == "" {
 			continue
 		}
+		positional := w.partKey("", s.config.Step, strconv.Itoa(messages[i].Index), messages[i].ID) // no id of a producer begins like this
+		p.former = formerKey{formerkey.Of(ctx, messages[i]), positional}
 		if p.key = w.partKey("", messages[i].Key); component.HostFrom(ctx).Format() < component.FormatKeys {
-			p.key = w.partKey("", s.config.Step, strconv.Itoa(messages[i].Index), messages[i].ID) // no id of a producer begins like this
+			p.key = positional
 		}
 	}
 	return w.write(ctx, parts, messages[0].Term.String(), false)

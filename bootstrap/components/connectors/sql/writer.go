@@ -44,6 +44,7 @@ type part struct {
 	// number counts from 1. key identifies the part in understudy_done; it is empty for a message without an id.
 	number int
 	key    string
+	former formerKey
 	values []any
 	// known says that an earlier transaction has written the part.
 	known bool
@@ -115,6 +116,9 @@ func (w *writer) write(ctx context.Context, parts []*part, term string, shared b
 // writeOnce writes the parts that the database does not have. It first assumes that it has none, which saves a round trip.
 func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term string) error {
 	if err := w.done.prepare(ctx, l); err != nil {
+		return err
+	}
+	if err := w.done.adoptFormer(ctx, l, parts); err != nil {
 		return err
 	}
 	if !w.fenced {

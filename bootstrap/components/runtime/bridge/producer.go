@@ -122,6 +122,9 @@ func (in *Instance) convert(ctx context.Context, messages service.MessageBatch, 
 	if workflow := ports.CallOf(ctx).Gathering; workflow.Last() != nil && p.in.traits.Gathers > 0 {
 		ctx = component.WithGathering(ctx, workflow)
 	}
+	ctx = in.withFormerKeys(ctx, parts, func(i int) (ports.KeyScope, string) {
+		return message.ScopeOf(messages[i]), message.PositionalID(messages, i)
+	})
 	p.in.evaluate(messages, parts)
 	return component.Write{Context: in.newHost(ctx, messages).attach(ctx), Parts: parts}, nil
 }

@@ -100,6 +100,7 @@ func (s *Service) Run(
 	for i, part := range parts {
 		part.Trace = s.in.traceOf(ctx, given[i])
 	}
+	ctx = s.in.withFormerKeys(ctx, parts, func(i int) (ports.KeyScope, string) { return attempt.Scope, attempt.PartID(parts[i].Index) })
 	h := s.in.newHost(ctx, given)
 	results, err := s.step.Process(h.attach(ctx), parts)
 	s.in.reportAnswers(ctx, given, parts)

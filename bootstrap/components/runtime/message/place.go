@@ -29,6 +29,12 @@ func nameOf(m *service.Message) ports.PartName {
 	return name
 }
 
+// ScopeOf returns what SetKeyScope has set for a part.
+func ScopeOf(m *service.Message) ports.KeyScope {
+	scope, _ := m.Context().Value(scopeKey{}).(ports.KeyScope)
+	return scope
+}
+
 // Name implements ports.Batch.
 func (b *Batch) Name(i int) ports.PartName { return nameOf(b.messages[i]) }
 

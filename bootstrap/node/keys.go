@@ -1,0 +1,105 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Receivers store keys, and component.FormatKeys changes them. So a cluster that is upgraded from a release up to 0.3.0 keeps the format
+// before that, until its adapter file has the level "0.4" or a later one.
+
+// keyFormName names the keyForm's file in the data folder, and its text in the mirror.
+const keyFormName = "key-form"
+
+// The states of a keyForm after the empty one.
+const keysKept, keysCurrent = "kept", "current"
+
+var keyStates = []string{"", keysKept, keysCurrent}
+
+// keyForm records which keys the cluster makes. It only advances through keyStates, so nodes agree in whatever order they exchange it.
+type keyForm struct {
+	path string
+	// inherited is set if the keys have ever been kept. Other clusters need not record the state.
+	inherited atomic.Bool
+
+	mu           sync.Mutex
+	state, saved string // guarded by mu
+}
+
+func (k *keyForm) load(path string) error {
+	text, err := os.ReadFile(path)
+	if k.path, k.saved = path, strings.TrimSpace(string(text)); !slices.Contains(keyStates, k.saved) {
+		return fmt.Errorf("%s: %.20q is neither %s nor %s; copy the file from another node", path, k.saved, keysKept, keysCurrent)
+	}
+	k.inherited.Store(k.saved != "")
+	if k.Offer(k.saved); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+func (k *keyForm) save() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.state != k.saved {
+		if err := durable.WriteFile(k.path, []byte(k.state+"\n")); err != nil {
+			return fmt.Errorf("record the form of keys: %w", err)
+		}
+	}
+	k.saved = k.state
+	return nil
+}
+
+// Get implements monitor.Inherited.
+func (k *keyForm) Get() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.state
+}
+
+// Offer implements monitor.Inherited.
+func (k *keyForm) Offer(state string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if slices.Index(keyStates, state) > slices.Index(keyStates, k.state) {
+		k.state = state
+	}
+	k.inherited.CompareAndSwap(false, state == keysKept)
+}
+
+// format returns the format for new messages, given the newest that all nodes support, and the master's level.
+func (k *keyForm) format(supported ports.FormatVersion, level compatibility.Level) ports.FormatVersion {
+	if supported < component.FormatKeys || k.keeps(level) {
+		return min(supported, component.FormatRows)
+	}
+	k.Offer(keysCurrent)
+	return supported
+}
+
+func (k *keyForm) keeps(level compatibility.Level) bool {
+	return k.Get() == keysKept && !level.AtLeast(compatibility.V04)
+}
+
+// notes describes what a level means for a cluster that still has the former keys.
+func (k *keyForm) notes(level compatibility.Level) []string {
+	switch {
+	case k.keeps(level):
+		return []string{fmt.Sprintf("this upgraded cluster keeps the keys of 0.3.0, which its receivers have stored; with adapter.compatibility %q, "+
+			"a reused id and an edited message get keys of their own", compatibility.Newest)}
+	case k.Get() == keysKept:
+		return []string{fmt.Sprintf("level %q gives new messages another form of keys, for good: HTTP, JetStream and AMQP receivers cannot recognise "+
+			"the repeat of an earlier message that the mirror has forgotten", level)}
+	}
+	return nil
+}
