@@ -61,6 +61,7 @@ const (
 	FailedMessages  = "failed-messages"
 	RecentFailures  = "recent-failures"
 	RemovedUnread   = "removed-unread"
+	TimeZone        = "time-zone"
 	Silence         = "silence"
 )
 

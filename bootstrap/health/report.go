@@ -15,6 +15,8 @@ type Report struct {
 	PluginsDown  []string
 	Disks        []Disk
 	Certificates []Certificate
+	// Zone is the result of ZoneOf if a workflow depends on the time zone of the system, and otherwise empty.
+	Zone string
 	// Problems are the reasons on the node's Board.
 	Problems []Reason
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/pgp"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/history/activity"
@@ -29,7 +31,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 	options := monitor.Options{
 		NodeID: r.nodeID, Cluster: r.setup.cluster(), DataDir: cfg.DataDir, MinFree: uint64(cfg.Health.DiskMinFree),
 		CertificateWarning: cfg.Health.CertificateWarning, Delay: cfg.Notify.Delay, Interval: cfg.Notify.Interval, Problems: &r.problems, Log: r.log,
-		Compatibility: &r.setup.level, KeyForm: &r.setup.level.keys,
+		Compatibility: &r.setup.level, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime,
 	}
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)
@@ -162,10 +164,15 @@ func (m *monitored) CertificateFiles() (files []monitor.CertificateFile) {
 }
 
 // certificatesIn finds the options that name certificate files by the names that all components use: cert-file, ca-file, root_cas_file and
-// the like.
+// the like. It also finds the files of PGP keys.
 func certificatesIn(node *yaml.Node) (files []monitor.CertificateFile) {
 	if node == nil {
 		return nil
+	}
+	for _, option := range pgp.KeyOptions() {
+		if file := document.Value(document.Value(node, option.Service), option.Name); file != nil {
+			files = append(files, monitor.CertificateFile{Path: file.Value, PGP: option})
+		}
 	}
 	for i, child := range node.Content {
 		if node.Kind != yaml.MappingNode || i%2 == 0 || child.Kind != yaml.ScalarNode {

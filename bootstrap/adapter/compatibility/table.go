@@ -79,6 +79,8 @@ var identifying = []Default{
 // later has all rows since.
 var later = []Default{
 	// Safer defaults for new files.
+	{V05, Consumer, "cron", "missed", "once", nil},
+	{V05, Service, "pgp_decrypt", "inner-signature", "remove", is("verify-key-file", "")},
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

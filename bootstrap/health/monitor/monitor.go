@@ -60,6 +60,8 @@ type Options struct {
 	Channels           []Channel
 	// Delay and Interval are those of notify.Config.
 	Delay, Interval time.Duration
+	// UsesLocalTime, which may be nil, reports whether the results of a workflow depend on the time zone of the system.
+	UsesLocalTime func() bool
 	// Problems has the reasons that other parts of the node report.
 	Problems *health.Board
 	Log      *slog.Logger

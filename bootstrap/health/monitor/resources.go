@@ -21,12 +21,20 @@ const (
 	maxCertificateFile = 4 << 20
 )
 
-// CertificateFile is a PEM file that the node uses.
+// CertificateFile is a file of certificates or keys that the node uses.
 type CertificateFile struct {
 	Path string
 	// Authorities is set for a list of trusted authorities, which is usable until the last of them expires. A chain is usable until the
 	// first of its certificates expires.
 	Authorities bool
+	// PGP is nil for a PEM file.
+	PGP KeyReader
+}
+
+// KeyReader reads a file of PGP keys. Its values are comparable.
+type KeyReader interface {
+	// Expiry returns the zero time if no key expires.
+	Expiry(path string) (subject string, notAfter time.Time)
 }
 
 // checkResources measures the disk and reads the certificates. It leaves out what it cannot read: the part that uses a file reports that.
@@ -37,21 +45,39 @@ func (m *Monitor) checkResources() {
 		disks = append(disks, health.Disk{Path: m.options.DataDir, Free: space.Free, Total: space.Total, MinFree: minFree})
 	}
 	var certificates []health.Certificate
-	seen := map[string]bool{}
+	seen := map[CertificateFile]bool{}
 	for _, file := range m.node.CertificateFiles() {
-		if seen[file.Path] {
+		if seen[file] {
 			continue
 		}
-		seen[file.Path] = true
-		if c := file.limiting(); c != nil {
-			certificates = append(certificates, health.Certificate{
-				File: file.Path, Subject: c.Subject.String(), NotAfter: c.NotAfter, Warning: m.options.CertificateWarning,
-			})
+		seen[file] = true
+		c := health.Certificate{File: file.Path, Warning: m.options.CertificateWarning}
+		c.Subject, c.NotAfter = file.expiry()
+		switch i := slices.IndexFunc(certificates, func(other health.Certificate) bool { return other.File == c.File }); {
+		case c.NotAfter.IsZero():
+		case i < 0:
+			certificates = append(certificates, c)
+		case c.NotAfter.Before(certificates[i].NotAfter): // the file has several uses
+			certificates[i] = c
 		}
+	}
+	zone := ""
+	if uses := m.options.UsesLocalTime; uses != nil && uses() {
+		zone = health.ZoneOf(time.Now())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.own.Disks, m.own.Certificates = disks, certificates
+	m.own.Disks, m.own.Certificates, m.own.Zone = disks, certificates, zone
+}
+
+func (f CertificateFile) expiry() (subject string, notAfter time.Time) {
+	if f.PGP != nil {
+		return f.PGP.Expiry(f.Path)
+	}
+	if c := f.limiting(); c != nil {
+		return c.Subject.String(), c.NotAfter
+	}
+	return "", time.Time{}
 }
 
 // limiting returns the certificate whose expiry makes the file unusable, or nil.

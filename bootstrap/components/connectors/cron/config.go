@@ -13,6 +13,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -28,6 +29,11 @@ type Config struct {
 	// Once: of the ticks that no node could run, the last one runs late, if it is not older than MissedWithin.
 	Once         bool
 	MissedWithin time.Duration
+	// ReportSkipped sends skipped ticks to Problems. It is false if the file has chosen to skip them.
+	ReportSkipped bool
+	Problems      problem.Reporter
+	// Zone is that of the times in a message; nil is the system's.
+	Zone *time.Location
 	// StateFile remembers the last tick that was done on this node; "" remembers none.
 	StateFile string
 	Logger    *slog.Logger
@@ -44,13 +50,14 @@ func readConfig(options *component.Config, env component.Env) Config {
 		Once:         options.String("missed") == "once",
 		MissedWithin: options.Duration("missed-within"),
 	}
+	config.ReportSkipped, config.Problems = config.Once || !options.Has("missed"), problem.For(env)
 	if env.StateDir != "" {
 		config.StateFile = filepath.Join(env.StateDir, filename.ForID(env.Path))
 	}
-	location := time.Local
+	config.Zone = time.Local
 	if zone != "" {
 		var err error
-		if location, err = time.LoadLocation(zone); err != nil {
+		if config.Zone, err = time.LoadLocation(zone); err != nil {
 			options.Errorf("timezone", "%q: want a time zone, such as Europe/Berlin: %v", zone, err)
 			return config
 		}
@@ -59,7 +66,7 @@ func readConfig(options *component.Config, env component.Env) Config {
 		return config
 	}
 	var err error
-	if config.Schedule, err = Parse(text, location); err != nil {
+	if config.Schedule, err = Parse(text, config.Zone); err != nil {
 		options.Errorf("schedule", "%q: %v", text, err)
 	}
 	return config
@@ -88,6 +95,12 @@ func Parse(text string, location *time.Location) (cron.Schedule, error) {
 	}
 	if strings.Contains(text, "?") && numberedDay.MatchString(strings.TrimSpace(text)) {
 		return nil, fmt.Errorf("with a ? this is Quartz's form, in which weekday 2 is Monday; in cron it is Tuesday. Want names, such as MON-FRI")
+	}
+	if fields := strings.Fields(text); len(fields) >= 5 {
+		fields[len(fields)-1] = listWeekdays(fields[len(fields)-1])
+		text = strings.Join(fields, " ")
+	} else if text == "@reboot" {
+		return nil, fmt.Errorf("a cluster has no single start; the consumer generate with count: 1 makes a message whenever the workflow starts")
 	}
 	schedule, err := parser.Parse(text)
 	if err != nil {

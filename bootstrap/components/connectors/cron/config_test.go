@@ -31,3 +31,20 @@ func TestNumberedWeekdaysOfQuartz(t *testing.T) {
 		}
 	}
 }
+
+func TestWeekdaysOfCrontab(t *testing.T) {
+	for field, want := range map[string]string{
+		"7": "Sun", "07": "Sun", "SAT-SUN": "SatSun", "6-7": "SatSun", "1-7/3": "MonThuSun", "fri-mon": "MonFriSatSun", "Monday,7": "MonSun",
+		"0-7": "MonTueWedThuFriSatSun", "7-2": "MonTueSun", "*/3": "WedSatSun", "4/2": "ThuSat", "8": "", "6-8": "", "1-7/0": "", "1-": "",
+	} {
+		got := ""
+		if s, err := cron.Parse("0 8 * * "+field, time.UTC); err == nil {
+			for at := s.Next(time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)); at.Day() <= 7; at = s.Next(at) {
+				got += at.Format("Mon")
+			}
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", field, got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,6 +41,8 @@ type Consumer struct {
 type ticks struct {
 	// after is the last tick that was delivered or missed. Only the receiving goroutine uses it.
 	after time.Time
+	// unchecked is the tick after which checkDowntime continues, or zero.
+	unchecked time.Time
 	// takeover is the time in which no node has certainly worked; its ticks are not missed.
 	takeover struct{ from, to time.Time }
 	// awaited is the tick that the receiving goroutine has slept for.
@@ -86,7 +89,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	}
 	c.checkClock(t, now)
 	c.lookAtTakeover(t, t.host.Takeover(), now)
-	c.open = t
+	c.open, t.unchecked = t, t.state.done
 	return nil
 }
 
@@ -125,7 +128,7 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 		}
 		now := c.clock()
 		c.checkClock(t, now)
-		if err := c.noteSince(ctx, t); err != nil {
+		if err := errors.Join(c.noteSince(ctx, t), c.checkDowntime(ctx, t, now)); err != nil {
 			return nil, err
 		}
 		due, wait := c.next(t, now)
@@ -152,7 +155,7 @@ func (c *Consumer) next(t *ticks, now time.Time) (due time.Time, wait time.Durat
 	if due.IsZero() {
 		return due, longestSleep // there is none within years
 	}
-	missed := 0
+	first, missed := due, 0
 	for due.Before(now.Add(-lateness)) {
 		if due.Equal(t.awaited) && now.Sub(due) <= longestSleep+lateness {
 			return due, 0
@@ -167,7 +170,7 @@ func (c *Consumer) next(t *ticks, now time.Time) (due time.Time, wait time.Durat
 		missed++
 	}
 	if missed > 0 && !c.config.Once {
-		c.config.Logger.Warn("ticks were missed, and are skipped", "count", missed, "next", due)
+		c.reportSkipped(first, due, now)
 	}
 	return due, due.Sub(now)
 }
@@ -178,8 +181,16 @@ type content struct {
 	Fired     time.Time `json:"fired"`
 }
 
-func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
-	now, setBackFrom := c.clock(), t.state.setBackFrom
+func (c *Consumer) local(t time.Time) time.Time { return t.In(cmp.Or(c.config.Zone, time.Local)) }
+
+// NextTick returns the message of the next tick, as if it were due now. The consumer need not be open.
+func (c *Consumer) NextTick() *component.Message {
+	due := c.config.Schedule.Next(c.clock())
+	return c.message(due, due)
+}
+
+func (c *Consumer) message(due, now time.Time) *component.Message {
+	due, now = c.local(due), c.local(now)
 	text := []byte(c.config.Content)
 	if len(text) == 0 {
 		// Two times: they can be written.
@@ -189,9 +200,14 @@ func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
 	part.Metadata["cron_scheduled"] = due.Format(time.RFC3339)
 	part.Metadata["cron_fired"] = now.Format(time.RFC3339)
 	part.Metadata["cron_late"] = fmt.Sprint(now.Sub(due) > lateness)
+	return part
+}
+
+func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
+	setBackFrom := t.state.setBackFrom
 	return &component.Delivery{
 		ID:    c.tickID(due, setBackFrom),
-		Parts: []*component.Message{part},
+		Parts: []*component.Message{c.message(due, c.clock())},
 		Settle: func(ctx context.Context, failure error) error {
 			if failure != nil {
 				return nil //nolint:nilerr // the next master continues with the message

@@ -30,7 +30,7 @@ func config(t *testing.T, text string) cron.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return cron.Config{Text: text, Path: "orders/files/w/consumer", Schedule: s, MissedWithin: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+	return cron.Config{Text: text, Path: "orders/files/w/consumer", Schedule: s, Zone: time.UTC, MissedWithin: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func newConsumer(t *testing.T, c cron.Config) ports.Consumer {

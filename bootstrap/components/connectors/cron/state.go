@@ -38,12 +38,12 @@ func (s state) supersedes(other state) bool {
 // and counts from now.
 const setBackLine = "\nset back from "
 
-// noteSince saves since when a schedule counts: with missed: once for a new schedule, and always after a set-back.
+// noteSince saves since when a schedule counts: for a new schedule whose missed ticks matter, and always after a set-back.
 func (c *Consumer) noteSince(ctx context.Context, t *ticks) error {
 	t.mu.Lock()
 	s := t.state
 	t.mu.Unlock()
-	if !s.done.IsZero() || !c.config.Once && s.setBackFrom.IsZero() {
+	if !s.done.IsZero() || !c.config.Once && !c.config.ReportSkipped && s.setBackFrom.IsZero() {
 		return nil
 	}
 	s.done = t.after

@@ -19,11 +19,23 @@ func (c *Consumer) Backlog() (component.Backlog, bool) {
 	return component.Backlog{}, false
 }
 
-// measure updates the backlog until the puller ends. There is no measurement while the server does not answer.
+// Unconnected implements component.Connector. A server that has lost the majority of its cluster keeps its connections, so the latest
+// request decides.
+func (c *Consumer) Unconnected() error {
+	if failure := c.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
+}
+
+// measure updates the backlog and the position until the puller ends. There is no measurement while the server does not answer.
 func (c *Consumer) measure(p *puller) {
 	defer c.backlog.Store(nil)
+	defer c.failure.Store(nil)
 	for {
-		c.backlog.Store(p.pending())
+		backlog, err := p.pending()
+		c.backlog.Store(backlog)
+		c.failure.Store(&err)
 		select {
 		case <-p.ended.Done():
 			return
@@ -32,9 +44,9 @@ func (c *Consumer) measure(p *puller) {
 	}
 }
 
-func (p *puller) pending() *component.Backlog {
-	if p.conn.connected() != nil {
-		return nil
+func (p *puller) pending() (*component.Backlog, error) {
+	if err := p.conn.connected(); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(p.ended, p.conn.config.Timeout)
 	defer cancel()
@@ -42,7 +54,12 @@ func (p *puller) pending() *component.Backlog {
 	defer done()
 	source, err := p.conn.current.Load().js.Consumer(ctx, p.config.Stream.Name, p.config.Durable) // p.source is not safe for concurrent use
 	if err != nil {
-		return nil
+		return nil, p.wrap("ask for the backlog", err)
 	}
-	return &component.Backlog{Messages: int64(source.CachedInfo().NumPending)}
+	info := source.CachedInfo()
+	p.reportSettings(info.Config)
+	if err := p.record(ctx, info); err != nil {
+		p.conn.log.Debug("the position of the consumer was not saved", "error", err)
+	}
+	return &component.Backlog{Messages: int64(info.NumPending)}, nil
 }

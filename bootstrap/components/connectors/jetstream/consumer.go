@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -15,6 +16,9 @@ type Consumer struct {
 	config ConsumerConfig
 	// backlog is the latest measurement, or nil.
 	backlog atomic.Pointer[component.Backlog]
+	// failure has the error of that measurement.
+	failure  atomic.Pointer[error]
+	problems problem.Reporter
 
 	mu   sync.Mutex
 	open *puller // guarded by mu; nil when not open
@@ -26,7 +30,7 @@ func newConsumer(options *component.Config, env component.Env) (*Consumer, error
 	config := readConsumerConfig(options, env)
 	config.Connection.Logger = config.Connection.Logger.With("component", config.Connection.Path, "stream", config.Stream.Name,
 		"durable", config.Durable)
-	return &Consumer{config: config}, nil
+	return &Consumer{config: config, problems: problem.For(env)}, nil
 }
 
 // Open connects and starts fetching. It fails if the servers reject the configuration. If they are unreachable, it keeps trying in the
@@ -42,6 +46,11 @@ func (c *Consumer) Open(ctx context.Context) error {
 		return err
 	}
 	p := newPuller(c.config, connection, component.HostFrom(ctx))
+	p.problems = c.problems
+	if err := p.recall(ctx); err != nil {
+		connection.close()
+		return p.wrap("load the position", err)
+	}
 	if connection.connected() == nil {
 		if err := p.bind(ctx); err != nil {
 			if final(err) || ctx.Err() != nil {

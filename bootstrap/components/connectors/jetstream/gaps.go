@@ -22,11 +22,10 @@ type gaps struct {
 // watchGaps reports what was removed while no node was reading.
 func watchGaps(log *slog.Logger, host component.Host, stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) gaps {
 	g := gaps{log: log, host: host, last: jetstream.SequencePair{Consumer: consumer.Delivered.Consumer, Stream: consumer.Delivered.Stream}}
-	if stream.Config.MaxMsgsPerSubject > 0 || consumer.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy { // later messages replace earlier ones by design
+	if replacesMessages(stream, consumer) {
 		return g
 	}
-	filters := slices.DeleteFunc(append([]string{consumer.Config.FilterSubject}, consumer.Config.FilterSubjects...), func(s string) bool { return s == "" })
-	g.dense = len(filters) == 0 || slices.Equal(filters, stream.Config.Subjects)
+	g.dense = isDense(stream, consumer)
 	switch first := stream.State.FirstSeq; {
 	case g.dense:
 		g.skipTo(first)
@@ -34,6 +33,16 @@ func watchGaps(log *slog.Logger, host component.Host, stream *jetstream.StreamIn
 		log.Warn("the stream has removed messages beyond the consumer's position; any that matched its subjects were not read", "from", g.last.Stream+1, "to", first-1)
 	}
 	return g
+}
+
+// replacesMessages reports whether later messages replace earlier ones by design.
+func replacesMessages(stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) bool {
+	return stream.Config.MaxMsgsPerSubject > 0 || consumer.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy
+}
+
+func isDense(stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) bool {
+	filters := slices.DeleteFunc(append([]string{consumer.Config.FilterSubject}, consumer.Config.FilterSubjects...), func(s string) bool { return s == "" })
+	return len(filters) == 0 || slices.Equal(filters, stream.Config.Subjects)
 }
 
 // observe compares a delivery with the one before it, if no other node has got one in between.

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -42,12 +43,13 @@ type puller struct {
 	source jetstream.Consumer
 	// foundBy is the client with which source works.
 	foundBy *client
-	// reached is the consumer's progress at the last query, and unseen is how many messages were fetched since. Both have the same owner as
-	// source.
-	reached progress
-	unseen  int
-	// gaps also has that owner.
-	gaps gaps
+	// unseen counts the messages that were fetched since look has asked the server. It has the same owner as source, and so has gaps.
+	unseen int
+	gaps   gaps
+	// reached is the latest position, and not nil after recall. saved is the one in the mirror, which only the goroutine that measures uses.
+	reached  atomic.Pointer[position]
+	saved    position
+	problems problem.Reporter
 	// patience is the server's acknowledgement timeout; 0 until it is known.
 	patience atomic.Int64
 	// done are the messages whose acknowledgements wait for the rest of their group.
@@ -58,15 +60,8 @@ type puller struct {
 	unsettled map[*unsettled]struct{}
 }
 
-// progress is how far a consumer has come in a stream: everything up to floor was acknowledged. The zero value is that of none.
-type progress struct {
-	// made is the stream's creation time, which distinguishes it from a later stream of the same name.
-	made  time.Time
-	floor uint64
-}
-
-// lookAfter is how many messages may be fetched until the server is asked again how far the consumer is.
-const lookAfter = 1000
+// codeSettings is the health reason for a durable consumer that can skip messages.
+const codeSettings = "server-settings"
 
 // unsettled is a fetched message whose acknowledgement the server waits for.
 type unsettled struct {
@@ -93,6 +88,7 @@ func (p *puller) start() {
 func (p *puller) stop(ctx context.Context) {
 	p.end()
 	p.work.Wait()
+	p.problems.Clear(codeSettings)
 	fetched, err := len(p.queue), error(nil)
 	for len(p.queue) > 0 {
 		if h := <-p.queue; err == nil {
@@ -137,7 +133,7 @@ func (p *puller) bind(ctx context.Context) error {
 		return err
 	}
 	p.patience.Store(int64(patience(info.Config)))
-	p.reached = progress{made: stream.CachedInfo().Created, floor: info.AckFloor.Stream}
+	p.reached.Store(positionOf(stream.CachedInfo().Created, info))
 	p.gaps = watchGaps(p.conn.log, p.host, stream.CachedInfo(), info)
 	p.source, p.foundBy = source, current
 	return nil
@@ -155,8 +151,8 @@ func (p *puller) create(ctx context.Context, stream jetstream.Stream) (jetstream
 	if len(p.config.Subjects) == 1 {
 		config.FilterSubject, config.FilterSubjects = p.config.Subjects[0], nil
 	}
-	if p.goesOn(stream.CachedInfo()) {
-		config.DeliverPolicy, config.OptStartSeq = jetstream.DeliverByStartSequencePolicy, p.reached.floor+1
+	if reached := p.reached.Load(); reached.resumesIn(stream.CachedInfo()) {
+		config.DeliverPolicy, config.OptStartSeq = jetstream.DeliverByStartSequencePolicy, reached.Floor+1
 	}
 	source, err := stream.CreateConsumer(ctx, config)
 	if err != nil {
@@ -166,28 +162,16 @@ func (p *puller) create(ctx context.Context, stream jetstream.Stream) (jetstream
 	return source, nil
 }
 
-// goesOn reports whether a missing consumer existed earlier in this stream, and so must resume where it was deleted. It is false for a work
-// queue, which keeps no acknowledged messages and does not allow a start position.
-func (p *puller) goesOn(stream *jetstream.StreamInfo) bool {
-	return p.reached.made.Equal(stream.Created) && p.reached.floor <= stream.State.LastSeq &&
-		stream.Config.Retention != jetstream.WorkQueuePolicy
-}
-
-// look queries the consumer's progress, after a number of messages or an idle period.
-func (p *puller) look(fetched int) {
-	p.unseen += fetched
-	if p.unseen == 0 || fetched > 0 && p.unseen < lookAfter {
+// reportSettings reports a durable consumer that skips messages, for as long as it has that setting.
+func (p *puller) reportSettings(found jetstream.ConsumerConfig) {
+	if found.MaxDeliver <= 0 {
+		p.problems.Clear(codeSettings)
 		return
 	}
-	ctx, cancel := context.WithTimeout(p.ended, p.conn.config.Timeout)
-	defer cancel()
-	ctx, done := p.conn.while(ctx)
-	defer done()
-	info, err := p.source.Info(ctx)
-	if err != nil {
-		return // the next fetch has the same trouble, and says so
-	}
-	p.reached.floor, p.unseen = info.AckFloor.Stream, min(1, info.NumAckPending)
+	p.problems.Set(problem.Problem{
+		Code: codeSettings, Text: fmt.Sprintf("reads a durable consumer that skips a message after %d deliveries, takeovers included", found.MaxDeliver),
+		Remedy: fmt.Sprintf("Run `nats consumer edit %s %s --max-deliver=-1`.", p.config.Stream.Name, p.config.Durable),
+	})
 }
 
 // fits reports whether a consumer that was found can be used.
@@ -287,17 +271,16 @@ func (p *puller) fetch() error {
 	if err != nil {
 		return err
 	}
-	fetched := 0
 	for msg := range batch.Messages() {
 		room--
-		fetched++
+		p.unseen++
 		p.gaps.observe(msg)
 		p.enqueue(msg)
 	}
 	if err := batch.Error(); err != nil && ctx.Err() == nil {
 		return err
 	}
-	p.look(fetched)
+	p.look(ctx)
 	return nil
 }
 

@@ -24,17 +24,26 @@ const (
 	clockSkew = 5 * time.Minute
 )
 
-var errUnsigned = errors.New("it is not signed")
+var (
+	// The library skips a signature whose hash it lacks.
+	errUnsigned     = errors.New("it is not signed, or only with MD5 or RIPEMD-160, which are not supported")
+	errNotPGP       = errors.New("it is not OpenPGP data")
+	errOldSignature = errors.New("its signature is of an unsupported kind, such as version 3, MD5 or RIPEMD-160; ask the sender for version 4 with SHA-256")
+)
 
 type decrypter struct {
 	service
 	// senders has no keys if signatures are not checked.
 	own, senders *keyFile
 	maxSize      int64
+	// unwraps is set by inner-signature: remove.
+	unwraps bool
 }
 
 func newDecrypter(options *component.Config, _ component.Env) (*decrypter, error) {
-	return withKeys(options, readKeys(options, "key-file", true), readKeys(options, "verify-key-file", false)), nil
+	d := withKeys(options, readKeys(options, "key-file", true), readKeys(options, "verify-key-file", false))
+	d.unwraps = options.String("inner-signature") == "remove"
+	return d, nil
 }
 
 func withKeys(options *component.Config, own, senders *keyFile) *decrypter {
@@ -46,13 +55,14 @@ func withKeys(options *component.Config, own, senders *keyFile) *decrypter {
 
 // Process implements component.Service. A part that fails keeps its encrypted content.
 func (d *decrypter) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
-	return d.process(ctx, parts, d.decrypt)
+	return d.process(ctx, parts, (*decrypter).decrypt)
 }
 
+// opener returns the content of a message and its verified signer. The caller holds mu.
+type opener func(d *decrypter, data []byte) (content []byte, signer string, err error)
+
 // process replaces the content of each part by the result of open.
-func (d *decrypter) process(
-	ctx context.Context, parts []*component.Message, open func([]byte) (content []byte, signer string, err error),
-) ([]*component.Message, error) {
+func (d *decrypter) process(ctx context.Context, parts []*component.Message, open opener) ([]*component.Message, error) {
 	d.mu.Lock()
 	err := refresh(d.own, d.senders)
 	d.mu.Unlock()
@@ -60,7 +70,7 @@ func (d *decrypter) process(
 		return nil, err
 	}
 	for _, part := range parts {
-		content, signer, err := open(part.Content)
+		content, signer, err := d.attempt(open, part.Content)
 		if delete(part.Metadata, metaSigner); err != nil {
 			part.Err = component.Content(fmt.Errorf("the message is not accepted: %w", err))
 			continue
@@ -77,15 +87,29 @@ func (d *decrypter) process(
 	return parts, nil
 }
 
-func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err error) {
+// attempt opens a message. Its error names legacy-algorithms exactly if that option would help.
+func (d *decrypter) attempt(open opener, data []byte) (content []byte, signer string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if content, signer, err = open(d, data); err != nil {
+		lenient := &decrypter{service: service{config: withLegacy(*d.config)}, own: d.own, senders: d.senders, maxSize: d.maxSize, unwraps: d.unwraps}
+		if _, _, err = open(lenient, data); err == nil {
+			err = errLegacy
+		}
+	}
+	return content, signer, err
+}
+
+func (d *decrypter) decrypt(data []byte) (content []byte, signer string, err error) {
 	content, message, err := d.read(data)
 	switch {
 	case err != nil:
 		return nil, "", err
 	case !message.IsEncrypted:
 		return nil, "", errors.New("it is not encrypted")
+	case d.senders.keys == nil && d.unwraps && !message.IsSigned:
+		content, err = d.withoutSignature(content)
+		return content, "", err
 	case d.senders.keys == nil:
 		return content, "", nil
 	case !message.IsSigned: // the sender may have signed a file, and then encrypted the result
@@ -107,16 +131,38 @@ func (d *decrypter) read(data []byte) (content []byte, _ *openpgp.MessageDetails
 		content, err = io.ReadAll(io.LimitReader(message.UnverifiedBody, d.maxSize+1))
 	}
 	switch {
-	case errors.Is(err, pgperrors.ErrKeyIncorrect):
-		err = fmt.Errorf("it is not encrypted for a key in key-file; its recipients are %016X", recipientsOf(packets))
 	case err != nil:
-		err = fmt.Errorf("it is damaged, incomplete or of an unsupported kind: %s", err.Error())
+		err = d.whyUnreadable(packets, err)
 	case int64(len(content)) > d.maxSize:
 		err = fmt.Errorf("its content has more than %d bytes, which is max-size", d.maxSize)
 	case !isPadding(packets[len(packets)-source.Len():]), !isPadding(afterCompressed(packets)):
 		err = errors.New("other data follows its end")
 	}
 	return content, message, err
+}
+
+// whyUnreadable explains an error of the library.
+func (d *decrypter) whyUnreadable(packets []byte, err error) error {
+	source, recipients := bytes.NewReader(packets), recipientsOf(packets)
+	first, _ := packet.NewReader(source).Next() // err covers that failure
+	_, isSignature := first.(*packet.Signature)
+	_, hasPassword := first.(*packet.SymmetricKeyEncrypted)
+	unsupported, isUnsupported := errors.AsType[pgperrors.UnsupportedError](err)
+	switch {
+	case isSignature && source.Len() == 0:
+		return errors.New("it is a detached signature, without the signed file")
+	case isUnsupported:
+		return fmt.Errorf("it is of an unsupported kind: %s", string(unsupported))
+	case !errors.Is(err, pgperrors.ErrKeyIncorrect):
+		return fmt.Errorf("it is damaged or incomplete: %s", err.Error())
+	case hasPassword:
+		return errors.New("it is encrypted with a password; ask the sender to encrypt it for your key")
+	case d.own.keys == nil:
+		return errors.New("it is encrypted; use pgp_decrypt")
+	case slices.ContainsFunc(recipients, func(id uint64) bool { return id != 0 && len(d.own.keys.KeysById(id)) > 0 }):
+		return errors.New("it is encrypted for a key in key-file, but its session key is unusable, as with IDEA, Blowfish, Twofish or Camellia; ask the sender to use AES")
+	}
+	return fmt.Errorf("it is not encrypted for a key in key-file; its recipients are %016X", recipients)
 }
 
 // afterCompressed returns what follows a message that is one compressed packet without a length, as gpg --sign writes it. The library
@@ -154,7 +200,9 @@ func (d *decrypter) signerOf(message *openpgp.MessageDetails) (string, error) {
 		switch key := signature.SignedByEntity; {
 		case !slices.Contains(d.senders.keys, key):
 			failure = fmt.Errorf("it is signed with the key %016X, which is not in %s", signature.IssuerKeyId, d.senders.option)
-		case signature.CorrespondingSig != nil && signature.CorrespondingSig.CreationTime.After(d.config.Now()):
+		case signature.CorrespondingSig == nil:
+			failure = errOldSignature
+		case signature.CorrespondingSig.CreationTime.After(d.config.Now()):
 			failure = fmt.Errorf("its signature is dated %s, in the future: check the sender's clock and this node's, or retry after that time",
 				signature.CorrespondingSig.CreationTime.UTC().Format(time.RFC3339))
 		case !message.IsVerified || signature.SignatureError != nil || signature.SignedBy == nil:

@@ -56,21 +56,20 @@ func (e *encrypter) keysAt(at time.Time) (keys keySet, err error) {
 		keys.recipients, err = e.usable(e.recipients, at, (*openpgp.Entity).EncryptionKey)
 	}
 	if err == nil {
-		keys.signers, err = e.usable(e.signers, at, (*openpgp.Entity).SigningKey)
+		keys.signers, err = e.usable(e.signers, at, ownSigningKey)
 	}
 	return keys, err
 }
 
 // usable leaves out an unusable key only if its owner has another. Otherwise a message might be encrypted for everyone but the partner.
-func (e *encrypter) usable(file *keyFile, at time.Time, subkey func(*openpgp.Entity, time.Time, *packet.Config) (openpgp.Key, bool)) (openpgp.EntityList, error) {
+func (e *encrypter) usable(file *keyFile, at time.Time, subkey purpose) (openpgp.EntityList, error) {
 	keys := slices.DeleteFunc(slices.Clone(file.keys), func(key *openpgp.Entity) bool {
 		_, found := subkey(key, at, e.config)
 		return !found
 	})
 	for _, key := range file.keys {
 		if !slices.ContainsFunc(keys, func(other *openpgp.Entity) bool { return key == other || sameOwner(key, other) }) {
-			return nil, fmt.Errorf("the key %s in %s cannot be used: remove or replace a key that has expired or was revoked, "+
-				"and for an old kind of key set legacy-algorithms: true", fingerprint(key), file.path)
+			return nil, fmt.Errorf("the key %s in %s cannot be used: %w", fingerprint(key), file.path, whyUnusable(key, subkey, at))
 		}
 	}
 	return keys, nil
@@ -140,7 +139,7 @@ func (e *encrypter) Process(_ context.Context, parts []*component.Message) ([]*c
 }
 
 func (e *encrypter) encrypt(part *component.Message, keys keySet) ([]byte, error) {
-	var packets, text bytes.Buffer
+	var packets bytes.Buffer
 	e.mu.Lock()
 	plain, err := openpgp.Encrypt(&packets, keys.recipients, nil, keys.signers, &openpgp.FileHints{FileName: part.Meta("fs_name")}, e.config)
 	e.mu.Unlock()
@@ -150,9 +149,15 @@ func (e *encrypter) encrypt(part *component.Message, keys keySet) ([]byte, error
 	if err != nil || !e.armor {
 		return packets.Bytes(), err
 	}
-	armored, err := armor.Encode(&text, openpgp.MessageType, nil)
+	return withArmor(openpgp.MessageType, packets.Bytes())
+}
+
+// withArmor writes the checksum too, which the library omits in signatures. Without it GnuPG 2.2 misreads a block whose size is a multiple of three.
+func withArmor(kind string, packets []byte) ([]byte, error) {
+	var text bytes.Buffer
+	armored, err := armor.Encode(&text, kind, nil)
 	if err == nil {
-		err = writeAndClose(armored, packets.Bytes())
+		err = writeAndClose(armored, packets)
 	}
 	return append(text.Bytes(), '\n'), err
 }

@@ -3,13 +3,12 @@ package pgp
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto"
-	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -25,7 +24,7 @@ import (
 func Components() []component.Definition {
 	common := []component.Option{
 		{Name: "key-passphrase", Type: component.TypeString, Secret: true, Doc: "The passphrase of your private key."},
-		{Name: "legacy-algorithms", Type: component.TypeBool, Default: "false", Doc: "Also accept DSA, ElGamal, RSA with 1024 bits, SHA-1, and keys without usage flags."},
+		{Name: "legacy-algorithms", Type: component.TypeBool, Default: "false", Doc: "Also accept DSA, ElGamal, RSA with 1024 bits, secp256k1, SHA-1, and keys with missing usage flags."},
 	}
 	maxSize := component.Option{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "The largest content after decompression."}
 	return []component.Definition{
@@ -43,6 +42,10 @@ func Components() []component.Definition {
 			Options: append([]component.Option{
 				{Name: "key-file", Type: component.TypeFile, Required: true, Example: "private.asc", Doc: "Your private keys."},
 				{Name: "verify-key-file", Type: component.TypeFile, Doc: "The public keys of the senders. A message fails unless one of them has signed it."},
+				{
+					Name: "inner-signature", Type: component.TypeString, Choices: []string{"keep", "remove"}, Default: "keep",
+					Doc: "Without `verify-key-file`: what happens to the signature of a file that was signed before it was encrypted. A later `pgp_verify` needs `keep`.",
+				},
 				maxSize,
 			}, common...),
 		}, newDecrypter),
@@ -81,10 +84,16 @@ func (*service) Close(context.Context) error { return nil }
 func readConfig(options *component.Config) *packet.Config {
 	config := &packet.Config{DefaultCipher: packet.CipherAES256, NonDeterministicSignaturesViaNotation: new(false)}
 	if options.Bool("legacy-algorithms") {
-		config.MinRSABits, config.InsecureAllowAllKeyFlagsWhenMissing = 1023, true
-		config.RejectPublicKeyAlgorithms, config.RejectMessageHashAlgorithms = map[packet.PublicKeyAlgorithm]bool{}, map[crypto.Hash]bool{crypto.MD5: true}
+		return withLegacy(*config)
 	}
 	return config
+}
+
+func withLegacy(config packet.Config) *packet.Config {
+	config.MinRSABits, config.InsecureAllowAllKeyFlagsWhenMissing, config.InsecureAllowDecryptionWithSigningKeys = 1023, true, true
+	config.RejectPublicKeyAlgorithms, config.RejectCurves = map[packet.PublicKeyAlgorithm]bool{}, map[packet.Curve]bool{}
+	config.RejectMessageHashAlgorithms = map[crypto.Hash]bool{crypto.MD5: true}
+	return &config
 }
 
 // keyFile is the file of an option. It is read for each use, so that a standby does not take over with keys that have been replaced.
@@ -130,41 +139,21 @@ func (f *keyFile) read() error {
 	if err != nil || f.keys != nil && bytes.Equal(text, f.text) {
 		return err
 	}
-	var keys openpgp.EntityList
-	packets, err := unarmor(text)
-	if err == nil {
-		keys, err = openpgp.ReadKeyRing(bytes.NewReader(packets))
-	}
-	if len(keys) == 0 || err != nil {
-		return fmt.Errorf("%s has no usable OpenPGP key (%w); export one with gpg --export or --export-secret-keys", f.path, cmp.Or(err, io.EOF))
-	}
-	if count := countKeys(packets); count > len(keys) {
-		return fmt.Errorf("%s has %d keys, but only %d can be read; remove or replace the others", f.path, count, len(keys))
+	keys, err := parseKeys(f.path, text)
+	if err != nil {
+		return err
 	}
 	for _, key := range keys {
 		if f.private && key.PrivateKey == nil {
 			return fmt.Errorf("%s has only the public part of the key %s; export it with gpg --export-secret-keys", f.path, fingerprint(key))
 		}
+		key.Subkeys = slices.DeleteFunc(key.Subkeys, func(s openpgp.Subkey) bool { return f.private && !hasSecret(s.PrivateKey) })
 		if f.private && key.DecryptPrivateKeys([]byte(f.passphrase)) != nil {
 			return fmt.Errorf("key-passphrase is missing or wrong for the key %s in %s", fingerprint(key), f.path)
 		}
 	}
 	f.keys, f.text = keys, text
 	return nil
-}
-
-// countKeys also counts the damaged and unsupported keys, which the library skips without an error.
-func countKeys(packets []byte) (count int) {
-	const secretKeyTag, publicKeyTag = 5, 6
-	for reader := packet.NewOpaqueReader(bytes.NewReader(packets)); ; {
-		next, err := reader.Next()
-		if err != nil {
-			return count
-		}
-		if next.Tag == secretKeyTag || next.Tag == publicKeyTag {
-			count++
-		}
-	}
 }
 
 func fingerprint(key *openpgp.Entity) string { return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint) }
@@ -200,9 +189,12 @@ func withoutPadding(data []byte) []byte {
 	}
 }
 
+// isBinary reports whether data begins with the bit that begins each packet.
+func isBinary(data []byte) bool { return len(data) > 0 && data[0]&0x80 != 0 }
+
 // unarmor returns the packets of binary data, or those of all armored blocks in a text.
 func unarmor(data []byte) ([]byte, error) {
-	if data = withoutMark(data); len(data) > 0 && data[0]&0x80 != 0 { // each packet begins with this bit
+	if data = withoutMark(data); isBinary(data) {
 		return withoutPadding(data), nil
 	}
 	const begin = "-----BEGIN PGP "
@@ -217,7 +209,7 @@ func unarmor(data []byte) ([]byte, error) {
 		}
 	}
 	if packets.Len() == 0 {
-		return nil, errors.New("it is not OpenPGP data")
+		return nil, errNotPGP
 	}
 	return packets.Bytes(), nil
 }

@@ -246,6 +246,9 @@ func TestSignaturesWithoutEncryption(t *testing.T) {
 		if err != nil {
 			t.Fatal(form, err)
 		}
+		if form != "detached-binary" && !bytes.Contains(signed.Content, []byte("\n=")) {
+			t.Errorf("%s: the armor has no checksum", form)
+		}
 		if form != "cleartext" {
 			g.run(signed.Content, "--verify - "+filepath.Join(g.dir, "order"))
 		} else if got := g.run(signed.Content, "--decrypt"); !bytes.Equal(got, order) {
@@ -295,6 +298,9 @@ func TestTwoPassesAndPadding(t *testing.T) {
 		expect(flags, verify, "key-file: bank.pub", signed, want)
 		expect(flags+" then -e", decrypt, options, sent, want)
 		expect(flags+" unchecked", decrypt, "key-file: shop.key,", sent, signed)
+		expect(flags+" unwrapped", decrypt, "key-file: shop.key, inner-signature: remove", sent, want)
+		quoted := slices.Concat(order, signed)
+		expect(flags+" quoted", decrypt, "key-file: shop.key, inner-signature: remove", g.run(quoted, "-e -r shop"), quoted)
 		changed := bytes.Clone(signed)
 		changed[len(changed)-60] ^= 1
 		for name, inner := range map[string][]byte{"changed": changed, "another key": g.run(order, "-u shop "+flags), "twice": slices.Concat(signed, signed)} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
+	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
 
@@ -36,47 +37,52 @@ func (s *signer) Process(_ context.Context, parts []*component.Message) ([]*comp
 		return nil, err
 	}
 	for _, part := range parts {
-		var signed bytes.Buffer
-		if err := s.sign(&signed, part.Content, keys.signers); err != nil {
+		if signed, err := s.sign(part.Content, keys.signers); err != nil {
 			part.Err = fmt.Errorf("sign: %w", err)
-			continue
+		} else {
+			part.Content = signed
 		}
-		if s.form != "detached-binary" {
-			signed.WriteByte('\n')
-		}
-		part.Content = signed.Bytes()
 	}
 	return parts, nil
 }
 
-func (s *signer) sign(out io.Writer, content []byte, signers openpgp.EntityList) error {
+func (s *signer) sign(content []byte, signers openpgp.EntityList) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch s.form {
-	case "detached":
-		return openpgp.ArmoredDetachSign(out, signers, bytes.NewReader(content), &openpgp.SignParams{Config: s.config})
-	case "detached-binary":
-		return openpgp.DetachSign(out, signers, bytes.NewReader(content), s.config)
+	if s.form == "cleartext" {
+		return s.signCleartext(content, signers)
 	}
+	var signature bytes.Buffer
+	if err := openpgp.DetachSign(&signature, signers, bytes.NewReader(content), s.config); err != nil || s.form == "detached-binary" {
+		return signature.Bytes(), err
+	}
+	return withArmor(openpgp.SignatureType, signature.Bytes())
+}
+
+func (s *signer) signCleartext(content []byte, signers openpgp.EntityList) ([]byte, error) {
 	var keys []*packet.PrivateKey
 	for _, owner := range signers {
 		key, valid := owner.SigningKey(time.Now(), s.config)
 		if !valid {
-			return fmt.Errorf("the key %s has expired", fingerprint(owner))
+			return nil, fmt.Errorf("the key %s has expired", fingerprint(owner))
 		}
 		keys = append(keys, key.PrivateKey)
 	}
 	var signed bytes.Buffer
 	text, err := clearsign.EncodeMulti(&signed, keys, s.config)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := writeAndClose(text, bytes.TrimSuffix(content, []byte("\n"))); err != nil { // the format ends the last line
-		return err
+		return nil, err
 	}
-	headers, body := cutHeaders(signed.Bytes())
-	_, err = out.Write(slices.Concat(headers, withLineEnds(body, content)))
-	return err
+	end := bytes.LastIndex(signed.Bytes(), []byte("-----BEGIN "+openpgp.SignatureType))
+	signature, err := unarmor(signed.Bytes()[end:])
+	if err == nil {
+		signature, err = withArmor(openpgp.SignatureType, signature)
+	}
+	headers, body := cutHeaders(signed.Bytes()[:end])
+	return slices.Concat(headers, withLineEnds(body, content), signature), err
 }
 
 // verifier is a decrypter without private keys.
@@ -88,11 +94,7 @@ func newVerifier(options *component.Config, _ component.Env) (*verifier, error) 
 
 // Process implements component.Service. A part that fails keeps its content.
 func (v *verifier) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
-	return v.process(ctx, parts, func(data []byte) ([]byte, string, error) {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		return v.verify(data)
-	})
+	return v.process(ctx, parts, (*decrypter).verify)
 }
 
 const beginCleartext = "-----BEGIN PGP SIGNED MESSAGE-----"
@@ -103,27 +105,54 @@ func (d *decrypter) verify(data []byte) (content []byte, sender string, err erro
 		return d.verifyCleartext(text)
 	}
 	content, message, err := d.read(data)
-	if err != nil {
-		return nil, "", fmt.Errorf("%w, or the signed message cannot be read: %w", errUnsigned, err)
+	if errors.Is(err, errNotPGP) {
+		return nil, "", errUnsigned
+	} else if err != nil {
+		return nil, "", fmt.Errorf("it is not signed, or the signed message cannot be read: %w", err)
 	}
 	sender, err = d.signerOf(message)
 	return content, sender, err
 }
 
 func (d *decrypter) verifyCleartext(content []byte) (text []byte, sender string, err error) {
-	block, rest := clearsign.Decode(content)
-	if block == nil || !isPadding(rest) {
-		return nil, "", errors.New("it is not exactly one text with a cleartext signature")
+	text, block, err := readCleartext(content)
+	if err != nil {
+		return nil, "", err
 	}
 	message, err := openpgp.VerifyDetachedSignatureReader(d.senders.keys, bytes.NewReader(block.Bytes), block.ArmoredSignature.Body, d.config)
+	if errors.Is(err, pgperrors.ErrUnknownIssuer) { // the library has skipped all signatures
+		return nil, "", errOldSignature
+	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, message.UnverifiedBody)
 	}
 	if err == nil {
 		sender, err = d.signerOf(message)
 	}
+	return text, sender, err
+}
+
+func readCleartext(content []byte) ([]byte, *clearsign.Block, error) {
+	block, rest := clearsign.Decode(content)
+	if block == nil || !isPadding(rest) {
+		return nil, nil, errors.New("it is not exactly one text with a cleartext signature and no header but Hash")
+	}
 	_, body := cutHeaders(content)
-	return withLineEnds(append(block.Plaintext, '\n'), body), sender, err
+	return withLineEnds(append(block.Plaintext, '\n'), body), block, nil
+}
+
+// withoutSignature returns the content of a signed message without verifying it, and any other data as it is. The caller holds mu.
+func (d *decrypter) withoutSignature(data []byte) ([]byte, error) {
+	switch text := bytes.TrimSpace(withoutMark(data)); {
+	case bytes.HasPrefix(text, []byte(beginCleartext)):
+		content, _, err := readCleartext(text)
+		return content, err
+	case isBinary(text), bytes.HasPrefix(text, []byte("-----BEGIN "+openpgp.MessageType)):
+		if content, message, err := d.read(data); message != nil && message.IsSigned {
+			return content, err
+		}
+	}
+	return data, nil
 }
 
 // cutHeaders cuts a message with a cleartext signature after its first empty line.

@@ -1,0 +1,49 @@
+package cron
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const daysPerWeek = 7
+
+// listWeekdays rewrites a field of weekdays for the parser, which lacks Sunday as 7, whole names, and ranges that pass the end of the
+// week, such as SAT-SUN. It leaves any other item to the parser.
+func listWeekdays(field string) string {
+	var items []string
+	for item := range strings.SplitSeq(field, ",") {
+		span, stepText, stepped := strings.Cut(item, "/")
+		from, to, ranged := strings.Cut(span, "-")
+		if !ranged && !stepped {
+			to = from
+		}
+		first, last := weekday(from), weekday(to)
+		step, err := strconv.ParseUint(cmp.Or(stepText, "1"), 10, 8)
+		if first < 0 || last < 0 || err != nil || step == 0 {
+			items = append(items, item)
+			continue
+		}
+		if last < first {
+			last += daysPerWeek
+		}
+		for day := first; day <= last; day += int(step) {
+			items = append(items, strconv.Itoa(day%daysPerWeek))
+		}
+	}
+	return strings.Join(items, ",")
+}
+
+// weekday returns a number from 0 to 7, or -1.
+func weekday(text string) int {
+	if day, err := strconv.ParseUint(text, 10, 3); err == nil {
+		return int(day)
+	}
+	for day := range daysPerWeek {
+		if len(text) >= 3 && strings.HasPrefix(strings.ToLower(time.Weekday(day).String()), strings.ToLower(text)) {
+			return day
+		}
+	}
+	return -1
+}
