@@ -228,9 +228,10 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 	if complete := r.adapter.options.WithCredentials; complete != nil && stored != nil {
 		record.Payload = complete(ctx, m.MessageID, record.Payload)
 	}
-	at := flow.Bookmark{Route: r.RouteOf(record.Payload), Step: record.Step, Failed: m.Status == flow.InStore}
+	at := flow.Bookmark{Route: r.RouteOf(record.Payload), Step: record.Step, Failed: m.Status == flow.InStore, Released: true}
 	if _, _, err := l.Workflow.Policy.Locate(at); err != nil {
-		return nil, nil, fmt.Errorf("the message cannot continue in workflow %s: %w; change the adapter file back and try again, or drop the message", m.WorkflowID, err)
+		return nil, nil, fmt.Errorf("the message cannot continue in workflow %s: %w; change the adapter file back or give the services "+
+			"the ids that the message knows, and try again, or drop the message", m.WorkflowID, err)
 	}
 	return l, retry, nil
 }

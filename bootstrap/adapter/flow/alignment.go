@@ -14,6 +14,8 @@ type alignment struct {
 	old, now Route
 	// to has the current index of each old service, and then that of the producer. from has the old index of each current service.
 	to, from []int
+	// trustsIDs is set if an operator has sent the message. Services with ids may then have changed places, or replaced each other.
+	trustsIDs bool
 }
 
 // align identifies services by an id that the file has given them, then by their settings, then by what they write, and then by their type
@@ -50,9 +52,32 @@ func (a *alignment) isEdited(i, k int) bool {
 	was, is := a.old.Stations[i], a.now.Stations[k]
 	oldStart, oldEnd := gap(a.to, i)
 	start, end := gap(a.from, k)
-	sameGap := a.to[oldEnd] == end && (oldStart == 0 && start == 0 || oldStart > 0 && a.to[oldStart-1] == start-1)
-	return sameGap && was.Type == is.Type && (!was.isNamed(i) || !is.isNamed(k)) &&
+	return a.inSameGap(i, k) && was.Type == is.Type && (!was.isNamed(i) || !is.isNamed(k)) &&
 		countType(a.old.Stations[oldStart:oldEnd], was.Type) == countType(a.now.Stations[start:end], was.Type)
+}
+
+// inSameGap reports whether two unmatched services lie between the same matched ones.
+func (a *alignment) inSameGap(i, k int) bool {
+	oldStart, oldEnd := gap(a.to, i)
+	start, end := gap(a.from, k)
+	return a.to[oldEnd] == end && (oldStart == 0 && start == 0 || oldStart > 0 && a.to[oldStart-1] == start-1)
+}
+
+// differ reports whether the ids of two unmatched services show that they are not the same. One that has taken the place of the other may
+// have been renamed, so that needs an operator.
+func (a *alignment) differ(i, k int) bool {
+	return a.old.Stations[i].isNamed(i) && a.now.Stations[k].isNamed(k) && (a.trustsIDs || !a.inSameGap(i, k))
+}
+
+// mayReorder reports whether the message may pass a range of the current services in another order. A default id would name another
+// service in the recorded route.
+func (a *alignment) mayReorder(start, end int) bool {
+	for k := start; k < end; k++ {
+		if !a.now.Stations[k].isNamed(k) {
+			return false
+		}
+	}
+	return a.trustsIDs
 }
 
 // gap returns the run of unmatched services around an index.
@@ -80,7 +105,7 @@ func countType(stations []Station, typ string) (n int) {
 func (a *alignment) check(done, next int, services []Service) error {
 	for i, was := range a.old.Stations {
 		if at := a.to[i]; at != unmatched {
-			if i >= done && at < next {
+			if i >= done && at < next && !a.mayReorder(at, next) {
 				return fmt.Errorf("the message has yet to pass the service %s, which now comes before one that it has passed", was.ID)
 			}
 			continue
@@ -93,7 +118,7 @@ func (a *alignment) check(done, next int, services []Service) error {
 			alike := is.Type == was.Type || isMapping(is.Type) && isMapping(was.Type)
 			repeated := i < done && k == next || k >= next && alike && (i < done || i == done && is.Affects)
 			skipped := k < next && i >= done && alike
-			if a.from[k] == unmatched && (repeated || skipped) {
+			if a.from[k] == unmatched && (repeated || skipped) && !a.differ(i, k) {
 				return fmt.Errorf("the workflow no longer has the service %s (%s), and the new %s (%s) may be the same, so the message could skip or "+
 					"repeat it", was.ID, was.Type, is.ID, is.Type)
 			}
@@ -110,13 +135,14 @@ func (a *alignment) changedType(k int) bool {
 func isMapping(typ string) bool { return typ == "mapping" || typ == "mutation" || typ == "bloblang" }
 
 // route returns the current services with the names and keys that the message knows them by; a new service gets unused ones. The message
-// has finished so many old services, and continues at the index next. A step keeps its number as long as it gets the same parts as before.
+// has finished so many old services, and continues at the index next, after any that it has yet to pass. A step keeps its number as long
+// as it gets the same parts as before.
 func (a *alignment) route(done, next int, services []Service) Route {
 	r := Route{Stations: slices.Clone(a.now.Stations), Producer: a.old.Producer}
 	unused := a.old.unusedNumber(a.now.text + strconv.Itoa(done))
 	for k, i := range a.from {
 		s := &r.Stations[k]
-		if i != unmatched {
+		if s.behind = k < next && i < done; i != unmatched {
 			s.Number, s.Name, s.Key = a.old.Stations[i].Number, a.old.Stations[i].Name, a.old.Stations[i].Key
 			continue
 		}
@@ -128,7 +154,7 @@ func (a *alignment) route(done, next int, services []Service) Route {
 			s.Key += "+"
 		}
 	}
-	for ; done < len(a.to) && a.to[done] == next; done, next = done+1, next+1 {
+	for next = r.following(-1); done < len(a.to) && a.to[done] == next; done, next = done+1, r.following(next) {
 		if next < len(services) && a.old.Stations[done].mayMakeOtherParts(&services[next]) {
 			break
 		}

@@ -23,7 +23,9 @@ func (p *position) number() int {
 // name returns the Station.Name of the next service.
 func (p *position) name() string { return p.route.Stations[p.next].Name }
 
-func (p *position) pass() { p.step, p.next, p.served = p.route.Stations[p.next].ID, p.next+1, false }
+func (p *position) pass() {
+	p.step, p.next, p.served = p.route.Stations[p.next].ID, p.route.following(p.next), false
+}
 
 // work begins the steps of a message that the mirror has.
 func (m *Message) work() {

@@ -27,6 +27,8 @@ type Station struct {
 	Number int
 	// Name is in file names, and Key in keys. They never change for a message.
 	Name, Key string
+	// behind is set for a service that the message had left behind when it came to this route, wherever the service is now.
+	behind bool
 }
 
 const defaultIDPrefix = "service-"
@@ -58,9 +60,18 @@ func (s Station) mayMakeOtherParts(now *Service) bool {
 // String returns the route as it is recorded.
 func (r Route) String() string { return r.text }
 
+// encode lists the services in the order in which the message passes them.
 func (r Route) encode() string {
-	lines := []string{strconv.Itoa(r.Producer)}
+	var behind, ahead []Station
 	for _, s := range r.Stations {
+		if s.behind {
+			behind = append(behind, s)
+		} else {
+			ahead = append(ahead, s)
+		}
+	}
+	lines := []string{strconv.Itoa(r.Producer)}
+	for _, s := range append(behind, ahead...) {
 		digests := strings.TrimSuffix(s.Digest+"/"+s.Logic, "/")
 		lines = append(lines, strings.Join([]string{strconv.Itoa(s.Number), s.ID, digests, s.Name, s.Key, s.Type}, " "))
 	}
@@ -95,7 +106,9 @@ func (r Route) unusedNumber(cause string) int {
 func (r Route) renumber(from, first int) Route {
 	r.Stations = slices.Clone(r.Stations)
 	for i := from; i < len(r.Stations); i++ {
-		r.Stations[i].Number = first + i
+		if !r.Stations[i].behind {
+			r.Stations[i].Number = first + i
+		}
 	}
 	if from <= len(r.Stations) {
 		r.Producer = first + len(r.Stations)
@@ -107,6 +120,15 @@ func (r Route) renumber(from, first int) Route {
 // Unrelated returns the route for an occurrence of a message whose id has split-off parts of unknown origin. It leaves none of them out.
 func (r Route) Unrelated(occurrence string) Route {
 	return r.renumber(0, r.unusedNumber(r.text+occurrence))
+}
+
+// following returns the index of the step that gets the message after the one with this index.
+func (r Route) following(index int) int {
+	index++
+	for index < len(r.Stations) && r.Stations[index].behind {
+		index++
+	}
+	return index
 }
 
 // after returns the index of the step that follows a service; "" is the start of the workflow.
@@ -125,6 +147,8 @@ type Bookmark struct {
 	// Failed is set for a message that an operator retries. It also passes the services that were added before its step, which may be
 	// the correction.
 	Failed bool
+	// Released is set for a held message that an operator has released.
+	Released bool
 	// Writers are those of the Envelope. They are set for a held message, which may be from before the current adapter file.
 	Writers []ports.Writer
 }
@@ -151,6 +175,7 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 	if b.Failed && done == 0 {
 		return a.route(0, 0, p.Services), 0, nil
 	}
+	a.trustsIDs = b.Failed || b.Released
 	// A step with an effect may have got the message already, and has to get the same content again.
 	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || p.Services[own].Affects) {
 		if moved := slices.Max(a.from[next:own]); moved != unmatched {
@@ -159,7 +184,8 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 		}
 		next = own
 	}
-	return a.route(done, next, p.Services), next, a.check(done, next, p.Services)
+	route = a.route(done, next, p.Services)
+	return route, route.following(-1), a.check(done, next, p.Services)
 }
 
 // CheckImported returns why a message without a route cannot continue. It may have begun under an adapter.xml, where a service can be

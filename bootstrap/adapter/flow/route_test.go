@@ -2,6 +2,7 @@ package flow
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,10 @@ func TestLocate(t *testing.T) {
 		"passed one edited and moved":    {before: "map:x100 | sql:a", after: "sql:a map:x1000"},
 		"passed one edited or replaced":  {before: "map:x100 | log", after: "map:new map:x1000 log"},
 		"own step renamed and edited":    {before: "| a=sql:a", after: "b=sql:b"},
+		"other ids in other places":      {before: "a=map:a s=split | c=map:c", after: "s=split | c=map:fix d=map:d"},
+		"other id in the same place":     {before: "a=map:a | c=map:c", after: "b=map:b c=map:c"},
+		"failed step replaced":           {before: "s=split | a=sql:a", after: "s=split | b=sql:b", failed: true},
+		"failed, swapped without ids":    {before: "map:a | sql:a", after: "sql:a map:a", failed: true},
 		"later one edited and moved":     {before: "log | sql:a map:a", after: "map:b log sql:a"},
 	} {
 		before, after := policyOf(strings.ReplaceAll(c.before, "|", "")), policyOf(strings.ReplaceAll(c.after, "|", ""))
@@ -61,6 +66,41 @@ func TestLocate(t *testing.T) {
 		_, next, err := after.Locate(at)
 		if want := slices.Index(strings.Fields(c.after), "|"); (want < 0) != (err != nil) || err == nil && next != want {
 			t.Errorf("%s: continues at %d (%v), want %d", name, next, err, want)
+		}
+	}
+}
+
+// Whatever a deployment does with services that have ids, a retry passes each of the remaining ones once, even if every step is interrupted.
+func TestFailedMessageWithIDsAlwaysContinues(t *testing.T) {
+	random, all := rand.New(rand.NewPCG(1, 2)), strings.Fields("a=map:a b=map:b c=map:c d=sql:d e=sql:e f=log")
+	draw := func() *Policy {
+		random.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
+		return policyOf(strings.Join(all[:1+random.IntN(len(all))], " "))
+	}
+	for i := range 2000 {
+		before, after, passed := draw(), draw(), map[string]int{}
+		at := position{route: before.Route}
+		for range 1 + random.IntN(len(before.Services)) {
+			at.pass()
+			passed[at.step]++
+		}
+		for locate := true; ; locate = i%2 == 0 {
+			if locate {
+				var err error
+				if at.route, at.next, err = after.Locate(Bookmark{Route: at.route.String(), Step: at.step, Failed: true}); err != nil {
+					t.Fatalf("%q to %q: %v", before.Route, after.Route, err)
+				}
+			}
+			if at.next == len(after.Services) {
+				break
+			}
+			at.pass()
+			passed[at.step]++
+		}
+		for _, s := range after.Services {
+			if passed[s.ID] > 1 || passed[s.ID] == 0 && slices.Contains(before.Services, s) {
+				t.Fatalf("%q to %q: passed %v", before.Route, after.Route, passed)
+			}
 		}
 	}
 }

@@ -22,10 +22,10 @@ var (
 )
 
 // After returns the pause that follows so many earlier ones. It is up to 50 % longer or shorter by chance, so that nodes and workers do
-// not keep in step.
+// not keep in step. The clock is the seed, so a run in virtual time can be repeated.
 func (p Pauses) After(earlier int) time.Duration {
 	pause := min(float64(p.First)*math.Pow(p.Factor, float64(earlier)), float64(p.Longest))
-	return time.Duration(pause * (0.5 + rand.Float64()))
+	return time.Duration(pause * (0.5 + rand.New(rand.NewPCG(0, uint64(time.Now().UnixNano()))).Float64()))
 }
 
 // retryPause returns the pause before a step is repeated.
