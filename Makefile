@@ -170,11 +170,12 @@ connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on 
 debs: ## list the Debian packages that make connectors needs
 	@echo $(sort $(CONNECTOR_DEBS))
 
-# Each release has passed these comparisons with its predecessors, so QUICK=1 runs them only with the latest. Stored data, outputs,
-# adapter files, plugins and rolling upgrades are always compared with every release.
-OLDER      := (0.1.0|0.2.0)
-TRANSITIVE := Answers|PageRoutes|Commands|ExitCodes|Texts|Starts|Properties|WeaveFiles|EhcacheFiles|Init|Packages|API|Uses|ElectionRecords
-NOT_QUICK  := ^Test($(TRANSITIVE))$$/$(OLDER)|TestRollingUpgrade/$(OLDER)/memory|TestReturnedFiles/0.2.0
+# Each release has passed all comparisons with its predecessors. So QUICK=1 runs the TRANSITIVE ones only with the latest release, and
+# the MIXED ones also with the oldest. Stored data and outputs are always compared with every release.
+BETWEEN    := (0.2.0|0.3.0)
+TRANSITIVE := Answers|PageRoutes|Commands|ExitCodes|Texts|Starts|Properties|WeaveFiles|EhcacheFiles|Init|Packages|API|Uses|ElectionRecords|Components
+MIXED      := RollingUpgrade|ReturnedFiles|PartIDs|Protocols|Hosts|OwnProgram|ComponentPlugin|Examples|AdapterFiles
+NOT_QUICK  := ^Test($(TRANSITIVE))$$/(0.1.0|$(BETWEEN))|^Test($(MIXED))$$/$(BETWEEN)|TestStored/$(BETWEEN)/rollback|TestRollingUpgrade/0.1.0/memory
 
 .PHONY: compat
 compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both; QUICK=1 compares less with older ones
@@ -208,8 +209,11 @@ netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network
 wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine
 	.ci/wine/run
 
-.PHONY: soak soak-builds soak-generated soak-netns soak-saturated soak-takeovers soak-workers soak-deployments
-soak: fuzz sim compat soak-builds soak-generated soak-netns soak-saturated soak-takeovers soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
+.PHONY: soak soak-systems soak-builds soak-generated soak-netns soak-saturated soak-takeovers soak-workers soak-deployments
+soak: fuzz sim compat soak-systems soak-builds soak-generated soak-netns soak-saturated soak-takeovers soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
+
+soak-systems: ## as root: go vet beside that of the linter, installed packages and Wine, even if their files are unchanged
+	.ci/run vet packages wine
 
 soak-builds: ## compile and link everything for Linux and macOS on arm64
 	for system in linux darwin; do GOOS=$$system GOARCH=arm64 $(GO_BUILD) -o /dev/null ./...; done
@@ -283,8 +287,8 @@ lint: $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) ## golangci-lint with go vet, buf li
 	$(ACTIONLINT) .github/workflows/*.yml
 
 .PHONY: platforms
-platforms: ## check the types of all packages for Linux on arm64 and for macOS
-	go run ./internal/ci/typecheck ./... linux/arm64 darwin/arm64
+platforms: ## check the types of all packages for Linux on arm64, macOS and Windows
+	go run ./internal/ci/typecheck ./... linux/arm64 darwin/arm64 windows/amd64
 
 .PHONY: vuln
 vuln: $(GOVULNCHECK) ## look for known vulnerabilities in the code that the product calls; needs the internet

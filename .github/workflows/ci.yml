@@ -35,7 +35,7 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    # Together these are make check. Steps that need the same compilation share a job.
+    # Together these are make check and make soak-systems. Steps that need the same compilation share a job.
     strategy:
       fail-fast: false
       matrix:
@@ -109,7 +109,7 @@ jobs:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
     timeout-minutes: 120
-    # Together these are make soak.
+    # Together these are the rest of make soak.
     strategy:
       fail-fast: false
       matrix:
