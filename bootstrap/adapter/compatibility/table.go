@@ -78,6 +78,15 @@ var identifying = []Default{
 
 // later has all rows since.
 var later = []Default{
+	// Options that keep a result of 0.4.0. Of two rows for one option, the first counts.
+	{V05, Service, "jolt", "numbers", "decimal", nil},
+	{V04, Service, "jolt", "numbers", "jolt", nil},
+	{V04, Service, "unarchive", "utf8_only", "true", mayContain("format", "lines")},
+
+	// Exact numbers in XML.
+	{V05, Service, "xslt", "numbers", "decimal", nil},
+	{V05, Method, "xpath xpath_all", "numbers", "decimal", nil},
+
 	// Safer defaults for new files.
 	{V05, Consumer, "cron", "missed", "once", nil},
 	{V05, Service, "pgp_decrypt", "inner-signature", "remove", is("verify-key-file", "")},

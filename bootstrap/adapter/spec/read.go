@@ -115,6 +115,9 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	for i, s := range r.optionalItems(v, path, "services") {
 		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
 	}
+	if len(w.Services) > 0 {
+		r.compatibility.Level.LeaveDeflate(w.Consumer.Node, w.Services[0].Node)
+	}
 	w.Producer = r.required(n, v, path, "producer", profiler.KindProducer, place, steps)
 	restoreFile()
 	w.OnError = r.onError(v, path, place)

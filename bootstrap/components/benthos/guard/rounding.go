@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -41,7 +42,7 @@ func (g *Guard) roundedNumbers(given service.MessageBatch) (all rounded) {
 			if g.rounds == roundsDecimals && !bytes.ContainsAny(number, ".eE") {
 				continue
 			}
-			if value, exact := message.ExactFloat(string(number)); !exact {
+			if value, exact := message.ExactFloat(string(number)); !exact && !isSpelledOut(string(number), value) {
 				if all == nil {
 					all = rounded{}
 				}
@@ -67,6 +68,12 @@ func (r rounded) check(result *service.Message, index int, aligned bool) error {
 		}
 	}
 	return nil
+}
+
+// isSpelledOut reports whether a number is a float64 as C writes it with 17 digits, such as 0.10000000000000001 for 0.1. In a large
+// number the last digits could be cents.
+func isSpelledOut(number string, value float64) bool {
+	return math.Abs(value) < 1e9 && number == strconv.FormatFloat(value, 'g', 17, 64)
 }
 
 // finite returns what jq writes for a float64: the largest one in place of an infinity.

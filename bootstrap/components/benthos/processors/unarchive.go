@@ -25,7 +25,7 @@ const (
 )
 
 func unarchiveSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(service.NewStringField("format"), csv.LineBreaksField())
+	return service.NewConfigSpec().Fields(service.NewStringField("format"), csv.LineBreaksField(), service.NewBoolField("utf8_only").Default(false))
 }
 
 // newUnarchive makes the processor that stands in for Benthos's unarchive, which has no limits, keeps a parsed copy of each JSON
@@ -35,8 +35,12 @@ func newUnarchive(parsed *service.ParsedConfig, _ *service.Resources) (service.B
 	if err != nil {
 		return nil, err
 	}
+	utf8Only, err := parsed.FieldBool("utf8_only")
+	if err != nil {
+		return nil, err
+	}
 	if expand, found := map[string]expander{
-		"tar": ofBytes(untar), "zip": ofBytes(unzip), "binary": ofBytes(splitBinary), "lines": ofBytes(splitLines),
+		"tar": ofBytes(untar), "zip": ofBytes(unzip), "binary": ofBytes(splitBinary), "lines": ofBytes(lineSplitter{utf8Only}.split),
 		"json_documents": ofBytes(splitDocuments), "json_array": splitArray, "json_map": splitObject,
 	}[format]; found {
 		return expand, nil
@@ -85,10 +89,15 @@ func ofBytes(expand func(ctx context.Context, m *service.Message, content []byte
 	}
 }
 
-func splitLines(ctx context.Context, m *service.Message, content []byte, into *expansion) error {
+// lineSplitter passes on the bytes of an encoding such as Latin-1, unless utf8Only is set.
+type lineSplitter struct{ utf8Only bool }
+
+func (s lineSplitter) split(ctx context.Context, m *service.Message, content []byte, into *expansion) error {
 	text, err := charset.Text(content)
 	if err != nil {
-		return err
+		if text = content; s.utf8Only || bytes.IndexByte(content, 0) >= 0 { // a line break of UTF-16 has a zero byte
+			return err
+		}
 	}
 	if err := budget.CheckParts(len(into.parts) + bytes.Count(text, []byte("\n")) + 1); err != nil {
 		return err

@@ -208,9 +208,10 @@ func TestNothingIsChangedOrDropped(t *testing.T) {
 		{"tar", string(tarOf(a)) + strings.Repeat("\x00", 9000), "|aaaaaaaa"},
 		{"zip", string(damaged), "!checksum"},
 		{"binary", string(binaryOf(a)) + "x", "!after its last part"}, {"binary", string(binaryOf(a, b)[:20]), "!truncated"},
+		{"lines", "\xff\xfe[\x00]\x00", "!UTF-16"},
 		{"bzip2", string(bzipped), "hellohello"}, {"bzip2", string(bzipped[:60]), "!"},
 	}
-	for _, format := range []string{"json_array", "json_map", "json_documents", "lines"} {
+	for _, format := range []string{"json_array", "json_map", "json_documents", "lines, utf8_only: true"} {
 		examples = append(examples, example{format, "[\"M\xfcller\"]", "!charset"}, example{format, "\xff\xfe[\x00]\x00", "!UTF-16"})
 	}
 	for algorithm, want := range map[string]string{"gzip": "aaaaaaaabbbbbbbb", "lz4": "aaaaaaaabbbbbbbb", "zlib": "!more data", "flate": "!more data", "snappy": "!"} {

@@ -29,6 +29,8 @@ func Components() []component.Definition {
 			{Name: "variables", Type: component.TypeExpressions,
 				Doc: "Expressions that return objects, such as `metadata()`. Their values replace `${name}` in the constants of the specification."},
 			{Name: "context", Type: component.TypeExpressions, Doc: "Expressions that return objects, whose values the `modify` operations read as `^name`."},
+			{Name: "numbers", Type: component.TypeString, Default: string(NumbersDigits), Choices: []string{string(NumbersDigits), string(NumbersJOLT), string(NumbersDecimal)},
+				Doc: "With `digits`, `shift` makes a key of a number as it is written. `decimal` also calculates exactly. `jolt` does neither, like JOLT."},
 		},
 	}, newService)}
 }
@@ -36,6 +38,7 @@ func Components() []component.Definition {
 type service struct {
 	chain              Chain
 	variables, context bool
+	numbers            Numbers
 }
 
 func newService(options *component.Config, _ component.Env) (*service, error) {
@@ -50,7 +53,7 @@ func newService(options *component.Config, _ component.Env) (*service, error) {
 		}
 	}
 	chain, err := Compile(text, options.Has("variables"))
-	return &service{chain, options.Has("variables"), options.Has("context")}, err
+	return &service{chain, options.Has("variables"), options.Has("context"), Numbers(options.String("numbers"))}, err
 }
 
 // Open implements component.Service.
@@ -70,7 +73,7 @@ func (s *service) Process(_ context.Context, parts []*component.Message) ([]*com
 }
 
 func (s *service) transform(part *component.Message) (err error) {
-	var v Variables
+	v := Variables{Numbers: s.numbers}
 	if s.variables {
 		if v.Values, err = mergedObjects(part, "variables"); err != nil {
 			return err
@@ -124,6 +127,7 @@ type Variables struct {
 	Values map[string]any
 	// Context is a value of package jsontree.
 	Context any
+	Numbers Numbers
 }
 
 var variable = regexp.MustCompile(`\$\{[^{}]+\}`)

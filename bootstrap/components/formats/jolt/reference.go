@@ -164,7 +164,9 @@ func (s *shifter) resolve(step pathStep) (key string, index int, valid bool) {
 		default:
 			key, valid = javaText(value), true
 		}
-		if f, is := fraction(value); is && math.Abs(f) <= math.MaxInt32 { // JOLT takes the integer part
+		if f, is := fraction(value); is && s.keepsDigits && !step.index {
+			key = writtenText(value)
+		} else if is && math.Abs(f) <= math.MaxInt32 { // JOLT takes the integer part
 			key = strconv.Itoa(int(f))
 		}
 	case step.name == nil:

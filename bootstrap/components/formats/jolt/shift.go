@@ -58,6 +58,8 @@ type shifter struct {
 	levels    []level
 	output    any
 	variables Variables
+	// keepsDigits is set if a number becomes a key as it is written.
+	keepsDigits bool
 	// room is how many more values may be created.
 	room int
 	err  error
@@ -73,6 +75,7 @@ func compileShift(spec *jsontree.Object) (operation, error) {
 	}
 	return func(input any, v Variables) (any, error) {
 		s := &shifter{levels: []level{{input, []string{"root"}, new(int)}}, variables: v, room: maxValues}
+		s.keepsDigits = v.Numbers == NumbersDigits || v.Numbers == NumbersDecimal
 		if s.apply(root, "root", input); s.err != nil {
 			return nil, fmt.Errorf("shift: %w", s.err)
 		}
@@ -251,6 +254,9 @@ func (s *shifter) descend(r *rule, key string, value any) {
 		s.apply(special, key, value)
 	}
 	keys, children := entries(value)
+	if _, is := fraction(value); is && s.keepsDigits && (r.hasLiteral(writtenText(value)) || !r.hasLiteral(keys[0])) {
+		keys[0] = writtenText(value)
+	}
 	if !r.inputOrder {
 		for _, literal := range r.literals {
 			if i := slices.Index(keys, literal.text); i >= 0 {
@@ -271,6 +277,10 @@ func (s *shifter) descend(r *rule, key string, value any) {
 			}
 		}
 	}
+}
+
+func (r *rule) hasLiteral(key string) bool {
+	return slices.ContainsFunc(r.literals, func(literal *rule) bool { return literal.text == key })
 }
 
 // entries returns the keys and values that rules match. A scalar is a key without a value.

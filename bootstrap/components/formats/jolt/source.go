@@ -63,7 +63,7 @@ func compileCall(text string) (source, error) {
 				return nil, false
 			}
 		}
-		result, err := functions[groups[1]](values)
+		result, err := s.variables.Numbers.call(groups[1], values)
 		if err != nil && !errors.Is(err, errNoResult) {
 			s.err = fmt.Errorf("%s: %w", text, err)
 		}

@@ -125,7 +125,7 @@ func newFormatXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 func newXPath(all bool) bloblang.MethodConstructorV2 {
 	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		path, pathErr := compileArguments(args)
-		numbers, numbersErr := choice(args, "xpath", "numbers", numbersExact, numbersAll)
+		numbers, numbersErr := choice(args, "xpath", "numbers", numbersExact, numbersAll, numbersDecimal)
 		ifAmbiguous, ambiguousErr := choice(args, "xpath", "if_ambiguous", choiceFail, choiceGuess)
 		if err := errors.Join(pathErr, numbersErr, ambiguousErr); err != nil {
 			return nil, err
@@ -135,7 +135,7 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 			if err != nil {
 				return nil, err
 			}
-			values, err := evaluate(path, doc, all, numbers() == numbersAll)
+			values, err := evaluate(path, doc, all, numbers())
 			switch {
 			case err != nil:
 				return nil, err
@@ -170,9 +170,12 @@ func compileArguments(args *bloblang.ParsedParams) (*xpath.Expression, error) {
 
 // evaluate returns the value of an expression, or the text of the first or of all nodes that it selects. Strings are copied, so that they
 // do not keep the whole document in memory.
-func evaluate(path *xpath.Expression, doc *dom.Document, all, allNumbers bool) ([]any, error) {
-	if allNumbers {
+func evaluate(path *xpath.Expression, doc *dom.Document, all bool, numbers string) ([]any, error) {
+	switch numbers {
+	case numbersAll:
 		path = path.WithPlusSign()
+	case numbersDecimal:
+		path = path.WithDecimals()
 	}
 	result, err := path.Evaluate(doc)
 	if err != nil {
@@ -194,7 +197,7 @@ func evaluate(path *xpath.Expression, doc *dom.Document, all, allNumbers bool) (
 		}
 		return values, nil
 	case float64:
-		if !allNumbers && (math.IsNaN(result) || math.IsInf(result, 0)) {
+		if numbers != numbersAll && (math.IsNaN(result) || math.IsInf(result, 0)) {
 			return nil, fmt.Errorf("XPath %.200s returns %s: a value is missing, is not a number, or is divided by zero; append .catch(null) or .catch(0) if that is expected",
 				path, xpath.FormatNumber(result))
 		}

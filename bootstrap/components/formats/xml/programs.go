@@ -47,6 +47,8 @@ var xsltSpec = component.Spec{
 			Doc: "A Bloblang expression that returns an object with more parameters, such as `metadata()`. Keys that are not XML names are left out."},
 		{Name: "half-even", Type: component.TypeBool, Default: "false",
 			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. Saxon always does."},
+		{Name: "numbers", Type: component.TypeString, Default: numbersFloat, Choices: []string{numbersFloat, numbersFinite, numbersDecimal},
+			Doc: "`finite` fails a result with a computed `NaN` or `Infinity`. `decimal` also fails one such as 0.0999999999999943, and with xsltproc `floor(19.99 * 100)` is 1999."},
 		{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Refuse a stylesheet with anything that xsltproc lacks, even if it may have no effect."},
 		noResultOption("if-empty",
 			"If the output is empty, `fail` fails the message, and `filter` drops it."),
@@ -95,6 +97,8 @@ type transformer struct {
 	more *bloblang.Executor
 	// filter drops a message whose result is empty, instead of failing it.
 	filter bool
+	// wrong is one of wrongNumbers, or nil.
+	wrong *regexp.Regexp
 }
 
 func newXSLT(options *component.Config, env component.Env) (native.Each, error) {
@@ -115,7 +119,7 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 	if err != nil {
 		return nil, err
 	}
-	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter}
+	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter, wrong: wrongNumbers[options.String("numbers")]}
 	if source := options.String("parameters-from"); source != "" {
 		if t.more, err = bloblang.Parse(source); err != nil {
 			return nil, fmt.Errorf("parameters-from: %w", err)
@@ -133,6 +137,7 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 func newStylesheet(config program.Config, options *component.Config, log *slog.Logger) (program.Transformer, error) {
 	file, chosen := options.String("stylesheet"), program.Options{TrustPaths: options.Bool("trust-paths"), HalfEven: options.Bool("half-even")}
 	if options.String("engine") == engineXsltproc {
+		chosen.Decimal = options.String("numbers") == numbersDecimal
 		if !options.Bool("strict") {
 			chosen.Warn = func(err error) { log.Warn("The stylesheet may need another engine", "error", err) }
 		}
@@ -167,6 +172,9 @@ func (t transformer) transform(ctx context.Context, m *service.Message) (service
 	case emptyResult.Match(output):
 		return nil, &program.DocumentError{Err: fmt.Errorf("the result is empty: %s. Correct the stylesheet, or set if-empty: %s to drop such messages",
 			describe(doc), choiceFilter)}
+	}
+	if err := checkNumbers(t.wrong, output, func() []byte { return fmt.Append(doc.WithoutDTD(), values) }); err != nil {
+		return nil, &program.DocumentError{Err: err}
 	}
 	if err := budget.Grow(ctx, int64(len(output)-doc.Size())); err != nil {
 		return nil, err

@@ -46,14 +46,14 @@ func (x expression) asText() string {
 
 // expressionReader finds the calls in an expression. It leaves syntax errors to xsltproc.
 type expressionReader struct {
-	tokens   []string
-	halfEven bool
-	calls    []string
+	tokens  []string
+	options Options
+	calls   []string
 }
 
 // readExpression returns the corrected expression, and the names of the functions that the original calls.
-func readExpression(source string, halfEven bool) (x expression, calls []string) {
-	r := &expressionReader{tokens: xpathToken.FindAllString(source, -1), halfEven: halfEven}
+func readExpression(source string, options Options) (x expression, calls []string) {
+	r := &expressionReader{tokens: xpathToken.FindAllString(source, -1), options: options}
 	x = r.read()
 	x.source += strings.Join(r.tokens, "")
 	return x, r.calls
@@ -111,7 +111,10 @@ func (r *expressionReader) arguments(function string) string {
 		}
 		pieces = append(pieces, separator, argument.source)
 	}
-	if function == "format-number" && r.halfEven {
+	if r.options.Decimal && (function == "floor" || function == "ceiling" || function == "round") {
+		pieces[1] = "xml:decimal(number(" + pieces[1] + "))"
+	}
+	if function == "format-number" && r.options.HalfEven {
 		pieces[1] = fmt.Sprintf("xml:half-even(number(%s), format-number(1 div 9%s), format-number(2 div 9%[2]s))", pieces[1], strings.Join(pieces[2:], ""))
 	}
 	return strings.Join(pieces, "") + r.take()

@@ -210,7 +210,7 @@ func (c *languageCheck) element(m *module, n dom.Node) error {
 			if source := strings.Join(strings.Fields(source), " "); !c.TrustPaths && choosesFile(source) {
 				return choosesFileError(source)
 			}
-			if _, calls := readExpression(source, false); !optional {
+			if _, calls := readExpression(source, Options{}); !optional {
 				for _, function := range calls {
 					c.use(m, n, "function", function)
 				}

@@ -32,6 +32,17 @@
     </xsl:choose>
   </func:function>
 
+  <!-- Corrects a number that misses an integer or a half by its last bits, as 19.99 * 100 does. -->
+  <func:function name="xml:decimal">
+    <xsl:param name="x"/>
+    <xsl:variable name="near" select="round($x * 2) div 2"/>
+    <xsl:variable name="error" select="$x div $near - 1"/>
+    <xsl:choose>
+      <xsl:when test="$error * $error &lt; 1e-30 or ($x - $near) * ($x - $near) &lt; 1e-20"><func:result select="$near"/></xsl:when>
+      <xsl:otherwise><func:result select="$x"/></xsl:otherwise>
+    </xsl:choose>
+  </func:function>
+
   <!-- Writes digits with the decimal point after the first $point of them. -->
   <func:function name="xml:plain">
     <xsl:param name="digits"/>

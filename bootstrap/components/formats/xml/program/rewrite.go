@@ -27,7 +27,7 @@ const folderMark = "\x00"
 
 func fileName(index int) string { return fmt.Sprintf("%d.xsl", index) }
 
-func rewrite(modules []*module, halfEven bool) *rewritten {
+func rewrite(modules []*module, options Options) *rewritten {
 	edits, needed := make([]*dom.Editor, len(modules)), false
 	for i, m := range modules {
 		edits[i] = m.Edit()
@@ -40,7 +40,7 @@ func rewrite(modules []*module, halfEven bool) *rewritten {
 				edits[i].Wrap(n, stop, "")
 				needed = true
 			}
-			needed = m.correctNumbers(edits[i], n, halfEven) || needed
+			needed = m.correctNumbers(edits[i], n, options) || needed
 		}
 	}
 	r := &rewritten{modules: modules}
@@ -60,10 +60,10 @@ func rewrite(modules []*module, halfEven bool) *rewritten {
 }
 
 // correctNumbers reports whether it has changed the element.
-func (m *module) correctNumbers(edit *dom.Editor, n dom.Node, halfEven bool) (changed bool) {
+func (m *module) correctNumbers(edit *dom.Editor, n dom.Node, options Options) (changed bool) {
 	for a := range m.Attributes(n) {
 		value := m.replaceExpressions(a, func(source string, asText bool) string {
-			x, _ := readExpression(source, halfEven)
+			x, _ := readExpression(source, options)
 			if asText {
 				return x.asText()
 			}

@@ -42,6 +42,8 @@ type Options struct {
 	TrustPaths bool
 	// HalfEven makes format-number round halves to the even digit, which Saxon always does.
 	HalfEven bool
+	// Decimal makes floor, ceiling and round of xsltproc ignore the rounding error of their argument.
+	Decimal bool
 	// Warn, if not nil, is told what xsltproc lacks and the stylesheet may not need. Otherwise such a stylesheet is refused.
 	Warn func(error)
 }
@@ -105,7 +107,7 @@ func (s *Stylesheet) load(ctx context.Context) error {
 	if _, err := s.inspect(ctx, nil, s.path); err != nil { // without a document it only compiles
 		return fmt.Errorf("%w; if the stylesheet needs XSLT 2.0 or 3.0, %s", err, useSaxon)
 	}
-	s.loaded.Store(rewrite(modules, s.options.HalfEven))
+	s.loaded.Store(rewrite(modules, s.options))
 	return nil
 }
 

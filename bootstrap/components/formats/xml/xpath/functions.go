@@ -261,8 +261,9 @@ func sum(c focus, args []*expr) (total float64) {
 	if args[0].nodes == nil {
 		return args[0].asNumber(c)
 	}
+	add := operations["+"]
 	for _, n := range args[0].nodes(c) {
-		total += c.toNumber(c.value(n))
+		total = c.calculate(add, total, c.toNumber(c.value(n)))
 	}
 	return total
 }

@@ -19,16 +19,9 @@ func binary(operator string, left, right *expr) *expr {
 		x.boolean = less(operator == "<=", left, right)
 	case ">", ">=":
 		x.boolean = less(operator == ">=", right, left)
-	case "+":
-		x.number = func(c focus) float64 { return left.asNumber(c) + right.asNumber(c) }
-	case "-":
-		x.number = func(c focus) float64 { return left.asNumber(c) - right.asNumber(c) }
-	case "*":
-		x.number = func(c focus) float64 { return left.asNumber(c) * right.asNumber(c) }
-	case "div":
-		x.number = func(c focus) float64 { return left.asNumber(c) / right.asNumber(c) }
-	case "mod":
-		x.number = func(c focus) float64 { return math.Mod(left.asNumber(c), right.asNumber(c)) }
+	default:
+		o := operations[operator]
+		x.number = func(c focus) float64 { return c.calculate(o, left.asNumber(c), right.asNumber(c)) }
 	}
 	return x
 }

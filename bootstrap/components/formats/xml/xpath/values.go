@@ -118,7 +118,9 @@ func (e *evaluation) toNumber(text string) float64 {
 	if unsigned, plus := strings.CutPrefix(strings.TrimLeftFunc(text, dom.IsSpace), "+"); plus && e != nil && e.plus && numberLength(unsigned) > 0 {
 		text = unsigned
 	}
-	return parseNumber(text)
+	number := parseNumber(text)
+	e.checkDigits(text, number)
+	return number
 }
 
 func parseNumber(text string) float64 {

@@ -21,6 +21,7 @@ type Expression struct {
 	root     *expr
 	maxSteps int
 	plus     bool
+	decimal  bool
 }
 
 // WithPlusSign returns the expression for which a text such as +5 is a number, as in XML Schema. In XPath 1.0 it is NaN.
@@ -53,7 +54,7 @@ func (x *Expression) IsNumber() bool { return x.root.nodes == nil && x.root.numb
 
 // Evaluate returns a []Node, a float64, a string or a bool. The context node is the document node.
 func (x *Expression) Evaluate(doc *dom.Document) (any, error) {
-	c := focus{evaluation: &evaluation{doc: doc, remaining: x.maxSteps, plus: x.plus}, node: treeNode(dom.Root), position: 1, size: 1}
+	c := focus{evaluation: &evaluation{doc: doc, remaining: x.maxSteps, plus: x.plus, decimal: x.decimal}, node: treeNode(dom.Root), position: 1, size: 1}
 	var result any
 	switch root := x.root; {
 	case root.nodes != nil:
@@ -76,6 +77,7 @@ type evaluation struct {
 	doc       *dom.Document
 	remaining int
 	plus      bool
+	decimal   bool
 	err       error
 	// constants has the node-sets of the absolute paths that have been evaluated.
 	constants map[*path][]Node

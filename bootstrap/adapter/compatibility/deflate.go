@@ -1,0 +1,21 @@
+package compatibility
+
+import (
+	"regexp"
+
+	"gopkg.in/yaml.v3"
+)
+
+var inflatesContent = regexp.MustCompile(`content\(\)\.decompress\((?:algorithm: *)?"(?:zlib|flate)"`)
+
+// LeaveDeflate keeps an HTTP consumer from decoding a deflate request that the first service unpacks, as workflows had to up to 0.2.0.
+func (l Level) LeaveDeflate(consumer, firstService *yaml.Node) {
+	if l != Base || consumer == nil || firstService == nil {
+		return
+	}
+	for name, options := range pairs(firstService) {
+		if name == "decompress" && is("algorithm", "zlib", "flate")(options) || inflatesContent.MatchString(options.Value) {
+			l.apply([]Default{{Base, Consumer, "http http_server", "gzip_only", "true", nil}}, Consumer, consumer)
+		}
+	}
+}
