@@ -291,7 +291,9 @@ func addHeaders(s *scope, e *element, headers, config *object, option string) {
 			e.gap("only one provider may take headers from metadata")
 		}
 		if patterns := headerPatterns(s, e.required("filter")); patterns != nil {
-			config.set(option, patterns)
+			if config.set(option, patterns); !s.imported {
+				e.differs("metadata with a line break is left out of the headers; an imported file sends it percent-encoded")
+			}
 		}
 	case "composite-headers":
 		for _, provider := range append(e.child("providers").all(), e.all("providers")...) {

@@ -93,8 +93,11 @@ func arrayItems(document string) string {
 }
 
 // jsonToMetadata, like Interlok, adds nothing if the content is not a JSON object. One that is too large fails.
+// lostFields is true of a failure with content whose fields Interlok reads. Like Interlok, the service ignores content that is not a JSON object.
+const lostFields = `reason.contains("memory.max") || (content().re_match("^\\s*[{]") && !reason.contains("invalid JSON at"))`
+
 func jsonToMetadata(s *scope, e *element) []step {
-	values := inUTF8(s, "content()") + `.json_fields().catch(reason -> if reason.contains("memory.max") { throw(reason) } else { {} })`
+	values := inUTF8(s, "content()") + `.json_fields().catch(reason -> if ` + lostFields + ` { throw(reason) } else { {} })`
 	if conversion := nullConversion(e); conversion != "" {
 		values += ".map_each(field -> field.value" + conversion + ")"
 	}
@@ -134,7 +137,7 @@ func transformJSON(s *scope, e *element) []step {
 	if _, err := jolt.Compile(text, variables != "{}"); err != nil && len(text) > 0 {
 		spec.gap("%v", err)
 	}
-	steps := []step{{kind: "jolt", config: config.setIf(variables != "{}", "variables", []any{variables})}}
+	steps := []step{{kind: "jolt", config: config.set("numbers", "jolt").setIf(variables != "{}", "variables", []any{variables})}}
 	source, target := dataInput(s, e.child("source-json")), dataOutput(s, e.child("target-json"), "@subflow_results.index(0).content.string()")
 	if source == "content()" && strings.HasPrefix(target, "root") {
 		return onUTF8(s, steps, !e.child("target-json").has("content-encoding"))

@@ -74,7 +74,15 @@ func (p prefixes) withoutNaN(e *element) string {
 	return `.replace_all("NaN", "")`
 }
 
-func xpathToMetadata(_ *scope, e *element) []step {
+// withFloats returns the argument with which an expression calculates as in Interlok, at the level of an imported file.
+func (p prefixes) withFloats(s *scope, e *element) string {
+	if compiled, err := xpath.Compile(e.ownText(), p); err != nil || !s.imported || compiled.SelectsNodes() {
+		return ""
+	}
+	return `, "exact"`
+}
+
+func xpathToMetadata(s *scope, e *element) []step {
 	names := xpathNamespaces(e)
 	lines := []string{"let namespaces = " + names.literal()}
 	stored := map[string]bool{}
@@ -87,7 +95,7 @@ func xpathToMetadata(_ *scope, e *element) []step {
 		if query.boolean("allow-empty-results", false) {
 			required = ""
 		}
-		value := "content().xpath(" + names.check(source, "string("+strings.TrimSpace(source.ownText())+")", false) + ", $namespaces)" +
+		value := "content().xpath(" + names.check(source, "string("+strings.TrimSpace(source.ownText())+")", false) + ", $namespaces" + names.withFloats(s, source) + ")" +
 			names.withoutNaN(source) + required
 		if many {
 			query.only("as-xml-string", "false")
@@ -122,12 +130,14 @@ func xpathExecutions(s *scope, e *element) []step {
 func transformXML(s *scope, e *element) []step {
 	e.ignore("cache-transforms", "metadata-key") // the key counts only with allow-override
 	e.only("allow-override", "false")
-	saxon := program.SaxonInstalled()
+	saxon, named := program.SaxonInstalled(), false
 	if factory := e.child("xml-transformer-factory"); factory != nil {
 		choose(factory, "transformer", map[string]bool{"xslt-transformer-factory": true})
 		factory.ignore("fail-on-recoverable-error")
 		if class := strings.TrimSpace(factory.text("transformer-factory-impl", "")); class != "" && !strings.Contains(s.resolve(class), "saxon") {
 			saxon = false // the other processors implement XSLT 1.0, like xsltproc
+		} else {
+			named = class != ""
 		}
 		factory.child("transformer-factory-attributes")
 		factory.child("transformer-factory-features")
@@ -141,22 +151,27 @@ func transformXML(s *scope, e *element) []step {
 		location = e.required("url")
 	}
 	stylesheet := fixedPath(s, location)
+	toSaxon := installSaxon
+	if saxon && !named && !s.imported && suitsXsltproc(s.resolve(stylesheet)) { // installing Saxon does not change a running adapter
+		saxon, toSaxon = false, selectSaxon
+	}
 	config := fields("stylesheet", stylesheet).setIf(saxon, "engine", "saxon").setIf(!saxon, "half-even", true)
+	config.setIf(s.imported && saxon, "numbers", "float").setIf(s.imported && !saxon, "numbers", "finite") // xsltproc has NaN where Saxon reads +1
 	if conditions := parameterConditions(e.child("transform-parameter")); len(conditions) > 0 {
 		config.set("parameters-from", "metadata().filter(m -> "+strings.Join(conditions, " || ")+")")
 	}
 	var after []string
-	if !saxon && checkStylesheet(e, s.resolve(stylesheet)) {
+	if !saxon && checkStylesheet(e.gap, e.differs, s.resolve(stylesheet)) {
 		after = append(after, `root = content().trim_suffix("\n")`)
 	}
 	if encoding := strings.TrimSpace(e.text("output-message-encoding", "")); encoding != "" { // it converts nothing
 		after, s.charsetVaries = append(after, "meta "+charsetKey+" = "+quote(encoding)), true
 	}
 	if saxon {
-		e.differs("an empty result fails, and the stylesheet cannot use the network, write files or read environment variables")
+		e.differs("Saxon runs the stylesheet: an empty result fails, and the stylesheet cannot use the network, write files or read environment variables")
 	} else {
-		e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; " +
-			"computed numbers have about 15 digits, and 1000000 is not written as 1.0E6" + installSaxon)
+		e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; "+
+			"computed numbers have about 15 digits, and 1000000 is not written as 1.0E6; +1 is NaN, which fails in an imported file%s", toSaxon)
 	}
 	return append([]step{{kind: "xslt", config: config}}, mappingOf(after...)...)
 }

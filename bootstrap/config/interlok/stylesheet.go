@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"bytes"
+	"context"
 	"encoding/xml"
 	"io"
 	"os"
@@ -10,10 +11,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/program"
 	"github.com/understudy-ha/understudy/internal/textfile"
 )
 
 const installSaxon = "; to run it with Saxon, install Java and copy Saxon-HE*.jar and xmlresolver*.jar from Interlok's lib folder into lib"
+
+const selectSaxon = "; to run it with the installed Saxon, as version 0.4.0 did, set transformer-factory-impl to net.sf.saxon.TransformerFactoryImpl"
 
 var (
 	xpathLiteral = regexp.MustCompile(`"[^"]*"|'[^']*'`)
@@ -22,10 +26,19 @@ var (
 		`abs|avg|min|max|(?:current|format)-(?:date|dateTime|time))\s*\(`)
 )
 
-// checkStylesheet reports what xsltproc would ignore or fail on: as gaps of e, or as differences in included files, whose templates may be
+// suitsXsltproc reports whether xsltproc is installed, and implements all of a stylesheet.
+func suitsXsltproc(path string) bool {
+	_, err := program.NewStylesheet(context.Background(), program.Config{Program: "xsltproc"}, path, program.Options{})
+	suits := err == nil
+	lacks := func(string, ...any) { suits = false }
+	checkStylesheet(lacks, lacks, path)
+	return suits
+}
+
+// checkStylesheet reports what xsltproc would ignore or fail on: as gaps, or as differences in included files, whose templates may be
 // unused. It returns whether xsltproc appends a line break to a result without an XML declaration.
-func checkStylesheet(e *element, path string) (addsLineBreak bool) {
-	files, output, report := []string{path}, map[string]string{}, e.gap
+func checkStylesheet(gap, differs func(format string, args ...any), path string) (addsLineBreak bool) {
+	files, output, report := []string{path}, map[string]string{}, gap
 	for i := 0; i < len(files); i++ {
 		for _, tag := range instructions(files[i]) {
 			for _, attribute := range tag.Attr {
@@ -39,7 +52,7 @@ func checkStylesheet(e *element, path string) (addsLineBreak bool) {
 				}
 			}
 		}
-		report = e.differs
+		report = differs
 	}
 	return output["omit-xml-declaration"] == "yes" && output["indent"] == "" && len(files) == 1 && (output["method"] == "xml" || output["method"] == "") &&
 		!strings.Contains(strings.ToUpper(output["encoding"]), "UTF-16")
