@@ -31,11 +31,13 @@ func awaitFormat(t *testing.T, master *cluster.Node, old released.Build) {
 	})
 }
 
-// TestReleaseKafka checks that each version continues from the state topic and the committed offsets of the other.
+// TestReleaseKafka checks that each version continues from the state topic and the committed offsets of the other, and that
+// Kafka and the other receivers recognise a repeat after an upgrade.
 func TestReleaseKafka(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartKafka(t, 1)
-	released.EachSince(t, "0.3.0", func(t *testing.T, old, _ released.Build) {
+	released.EachSince(t, "0.3.0", func(t *testing.T, old, current released.Build) {
+		t.Run("repeats", func(t *testing.T) { checkRepeatsAcrossUpgrade(t, server, old, current) })
 		topics := newKafkaTopics(t, server, old.Name)
 		topics.checkOrder(topics.count(topics.adapter("pool: 8", "", "")).besideRelease(t, old))
 	})

@@ -59,7 +59,7 @@ func keepsResults(t *testing.T, old, current released.Build, keyed bool) {
 	}
 	r.Eventually("the new node records the level", func() error {
 		level, err := os.ReadFile(filepath.Join(added.Dir, "data", "compatibility"))
-		if err == nil && len(level) < len("0.2") {
+		if err == nil && !old.Since("0.4.0") && len(level) < len("0.2") { // later clusters inherit none
 			err = fmt.Errorf("it has %q", level)
 		}
 		return err

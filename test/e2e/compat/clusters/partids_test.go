@@ -26,8 +26,8 @@ import (
 
 // TestPartIDs compares the ids under which receivers get the parts of a message. Receivers detect repeats by these ids, so a node
 // that continues a message under other ids delivers duplicates. While a released node is in the cluster, the ids must be those of that
-// release. Once all nodes are upgraded, message ids and file names must be those of the latest release. New messages then
-// get the keys of format version 4.
+// release. Once all nodes are upgraded, message ids and file names must be those of the latest release. Their keys depend on
+// the cluster and on the release that it comes from.
 func TestPartIDs(t *testing.T) {
 	t.Parallel()
 	released.Each(t, func(t *testing.T, old, current released.Build) {

@@ -65,7 +65,11 @@ const (
 func compareOutputs(t *testing.T, file, database string) {
 	released.EachSince(t, firstWithLevel, func(t *testing.T, old, current released.Build) {
 		samples := readSamples(t, file, old)
-		want := outputsOf(t, old, "", samples, database)
+		levels, declared := []string{strings.TrimSuffix(old.Name, path.Ext(old.Name))}, ""
+		if old.Since("0.4.0") { // earlier releases refuse the key
+			declared = levels[0]
+		}
+		want := outputsOf(t, old, declared, samples, database)
 		for name, s := range samples {
 			failed := slices.ContainsFunc(want[name], func(output string) bool { return strings.HasPrefix(output, "file failed:") })
 			if cmp.Or(s.Since, firstWithLevel) == old.Name && (failed != s.Fails || len(want[name]) == 0) {
@@ -75,7 +79,6 @@ func compareOutputs(t *testing.T, file, database string) {
 				delete(want, name)
 			}
 		}
-		levels := []string{strings.TrimSuffix(old.Name, path.Ext(old.Name))}
 		if old.Name == withoutLevel {
 			levels = append(levels, "")
 		}

@@ -82,6 +82,9 @@ func TestExamples(t *testing.T) {
 		if old.Since("0.3.0") {
 			pages = append(pages, "docs/custom-components.md")
 		}
+		if old.Since("0.4.0") {
+			pages = []string{"docs/build/custom-components.md", "docs/internals/plugins.md"}
+		}
 		programs := map[string][]string{}
 		for _, page := range pages {
 			programs[page] = nil

@@ -23,6 +23,7 @@ func All() []Release {
 		{"0.1.0", "b8ea75bf8c367af025f69ba9dd944ed220dc192a", 1},
 		{"0.2.0", "a019062ba6ecaae1e7bc206c4055fa66eafaf12a", 2},
 		{"0.3.0", "1d95ba8ba8c2c4f300fa4d648ca91d1c34bb4beb", 3},
+		{"0.4.0", "667d6287f6bf228f8785a727286a2eb9aafe5a2a", 4},
 	}
 }
 

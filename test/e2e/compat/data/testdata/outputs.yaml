@@ -18,6 +18,8 @@ times-parsed: {input: 01.07.2024, services: [mapping: 'root = content().string()
 yaml-parsed: {input: "b: [1, 2.5, yes]\na: '007'\n", services: [mapping: root = content().parse_yaml()]}
 yaml-written: {since: 0.3.0, corrected: numbers were strings, input: *order, services: [mapping: root = this.format_yaml()]}
 typed-metadata: {input: *order, services: [mapping: meta id = this.id, mapping: 'root = [@id, meta("id")]']}
+jq-float: {input: '[0.10000000000000001]', services: [jq: {query: .}]}
+latin-lines: {input: !!binary S/ZsbgpVbG0=, services: [unarchive: {format: lines}]}
 jq: {input: *order, services: [jq: {query: '{n: .name, total: (.price * 2)}'}]}
 jmespath: {input: *order, services: [jmespath: {query: '[price, tags[0]]'}]}
 grok: {input: order 7, services: [grok: {expressions: ['%{WORD:kind} %{INT:id:int}']}]}
@@ -104,6 +106,7 @@ charset-written: {input: Bölt €, services: [charset: {to: iso-8859-15}]}
 # Scripts and the methods that translated adapters use
 javascript: {since: 0.3.0, input: *order, services: [javascript: {code: 'message.setContent(JSON.stringify(JSON.parse(message.getContent())))'}]}
 jolt: {since: 0.3.0, input: *order, services: [jolt: {spec: '[{"operation": "shift", "spec": {"price": "a.price", "tags": {"*": "a.tags[]"}}}]'}]}
+jolt-rates: {since: 0.3.0, input: '{"rate": 5.50, "net": 1}', services: [jolt: {spec: '[{"operation": "shift", "spec": {"net": "@(1,rate)", "rate": {"5.50": {"#low": "tax"}}}}]'}]}
 json-path: {since: 0.3.0, input: *order, services: [mapping: 'root = [content().json_path("$.price"), content().json_path("$.tags[*]"), content().json_keys()]']}
 plain-xml: {since: 0.3.0, input: *order, services: [mapping: root = content().json_to_plain_xml("order")]}
 date-pattern: {since: 0.3.0, input: 01.07.2024, services: [mapping: root = content().string().ts_parse_pattern("dd.MM.yyyy").ts_format_pattern("EEE d MMM yy Z")]}
