@@ -43,7 +43,7 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 	if err = errors.Join(err, wrongID); err != nil {
 		return nil, err
 	}
-	named := s.Definition != nil || s.Type == typeHTTP && identity == nil
+	named := s.Definition != nil || identity == nil && b.namesByKey(s)
 	if instance != nil {
 		instance.Unnamed = !named
 		consumer = instance.Consumer(b.memory)

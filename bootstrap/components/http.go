@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -69,4 +70,23 @@ func usesRefreshToken(node *yaml.Node) bool {
 		}
 		return options.Decode(&login) == nil && login.Enabled && slices.Contains(login.Params["grant_type"], "refresh_token")
 	})
+}
+
+// namesByKey reports whether the Idempotency-Key of a request is the id of a consumer's message. It cannot be if an input around the
+// server may join or split requests.
+func (a *analyzer) namesByKey(s *steptree.Step) bool {
+	if s.Type == typeHTTP && document.Value(s.Options, httpserver.KeyOption) == nil {
+		return true
+	}
+	servers := a.optionsOf("http_server", s.Node)
+	regroups := slices.ContainsFunc([]string{"batching", "batched", "sharded_join", "processors"}, func(key string) bool { return a.runtime.Has(s.Node, key) })
+	return len(servers) > 0 && !regroups && !slices.ContainsFunc(servers, func(options *yaml.Node) bool { return !document.Flag(options, httpserver.KeyOption) })
+}
+
+// optionsOf returns the options of each component of a type in a configuration and in its resources.
+func (a *analyzer) optionsOf(name string, node *yaml.Node) (options []*yaml.Node) {
+	for _, configuration := range a.runtime.WithResources(node) {
+		options = append(options, benthos.OptionsOf(name, configuration)...)
+	}
+	return options
 }

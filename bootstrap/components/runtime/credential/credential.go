@@ -31,10 +31,20 @@ var credentialEndings = []string{
 
 var withoutSeparators = strings.NewReplacer("-", "", "_", "")
 
+// cursorEndings end the names of tokens that are positions in a list or ids of requests, and grant no access.
+var cursorEndings = []string{
+	"pagetoken", "pagingtoken", "paginationtoken", "nexttoken", "continuationtoken", "skiptoken", "synctoken", "deltatoken", "idempotencytoken",
+}
+
 // Is reports whether a header or a parameter with this name carries a credential.
-func Is(name string) bool {
+func Is(name string) bool { return Resembles(name) && !hasEnding(name, cursorEndings) }
+
+// Resembles is Is without its exceptions. The digests of requests depend on it, so its results must never change.
+func Resembles(name string) bool { return hasEnding(name, credentialEndings) }
+
+func hasEnding(name string, endings []string) bool {
 	plain := withoutSeparators.Replace(strings.ToLower(name))
-	return slices.ContainsFunc(credentialEndings, func(ending string) bool { return strings.HasSuffix(plain, ending) })
+	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(plain, ending) })
 }
 
 // Mark declares that the metadata with these names, and no others, are credentials of the sender.

@@ -81,11 +81,11 @@ func (p *place) leave(ctx context.Context) error {
 	return p.server.Release(ctx)
 }
 
-// Definition returns the consumer. decompress is the default of that option.
-func Definition(decompress bool) component.Definition {
+// Definition returns the consumer. asHTTP selects the defaults of the name http instead of those of http_server.
+func Definition(asHTTP bool) component.Definition {
 	return component.DefineConsumer(component.Spec{
 		Name: "http", Summary: "Receives HTTP requests as messages, and answers each when its message is settled.",
-		Options: consumerOptions(decompress), RendersTemplates: true,
+		Options: consumerOptions(asHTTP), RendersTemplates: true,
 		Capabilities: component.Capabilities{SenderWaits: true, SharesWork: true},
 	}, func(options *component.Config, env component.Env) (*Consumer, error) {
 		c := &Consumer{config: readEndpoint(options), shared: component.Shared(env.Process, func() *Mux { return &Mux{} }), log: env.Logger}

@@ -29,7 +29,7 @@ func identify(request *http.Request, parts []httpbody.Part) identity {
 	}
 	var query []string
 	for name, value := range parameters(request.URL.RawQuery) {
-		if !credential.Is(name) {
+		if !credential.Resembles(name) {
 			query = append(query, name+"="+value)
 		}
 	}

@@ -22,6 +22,9 @@ const (
 	defaultMaxSize     = 60 << 20
 )
 
+// KeyOption is the option by which the builder of a consumer keeps or drops the ids of its deliveries.
+const KeyOption = "idempotency_key"
+
 // endpointConfig is what an Endpoint is made from.
 type endpointConfig struct {
 	path, wsPath                                  string
@@ -43,7 +46,7 @@ type endpointConfig struct {
 }
 
 // consumerOptions have the names of Benthos's http_server, so that files written for it work as they are.
-func consumerOptions(decompress bool) []component.Option {
+func consumerOptions(asHTTP bool) []component.Option {
 	const text, file, object = component.TypeString, component.TypeFile, component.TypeObject
 	return []component.Option{
 		{Name: "address", Type: text, Doc: "The address to listen on, which several consumers may share. Without it, the consumer uses that of `adapter.http`."},
@@ -55,10 +58,15 @@ func consumerOptions(decompress bool) []component.Option {
 		{Name: "answer_options", Type: component.TypeBool, Default: "false", Doc: "Answer OPTIONS with the accepted methods, without a message."},
 		{Name: "multipart", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart body a part of the message."},
 		selectionOption(),
+		{
+			Name: "repeated_names", Type: text, Choices: []string{"first", "all"}, Default: "first",
+			Doc: "Which values of a repeated parameter or header become metadata. With `all`, neither a parameter nor a cookie replaces a header.",
+		},
+		{Name: KeyOption, Type: component.TypeBool, Default: strconv.FormatBool(asHTTP), Doc: "Use the Idempotency-Key as the message id, unless the workflow has a `message-id`."},
 		{Name: "timeout", Type: component.TypeDuration, Default: defaultTimeout, Doc: "The longest time that a sender waits for the response."},
 		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a message."},
 		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
-		{Name: "decompress", Type: component.TypeBool, Default: strconv.FormatBool(decompress), Doc: "Decode a body that has a Content-Encoding."},
+		{Name: "decompress", Type: component.TypeBool, Default: strconv.FormatBool(asHTTP), Doc: "Decode a body that has a Content-Encoding."},
 		httpbody.GzipOnlyOption(),
 		{Name: "cert_file", Type: file, Doc: "The certificate of a dedicated server."},
 		{Name: "key_file", Type: file, Doc: "The key of the certificate."},
@@ -92,6 +100,7 @@ func readEndpoint(options *component.Config) endpointConfig {
 		username: login.String("username"), password: login.String("password"), bearer: login.String("bearer_token"),
 		status: response.String("status"), headers: response.Map("headers"), metadata: httpmeta.ReadSend(response.Object("metadata_headers")),
 	}
+	c.selection.allValues = options.String("repeated_names") == "all"
 	if cors.Bool("enabled") {
 		if c.corsOrigins = cors.Strings("allowed_origins"); len(c.corsOrigins) == 0 {
 			options.Errorf("cors", "must specify at least one allowed origin")

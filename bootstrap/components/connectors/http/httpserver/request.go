@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"crypto/tls"
+	"fmt"
 	"iter"
 	"net"
 	"net/http"
@@ -28,6 +29,8 @@ const (
 // metadata is what each message of a request gets beside its content.
 type metadata struct {
 	values map[string]string
+	// lists has all values of the parameters that are repeated. values has the first.
+	lists map[string][]any
 	// credentials are the names of the values that are credentials of the sender.
 	credentials []string
 	trace       component.TraceContext
@@ -36,7 +39,7 @@ type metadata struct {
 // selection is what becomes metadata of a request, and under which names.
 type selection struct {
 	headers, parameters, cookies, raw bool
-	preferHeaders                     bool
+	preferHeaders, allValues          bool
 	headerNames                       httpmeta.Names
 	parameterPrefix                   string
 }
@@ -66,7 +69,8 @@ func readSelection(options *component.Config) selection {
 	}
 }
 
-// describe makes metadata of a request: its headers, query, variables of the path and cookies. The later ones win.
+// describe makes metadata of a request: its headers, query, variables of the path and cookies. The later ones win, except that with
+// allValues only a variable of the path replaces another value.
 func (s *selection) describe(request *http.Request) *metadata {
 	m := &metadata{values: map[string]string{"http_server_user_agent": request.UserAgent()}}
 	if parents := request.Header.Values(component.HeaderTraceParent); len(parents) == 1 {
@@ -76,18 +80,16 @@ func (s *selection) describe(request *http.Request) *metadata {
 		if !s.headers || len(values) == 0 {
 			continue
 		}
-		secret := credential.Is(name) || hasCredentialInQuery(values[0])
+		value, secret := values[0], credential.Is(name) || slices.ContainsFunc(values, hasCredentialInQuery)
+		if s.allValues && !secret && name != "Idempotency-Key" {
+			value = strings.Join(values, ", ") // RFC 9110, 5.3
+		}
 		for _, key := range s.headerNames.Of(name) {
-			m.set(key, values[0], secret)
+			m.set(senderName(key), value, secret)
 		}
 	}
-	seen := map[string]bool{}
-	for name, value := range parameters(request.URL.RawQuery) {
-		_, taken := m.values[s.parameterPrefix+name]
-		if s.parameters && !seen[name] && (!taken || !s.preferHeaders) {
-			seen[name] = true
-			m.set(s.parameterPrefix+name, value, credential.Is(name))
-		}
+	if s.parameters {
+		s.describeQuery(m, request.URL.RawQuery)
 	}
 	for name, value := range mux.Vars(request) {
 		if name != restVariable {
@@ -98,11 +100,38 @@ func (s *selection) describe(request *http.Request) *metadata {
 		}
 	}
 	for _, cookie := range request.Cookies() {
-		if s.cookies {
-			m.set(cookie.Name, cookie.Value, true)
+		if _, taken := m.values[cookie.Name]; s.cookies && (!taken || !s.allValues) {
+			m.set(senderName(cookie.Name), cookie.Value, true)
 		}
 	}
 	return m
+}
+
+func (s *selection) describeQuery(m *metadata, query string) {
+	byName := map[string][]string{}
+	for name, value := range parameters(query) {
+		byName[name] = append(byName[name], value)
+	}
+	m.lists = map[string][]any{}
+	for name, values := range byName {
+		key, secret := senderName(s.parameterPrefix+name), credential.Is(name)
+		if _, taken := m.values[key]; taken && (s.preferHeaders || s.allValues) {
+			continue
+		}
+		if m.set(key, values[0], secret); s.allValues && !secret && len(values) > 1 {
+			for _, value := range values {
+				m.lists[key] = append(m.lists[key], value)
+			}
+		}
+	}
+}
+
+// senderName returns the metadata name for a name that the sender has chosen, so that it cannot pass for what the node has determined.
+func senderName(name string) string {
+	if strings.HasPrefix(name, "http_server_") || strings.HasPrefix(name, "understudy-") || name == "error-step" || name == "first-attempt" {
+		return metaEscaped + name
+	}
+	return name
 }
 
 // describeRaw adds the request's target and its Content-Type as they were sent. A sender cannot override them.
@@ -148,6 +177,7 @@ func (m *metadata) set(name, value string, secret bool) {
 	if name == component.MetaMessageID || name == component.MetaTerm || name == component.MetaPossibleDuplicate {
 		m.set(metaEscaped+name, value, secret)
 	}
+	delete(m.lists, name)
 	if m.values[name] = value; secret {
 		m.credentials = append(m.credentials, name)
 	}
@@ -158,6 +188,9 @@ func (m *metadata) size() (bytes int64) {
 	for name, value := range m.values {
 		bytes += int64(len(name) + len(value))
 	}
+	for _, list := range m.lists {
+		bytes += int64(len(fmt.Sprint(list)))
+	}
 	return bytes
 }
 
@@ -167,6 +200,9 @@ func (m *metadata) message(part httpbody.Part) *component.Message {
 	made.Trace = m.trace
 	for name, value := range m.values {
 		made.Metadata[name] = value
+	}
+	for name, list := range m.lists {
+		made.Metadata[name] = slices.Clone(list)
 	}
 	for name, values := range part.Header {
 		if !credential.Is(name) {

@@ -149,3 +149,21 @@ type budgetHost struct {
 func (h budgetHost) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
 	return h.memory.Reserve(ctx, bytes)
 }
+
+func TestRepeatedAndReservedNames(t *testing.T) {
+	for repeated, want := range map[string][]string{"first": {"1", "a", "cookie"}, "all": {`["1","2"]`, "a, b", "header"}} {
+		_, x := served(t, testEndpoint(t, "repeated_names: "+repeated), request("/?item=1&item=2&X-User=query&http_server_tls_subject=bank&pageToken=7",
+			"", "X-Tag", "a", "X-Tag", "b", "X-User", "header", "Cookie", "X-User=cookie"))
+		part := x.messages[0]
+		for name, value := range map[string]string{
+			"item": want[0], "X-Tag": want[1], "X-User": want[2], "http_server_tls_subject": "", "http_escaped_http_server_tls_subject": "bank",
+		} {
+			if got := part.Meta(name); got != value {
+				t.Errorf("%s: %s is %q, want %q", repeated, name, got, value)
+			}
+		}
+		if listed := part.Meta("http_server_credentials"); strings.Contains(listed, "pageToken") {
+			t.Errorf("a cursor counts as a credential: %s", listed)
+		}
+	}
+}
