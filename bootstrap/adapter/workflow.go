@@ -100,9 +100,8 @@ func labelSteps(w *worker.Workflow) {
 // file, the nearest first. Those beyond source or pass are not asked.
 func (b *builder) addOnErrors(w *worker.Workflow, all []*errorHandler) (steps []ports.Spec) {
 	p := &w.Policy.Errors
-	p.HasStore = b.options.Failed != nil
+	p.HasStore, p.Passing = b.options.Failed != nil, b.passing(w.Config, all)
 	if len(all) == 0 || all[0].cfg.Pass {
-		p.Pass = len(all) > 0 || b.anyStep(w.Config, func(t ports.Traits) bool { return t.Catches })
 		if p.UntilSuccess = p.HasStore; p.HasStore {
 			p.Handlers, w.OnErrors = []flow.Handler{flow.StoreHandler}, []*worker.Producer{nil}
 		}
@@ -127,9 +126,17 @@ func (b *builder) addOnErrors(w *worker.Workflow, all []*errorHandler) (steps []
 	return steps
 }
 
-// anyStep reports whether a service or the producer of a workflow has a trait.
-func (b *builder) anyStep(cfg *spec.WorkflowConfig, has func(ports.Traits) bool) bool {
-	return has(b.traits(cfg.Producer)) || slices.ContainsFunc(cfg.Services, func(s spec.ServiceConfig) bool { return has(b.traits(s.Spec)) })
+// passing returns flow.ErrorPolicy.Passing.
+func (b *builder) passing(cfg *spec.WorkflowConfig, all []*errorHandler) int {
+	var nearest *spec.ErrorHandler
+	if len(all) > 0 {
+		nearest = all[0].cfg
+	}
+	var steps []ports.Spec
+	for _, s := range cfg.Services {
+		steps = append(steps, s.Spec)
+	}
+	return spec.Passing(append(steps, cfg.Producer), nearest, b.traits)
 }
 
 // addSource describes the source of a workflow whose consumer and on-errors are built.

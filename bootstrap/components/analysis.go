@@ -199,6 +199,9 @@ func (a *analyzer) traits(s *steptree.Step) (traits ports.Traits) {
 	if s.Chooses() {
 		traits.Catches, traits.Uses = a.runtime.Catches(s.Node), traits.Uses+strconv.FormatBool(a.since04)
 	}
+	if s.Errors == ports.ErrorsStrict {
+		traits.Catches, traits.Uses = a.handles(s), traits.Uses+" strict"
+	}
 	return traits
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/bootstrap/components/steps/route"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -47,7 +48,7 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 	if instance != nil {
 		instance.Unnamed = !named
 		consumer = instance.Consumer(b.memory)
-	} else if input, err := benthos.NewConsumer(b.runtime, s.Path, s.Node); err != nil {
+	} else if input, err := benthos.NewConsumer(b.runtime, s.Path, s.Node, isStrict(s)); err != nil {
 		return nil, err
 	} else if consumer = input; named {
 		consumer = benthos.Named{Consumer: input, Path: s.Path}
@@ -68,6 +69,9 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 
 func (b builder) service(s *steptree.Step) (ports.Service, error) {
 	made, err := b.plainService(s)
+	if err == nil && isStrict(s) {
+		made = uncaught.Service{Service: made}
+	}
 	if err != nil || !b.secrets.Any() {
 		return made, err
 	}
@@ -80,7 +84,9 @@ func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
 		if len(faults) > 0 {
 			return nil, errors.Join(faults...)
 		}
-		return instance.Service(), nil
+		made := instance.Service()
+		made.Handles = b.runtime.Handlers().Handles(s.Node)
+		return made, nil
 	}
 	inside, faults := b.nestedServices(s)
 	if len(faults) > 0 {
@@ -108,6 +114,9 @@ func (b builder) producer(s *steptree.Step) (producer ports.Producer, err error)
 		return nil, err
 	}
 	if preparation := s.Preparation(); preparation != nil {
+		if !isStrict(s) {
+			preparation.Errors = ports.ErrorsPass
+		}
 		services, err := b.service(preparation)
 		if err != nil {
 			return nil, errors.Join(err, producer.Close(context.Background()))
@@ -151,12 +160,10 @@ func (b builder) router(s *steptree.Step) (_ ports.Producer, err error) {
 // leaf makes a producer without branches.
 func (b builder) leaf(s *steptree.Step) (ports.Producer, error) {
 	node := ownNode(s)
-	catches := s.Closest(func(outer *steptree.Step) bool {
-		return (outer == s || outer.Chooses()) && b.runtime.Catches(outer.Node)
-	}) != nil
+	failed := b.failedParts(s, node)
 	if b.standIn != nil {
 		if producer := b.standIn(s); producer != nil {
-			return guard.Producer(producer, node, b.runtime.Files(), catches), nil
+			return guard.Producer(producer, node, b.runtime.Files(), failed), nil
 		}
 	}
 	policy, single := benthos.Batching(node)
@@ -165,12 +172,12 @@ func (b builder) leaf(s *steptree.Step) (ports.Producer, error) {
 	}
 	producer, err := b.output(s, single)
 	if err == nil && policy != nil {
-		producer, err = benthos.NewGatherer(b.runtime, s.Path, policy, guard.Producer(producer, single, b.runtime.Files(), b.runtime.Catches(single)))
+		producer, err = benthos.NewGatherer(b.runtime, s.Path, policy, guard.Producer(producer, single, b.runtime.Files(), b.failedParts(s, single)), isStrict(s))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return route.AsBranch(guard.Producer(producer, node, b.runtime.Files(), catches), s, func(err error) {
+	return route.AsBranch(guard.Producer(producer, node, b.runtime.Files(), failed), s, func(err error) {
 		b.common.Logger.Error("a branch could not be opened; its fallback gets the messages until it opens", "component", s.Path, "error", b.secrets.Error(err))
 	}), nil
 }
@@ -186,7 +193,7 @@ func (b builder) output(s *steptree.Step, node *yaml.Node) (ports.Producer, erro
 			return of.Producer(instance, s.Path), nil
 		}
 	}
-	producer, err := benthos.NewProducer(b.runtime, s.Path, node)
+	producer, err := benthos.NewProducer(b.runtime, s.Path, node, isStrict(s))
 	if err != nil || !b.isServed(s) {
 		return producer, err
 	}

@@ -57,7 +57,7 @@ func (f *Factory) scanSample(ctx context.Context, s *steptree.Step, file string,
 	text := func(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value} }
 	options := document.Omit(s.Options, "paths", "delete_on_finish")
 	options.Content = append(options.Content, text("paths"), &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{text(file)}})
-	input, err := benthos.NewConsumer(f.runtime, s.Path, &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text(s.Type), options}})
+	input, err := benthos.NewConsumer(f.runtime, s.Path, &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text(s.Type), options}}, false)
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (*lineWorkflow) Check(ports.Spec) []error       { return nil }
 func (*lineWorkflow) Traits(ports.Spec) ports.Traits { return ports.Traits{Transient: true} }
 func (*lineWorkflow) Codec() ports.Codec             { return message.Codec{} }
 func (w *lineWorkflow) Consumer(spec ports.Spec) (ports.Consumer, error) {
-	return benthos.NewConsumer(w.runtime, spec.Path, spec.Node)
+	return benthos.NewConsumer(w.runtime, spec.Path, spec.Node, false)
 }
 func (w *lineWorkflow) Producer(ports.Spec) (ports.Producer, error) { return w, nil }
 func (*lineWorkflow) Open(context.Context) error                    { return nil }

@@ -27,6 +27,12 @@ const (
 	Method
 	// Scanner splits the stream of a consumer.
 	Scanner
+
+	// InAdapterFile and Retried are circumstances, which are added to a kind. A default with one applies only to a node with it.
+	// InAdapterFile excludes Benthos files, and Retried is for a step that the workflow's retry repeats.
+	InAdapterFile
+	Retried
+	circumstances = InAdapterFile | Retried
 )
 
 // containers are the types whose value is a component or a list of them, in place of options.
@@ -46,7 +52,8 @@ var holders = map[string]Kind{
 // Apply adds the defaults of the level to a node and to the components inside it, wherever the option is not set. The node must not
 // contain aliases. Apply returns what it has added, as in "xml form: lossy", and the defaults of the methods that the node calls.
 func (l Level) Apply(kind Kind, node *yaml.Node) []string {
-	return l.apply(slices.DeleteFunc(slices.Clone(table), func(d Default) bool { return !l.has(d) }), kind, node)
+	defaults := slices.DeleteFunc(slices.Clone(table), func(d Default) bool { return !l.has(d) || d.Kind&circumstances&^kind != 0 })
+	return l.apply(defaults, kind&^circumstances, node)
 }
 
 func (l Level) apply(defaults []Default, kind Kind, node *yaml.Node) []string {

@@ -88,6 +88,11 @@ var later = []Default{
 	{V05, Method, "xpath xpath_all", "numbers", "decimal", nil},
 
 	// Safer defaults for new files.
+	{V05, Consumer | InAdapterFile, "http_server", "idempotency_key", "true", nil},
+	{V05, Consumer | InAdapterFile, "http_server", "decompress", "true", nil},
+	{V05, Consumer | InAdapterFile, "http http_server", "ws_path", `""`, nil},
+	{V05, Consumer | InAdapterFile, "http http_server", "repeated_names", "all", nil},
+	{V05, OuterService | Producer | Retried, "http http_client", "retries", "0", nil},
 	{V05, Consumer, "cron", "missed", "once", nil},
 	{V05, Service, "pgp_decrypt", "inner-signature", "remove", is("verify-key-file", "")},
 }

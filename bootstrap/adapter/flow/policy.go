@@ -105,11 +105,11 @@ type Retry struct {
 
 // ErrorPolicy says what becomes of failed messages:
 //
-//	on-error of the file   Handlers                     UntilSuccess   Pass
-//	producers, store       these                        no             no
-//	source                 those of nearer levels       no             no
-//	pass                   the store, if there is one   with a store   yes
-//	none                   the store, if there is one   with a store   if a step handles failures, as catch does
+//	on-error of the file   Handlers                     UntilSuccess
+//	producers, store       these                        no
+//	source                 those of nearer levels       no
+//	pass                   the store, if there is one   with a store
+//	none                   the store, if there is one   with a store
 type ErrorPolicy struct {
 	// Handlers get failed messages, the nearest first. Without any, failed messages go back to their source.
 	Handlers []Handler
@@ -117,8 +117,8 @@ type ErrorPolicy struct {
 	HasStore bool
 	// UntilSuccess says that a temporary failure is repeated until the step works, unless the file sets retry.
 	UntilSuccess bool
-	// Pass says that a part which a service has failed continues with its error on it.
-	Pass bool
+	// Passing is the number of services, from the first on, whose failed parts continue with their errors on them.
+	Passing int
 	// Whole says that no part is split off a message, because an on-error wants the original or responds to the sender.
 	Whole bool
 }

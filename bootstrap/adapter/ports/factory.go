@@ -30,6 +30,9 @@ type Spec struct {
 	// Marked is set for a service or a producer that can receive parts with errors, because no on-error removes the parts that failed in an
 	// earlier service.
 	Marked bool
+	// Errors is how the component treats failed parts, and Accepted has the risks that its workflow accepts.
+	Errors   ErrorRule
+	Accepted Risk
 	// AllNodes is set if the component runs on every node at once, without a term and a mirror.
 	AllNodes bool
 	// MayStream is set for a consumer whose workflow does not need the content of a message; see Traits.Streams.

@@ -248,7 +248,7 @@ func (c *Config) Specs(all func(ports.Spec) bool) {
 			}
 			nearest := cmp.Or(w.OnError, channel.OnError, c.OnError)
 			marked := func(s ports.Spec) ports.Spec {
-				s.Marked = nearest == nil || nearest.Pass
+				s.Marked = nearest == nil || nearest.Pass || s.Errors == ports.ErrorsStrict
 				return s
 			}
 			for _, s := range w.Services {

@@ -101,6 +101,7 @@ func parseWith(
 	}
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
 	cfg.FileDigest = cfg.Digest
+	r.compatibility.apply(cfg.ID, compatibility.Resources|compatibility.InAdapterFile, cfg.Resources)
 	r.addResources(cfg)
 	r.compatibility.apply(cfg.ID, compatibility.Resources, cfg.Resources)
 	cfg.Secrets, cfg.Sources, cfg.Compatibility = r.secrets, r.sources, r.compatibility

@@ -58,6 +58,7 @@ func (r *reader) config(root *yaml.Node) *Config {
 	for i, n := range r.items(node, v, path, "channels", "channels") {
 		cfg.Channels = append(cfg.Channels, r.channel(n, cfg.ID, i, names))
 	}
+	cfg.spreadChoices(r.compatibility.Level)
 	return cfg
 }
 
@@ -82,8 +83,9 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
 	r.compatibility.Level.Apply(compatibility.Workflow, n)
-	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error")
+	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
 	ids.count++
+	accepted, asBenthos := r.accepted(v, path), v["benthos"] != nil && v["on-error"] == nil
 	restoreFile := r.pipeline(v, n, path)
 	w := WorkflowConfig{
 		ID:           r.id(v, path, fmt.Sprintf("workflow-%d", ids.count)),
@@ -111,6 +113,9 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	steps := map[string]int{}
 	w.Consumer = r.required(n, v, path, "consumer", profiler.KindConsumer, place, steps)
 	w.Consumer.MessageID = r.expression(v, path, "message-id")
+	if w.Consumer.Accepted = accepted; asBenthos {
+		w.Consumer.Errors = ports.ErrorsAsBenthos
+	}
 	r.history(&w, v, path)
 	for i, s := range r.optionalItems(v, path, "services") {
 		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
@@ -119,7 +124,9 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 		r.compatibility.Level.LeaveDeflate(w.Consumer.Node, w.Services[0].Node)
 	}
 	w.Producer = r.required(n, v, path, "producer", profiler.KindProducer, place, steps)
-	restoreFile()
+	if restoreFile(); v["benthos"] == nil {
+		r.compatibility.applyToOwn(place, &w)
+	}
 	w.OnError = r.onError(v, path, place)
 	for _, s := range w.OnError.Steps() {
 		r.unique(steps, s.ID, nil, v["on-error"], path+".on-error", "step")

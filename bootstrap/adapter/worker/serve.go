@@ -37,7 +37,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	if undivided && made.Parts > 1 {
 		c.envelope.SplitAt = r.Identity.Scope.Step
 	}
-	if w.Policy.Errors.Pass {
+	if r.Service < w.Policy.Errors.Passing {
 		made.Failed = nil // failed parts continue with their errors on them
 	}
 	t.progress.setStep(nil)

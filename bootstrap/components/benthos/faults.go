@@ -14,6 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -138,6 +139,17 @@ func asBatchError(err error) error {
 func (r *Runtime) Catches(node *yaml.Node) bool {
 	return r.uses(node, "", r.is(handlesFailures)) ||
 		slices.ContainsFunc(r.WithResources(node), asksForErrors)
+}
+
+// Handlers returns the finder of handlers for the components of the file.
+func (r *Runtime) Handlers() uncaught.Finder {
+	finder := uncaught.Finder{}
+	for _, res := range r.resources() {
+		if res.kind == kindProcessor || res.kind == kindOutput {
+			finder[res.label] = res.node
+		}
+	}
+	return finder
 }
 
 // errorFunctions are the Bloblang functions that read the error of a part.

@@ -110,9 +110,13 @@ func gathers(policy *yaml.Node) (most int) {
 }
 
 // NewGatherer takes the policy that Batching has returned, and a producer for the rest of the output.
-func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to ports.Producer) (*Gatherer, error) {
+func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to ports.Producer, strict bool) (*Gatherer, error) {
 	fault := func(err error) error { return runtime.config.Source.Fault(policy.Line, "%s: batching: %v", path, err) }
-	text, err := yaml.Marshal(map[string]*yaml.Node{"batching": runtime.guards.Output(policy, false)})
+	guarded := runtime.guards.Output(policy, false)
+	if strict {
+		guarded = runtime.guards.StrictOutput(policy, false)
+	}
+	text, err := yaml.Marshal(map[string]*yaml.Node{"batching": guarded})
 	if err != nil {
 		return nil, fault(err)
 	}

@@ -37,8 +37,8 @@ type Consumer struct {
 
 var _ ports.Consumer = (*Consumer)(nil)
 
-// NewConsumer takes a resolved configuration that has been checked.
-func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, error) {
+// NewConsumer takes a resolved configuration that has been checked. strict applies the rule of package uncaught.
+func NewConsumer(runtime *Runtime, path string, node *yaml.Node, strict bool) (*Consumer, error) {
 	c := &Consumer{runtime: runtime, path: path, answers: runtime.Forgets(node), log: runtime.config.Logger.With("component", path)}
 	if !c.answers {
 		c.traits.pushed = runtime.reads(node, isPushed)
@@ -48,7 +48,7 @@ func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, err
 		}
 	}
 	var err error
-	c.config, err = runtime.component(sectionInput, path, node)
+	c.config, err = runtime.component(sectionInput, path, node, strict)
 	return c, err
 }
 

@@ -38,10 +38,10 @@ var errNoStore = service.NewMessage(nil).AddSyncResponse()
 
 var _ ports.Producer = (*Producer)(nil)
 
-// NewProducer takes a resolved configuration that has been checked.
-func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, error) {
-	d, err := runtime.component(sectionOutput, path, node)
-	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node)}, err
+// NewProducer takes a resolved configuration that has been checked. strict applies the rule of package uncaught.
+func NewProducer(runtime *Runtime, path string, node *yaml.Node, strict bool) (*Producer, error) {
+	d, err := runtime.component(sectionOutput, path, node, strict)
+	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node, strict)}, err
 }
 
 // Construct builds the outputs with idleUntilWrite in a resolved node, and returns their errors. Otherwise these would show only when the
@@ -141,10 +141,10 @@ func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch)
 	}
 	own, _ := message.Own(batch) // begin has checked the batch
 	err = partErrors(err, w.index, batch.Parts(), func(part int, err error) error { return p.classify(err, own.View(), part) })
-	if p.traits.failsWhole && !errors.Is(err, errNoStore) {
+	if err = withRefusals(err, w.receipts); p.traits.failsWhole && !errors.Is(err, errNoStore) {
 		return asBatchError(err)
 	}
-	return withRefusals(err, w.receipts)
+	return err
 }
 
 // classify returns the failure of one of the parts for the engine.
@@ -209,6 +209,11 @@ func (p *Producer) begin(ctx context.Context, output *stream, batch ports.Batch)
 	if trace := ports.TraceOf(ctx); trace.Parent != "" {
 		for i, m := range messages {
 			messages[i] = m.WithContext(ports.WithTrace(m.Context(), trace)) //nolint:contextcheck // parts have contexts of their own
+		}
+	}
+	if p.traits.refusesFailed {
+		for i, m := range messages {
+			messages[i] = message.Refuse(m)
 		}
 	}
 	if p.traits.repacks {

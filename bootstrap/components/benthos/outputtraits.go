@@ -25,17 +25,20 @@ type outputTraits struct {
 	spreads bool
 	// repacks says that it has an archive or an unarchive inside.
 	repacks bool
+	// refusesFailed says that our own outputs in it refuse the parts that its processors fail.
+	refusesFailed bool
 	// drops says that the output is a drop and nothing else.
 	drops    bool
 	receipts message.ReceiptUse
 }
 
-func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
+func (r *Runtime) outputTraits(node *yaml.Node, strict bool) outputTraits {
 	return outputTraits{
 		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: r.isWithdrawable(node), stopsOnCancel: r.stopsOnCancel(node),
 		spreads:    r.receiptUse(node) != message.NoReceipts || r.Has(node, "fallback") || slices.ContainsFunc(r.WithResources(node), changesParts),
 		failsWhole: r.Merges(node) || slices.ContainsFunc(r.WithResources(node), isSequential),
 		repacks:    r.Merges(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node), drops: onlyKey(node) == "drop",
+		refusesFailed: strict && r.Has(node, "processors") && !r.Catches(node),
 	}
 }
 

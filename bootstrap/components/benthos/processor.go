@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -40,7 +41,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 		return nil, err
 	}
 	return &Service{
-		path: path, processor: processor, guard: guard.ForProcessor(node, Files(runtime.config.Dir)), release: release,
+		path: path, processor: processor, guard: runtime.guards.Guard(node), release: release,
 		writes: processorWrites(node), maps: isMapping(node),
 		pure:          onlyMaps(node) || runtime.declared(component.KindService, onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
@@ -54,12 +55,12 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
-	given := own.Parts()
+	given, classify := own.Parts(), uncaught.Classify(ctx, own.View(), s.reach.classify)
 	results, err := s.run(ctx, own)
 	if err = cmp.Or(err, ctx.Err()); err != nil { // a catch may have removed the failure of an interrupted processor
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
-	message.Trace(results, given, s.reach.classify)
+	message.Trace(results, given, classify)
 	if len(results) == 1 && len(results[0]) > 0 {
 		return own.Become(results[0]), nil
 	}

@@ -2,6 +2,7 @@ package benthos
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"slices"
 
@@ -16,11 +17,12 @@ import (
 
 // Rehearse starts the inert copy of a checked input or output, stops it again, and returns why it cannot be built.
 func (r *Runtime) Rehearse(ctx context.Context, kind Kind, path string, node *yaml.Node) error {
-	config, err := r.component(string(kind), path, r.inert(kind, node))
+	config, err := r.component(string(kind), path, r.inert(kind, node), false)
 	if err != nil {
 		return err
 	}
-	s, err := r.open(path, config) //nolint:contextcheck // what it starts ends with the stop
+	config.builder.SetLogger(slog.New(slog.DiscardHandler)) // its lines would be about components that the file does not have
+	s, err := r.open(path, config)                          //nolint:contextcheck // what it starts ends with the stop
 	if err != nil {
 		return err
 	}

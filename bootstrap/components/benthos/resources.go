@@ -109,7 +109,7 @@ func (l *sharedResources) makeLocked(r *Runtime, res resource) (*runningResource
 	if section == "" {
 		section = res.kind
 	}
-	d, err := r.streamConfig(section, res.node, r.needed(res.node), newLogHandler(r.config.Logger, section, "path", res.kind))
+	d, err := r.streamConfig(section, r.guarded(section, res.node, false), r.needed(res.node), newLogHandler(r.config.Logger, section, "path", res.kind))
 	if err != nil {
 		return nil, err
 	}

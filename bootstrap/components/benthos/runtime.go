@@ -97,8 +97,8 @@ func NewRuntime(config Config, before *Runtime) *Runtime {
 	}
 	r.running = r.plain.Clone()
 	var err error
-	r.guards, err = guard.NewRewriter(r.running, Files(config.Dir))
-	if err := errors.Join(err, addPlugins(r.running, r.shared.figures), native.RegisterPlaceholder(r.running)); err != nil {
+	r.guards, err = guard.NewRewriter(r.running, Files(config.Dir), r.Handlers())
+	if err := errors.Join(err, addPlugins(r.running, r.shared.figures), native.RegisterPlaceholder(r.running), registerWithhold(r.running)); err != nil {
 		panic(fmt.Sprintf("add plugins: %v", err)) // as above
 	}
 	if first {
@@ -211,13 +211,19 @@ func (r *Runtime) releaseLocked(ctx context.Context) error {
 // Files returns the file system from which components read.
 func (r *Runtime) Files() fs.FS { return Files(r.config.Dir) }
 
-// guarded returns the configuration of a component in a section of a stream, with guards for what is inside of it.
-func (r *Runtime) guarded(section string, node *yaml.Node) *yaml.Node {
+// guarded returns the configuration of a component in a section of a stream, with guards for what is inside of it. strict applies
+// the rule of package uncaught.
+func (r *Runtime) guarded(section string, node *yaml.Node, strict bool) *yaml.Node {
 	switch section {
 	case sectionInput:
-		return r.guards.Input(node)
+		return r.guards.Input(node, strict)
 	case sectionOutput:
-		return r.guards.Output(node, r.Catches(node))
+		catches := r.Catches(node)
+		if !strict || !catches && !r.Has(node, "processors") {
+			return r.guards.Output(node, catches)
+		}
+		protected, forFailed := r.rejectFailed(node)
+		return r.guards.StrictOutput(protected, catches, forFailed...)
 	case kindProcessor:
 		return r.guards.Resource(node)
 	}
@@ -225,8 +231,8 @@ func (r *Runtime) guarded(section string, node *yaml.Node) *yaml.Node {
 }
 
 // component is the configuration of the stream for an input or an output. path is its place in the adapter.
-func (r *Runtime) component(section, path string, node *yaml.Node) (*streamConfig, error) {
-	d, err := r.streamConfig(section, node, r.needed(node), newLogHandler(r.config.Logger, section, "component", path))
+func (r *Runtime) component(section, path string, node *yaml.Node, strict bool) (*streamConfig, error) {
+	d, err := r.streamConfig(section, r.guarded(section, node, strict), r.needed(node), newLogHandler(r.config.Logger, section, "component", path))
 	if err != nil {
 		return nil, r.config.Source.Fault(node.Line, "%s: %v", path, err)
 	}

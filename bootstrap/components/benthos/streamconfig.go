@@ -34,10 +34,9 @@ type streamConfig struct {
 	servesReady bool
 }
 
-// streamConfig reads the configuration of a stream with a component in a section, such as its input.
+// streamConfig reads the configuration of a stream with a guarded component in a section, such as its input.
 func (r *Runtime) streamConfig(section string, node *yaml.Node, needs []resource, log *logHandler) (*streamConfig, error) {
 	d := &streamConfig{runtime: r, section: section, line: node.Line, needs: needs}
-	node = r.guarded(section, node)
 	ours, nothing := map[string]any{plugin: struct{}{}}, map[string]any{"drop": struct{}{}}
 	sections := map[string]any{"metrics": ours, section: node}
 	lists := map[string][]any{}

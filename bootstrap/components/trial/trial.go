@@ -34,9 +34,9 @@ type Options struct {
 type Trial struct {
 	factory  *components.Factory
 	workflow *spec.WorkflowConfig
-	// handler is the nearest on-error, or nil. passes is set if failed parts continue with their errors instead.
+	// handler is the nearest on-error, or nil. passing are the steps whose failed parts continue with their errors instead.
 	handler *spec.ErrorHandler
-	passes  bool
+	passing []ports.Spec
 	// steps has the services and producers at any depth by their ids. It is read-only after New.
 	steps map[string]*step
 }
@@ -60,11 +60,7 @@ func New(ctx context.Context, cfg *spec.Config, factory *components.Factory, opt
 		return t, err
 	}
 	specs := append(t.services(), t.workflow.Producer)
-	if t.handler != nil {
-		t.passes = t.handler.Pass
-	} else {
-		t.passes = slices.ContainsFunc(specs, func(s ports.Spec) bool { return factory.Traits(s).Catches })
-	}
+	t.passing = specs[:spec.Passing(specs, t.handler, factory.Traits)]
 	specs = append(specs, t.handler.Steps()...)
 	faults := factory.Check(t.workflow.Consumer)
 	for _, s := range specs {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -41,6 +42,9 @@ type Guard struct {
 	step, key string
 	// once is set by native.OnceField.
 	once bool
+	// enforces is set in an input or an output to which the rule of package uncaught applies. handles is set if the processor is a handler
+	// of that rule, and collects if it has a body that exits.
+	enforces, handles, collects bool
 }
 
 // Processor is what a Guard runs.
@@ -50,6 +54,26 @@ type Processor interface {
 
 // Run runs a processor. The parts that it must not get come back failed and unchanged, in their places among the results.
 func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
+	run := func(ctx context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
+		return g.runReadable(ctx, p, parts)
+	}
+	if !g.collects {
+		return g.skipFailed(ctx, given, run)
+	}
+	return g.skipFailed(ctx, given, func(ctx context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
+		return uncaught.Collect(ctx, parts, run)
+	})
+}
+
+func (g *Guard) skipFailed(ctx context.Context, given service.MessageBatch, run uncaught.Run) ([]service.MessageBatch, error) {
+	if g.handles {
+		return run(ctx, given)
+	}
+	return uncaught.Skip(ctx, given, run)
+}
+
+// runReadable runs a processor for the parts that it would not misread.
+func (g *Guard) runReadable(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
 	if len(given) > chunkSize && g.perPart && !g.wholeBatch {
 		return g.runInChunks(ctx, p, given)
 	}
@@ -61,20 +85,17 @@ func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch
 		return []service.MessageBatch{g.failAll(given, refused)}, nil
 	}
 	var rest service.MessageBatch
-	for i, m := range given {
-		if refused[i] == nil {
-			rest = append(rest, m.WithContext(context.WithValue(m.Context(), indexKey{g}, i))) //nolint:contextcheck // parts have contexts of their own
+	aside := &uncaught.Aside{}
+	for i, m := range aside.Number(given) {
+		if reason := refused[i]; reason != nil {
+			aside.Add(g.fail(m, reason))
+		} else {
+			rest = append(rest, m)
 		}
 	}
-	results, err := g.run(ctx, p, rest)
-	if err != nil {
-		return nil, err
-	}
-	if len(results) == 0 {
-		results = make([]service.MessageBatch, 1)
-	}
-	results[0] = g.merge(results[0], given, refused)
-	return results, nil
+	return aside.Run(ctx, rest, func(ctx context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
+		return g.run(ctx, p, parts)
+	})
 }
 
 // chunkSize is how many parts are parsed at one time. Parsed JSON takes about ten times as much memory as its text.
@@ -87,7 +108,7 @@ func (g *Guard) runInChunks(ctx context.Context, p Processor, given service.Mess
 		if g.copies {
 			chunk = chunk.Copy()
 		}
-		results, err := g.Run(ctx, p, chunk)
+		results, err := g.runReadable(ctx, p, chunk)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -102,29 +123,6 @@ func (g *Guard) runInChunks(ctx context.Context, p Processor, given service.Mess
 		return nil, nil
 	}
 	return []service.MessageBatch{all}, nil
-}
-
-// indexKey is the key of the index that a part had before refused parts were taken out.
-type indexKey struct{ *Guard }
-
-// merge puts the refused parts among the results of the others.
-func (g *Guard) merge(results, given service.MessageBatch, refused map[int]error) service.MessageBatch {
-	all := make(service.MessageBatch, 0, len(results)+len(refused))
-	next := 0
-	addRefused := func(before int) {
-		for ; next < before; next++ {
-			if reason := refused[next]; reason != nil {
-				all = append(all, g.fail(given[next], reason))
-			}
-		}
-	}
-	for _, m := range results {
-		index, _ := m.Context().Value(indexKey{g}).(int)
-		addRefused(index)
-		all = append(all, m)
-	}
-	addRefused(len(given))
-	return all
 }
 
 // failAll fails every part: a refused one with its own reason, the others with that of the first refused part.

@@ -15,21 +15,32 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Producer returns a producer that refuses the parts that the one with this configuration would misread, and those that their source could
-// not read. catches says that the producer handles failed parts itself.
-func Producer(to ports.Producer, node *yaml.Node, files fs.FS, catches bool) ports.Producer {
-	p := &producer{Producer: to, guard: Guard{files: files}, catches: catches}
+// Failed specifies what becomes of a part that reaches a producer with an error.
+type Failed uint8
+
+const (
+	// FailedWritten is the behaviour of Benthos, except for a part that its source could not read.
+	FailedWritten Failed = iota
+	// FailedHandled is for a producer that handles failed parts itself.
+	FailedHandled
+	// FailedRefused is the rule of package uncaught.
+	FailedRefused
+)
+
+// Producer returns a producer that refuses the parts that the one with this configuration would misread, and failed parts as specified.
+func Producer(to ports.Producer, node *yaml.Node, files fs.FS, failed Failed) ports.Producer {
+	p := &producer{Producer: to, guard: Guard{files: files}, failed: failed}
 	if streamer, is := to.(interface{ Streams() bool }); is {
 		p.streams = streamer.Streams()
 	}
-	p.guard.addOutput("", node, catches)
+	p.guard.addOutput("", node, failed == FailedHandled)
 	return p
 }
 
 type producer struct {
 	ports.Producer
-	guard   Guard
-	catches bool
+	guard  Guard
+	failed Failed
 	// streams is set if the producer can read content that has stayed in its source.
 	streams bool
 }
@@ -73,7 +84,7 @@ func (p *producer) ProduceGroup(ctx context.Context, group ports.Group) []error 
 }
 
 func (p *producer) refusal(m *service.Message) error {
-	if message.Refusal(m) != nil || !p.catches && message.IsUnreadable(m) {
+	if message.Refusal(m) != nil || p.failed == FailedWritten && message.IsUnreadable(m) || p.failed == FailedRefused && m.GetError() != nil {
 		return m.GetError()
 	}
 	if !p.streams && message.IsByReference(m) {

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 )
 
 // The names in a rewritten configuration: {understudy_guard: {guard: 0, guarded: {mapping: ...}}}.
@@ -26,12 +27,15 @@ const (
 )
 
 // Hide removes the guards from the component paths in a text, so that they are the paths of the user's file.
-func Hide(text string) string { return strings.ReplaceAll(text, "."+pluginName+"."+guardedField, "") }
+func Hide(text string) string { return hidden.Replace(text) }
+
+var hidden = strings.NewReplacer("."+pluginName+"."+guardedField, "", ".0."+bodyName+"."+guardedField, "")
 
 // Rewriter puts guards into checked configurations, whose aliases have been resolved. Benthos builds the components inside of another one
 // itself, so a guard has to be a component in between. A Rewriter returns copies, and is safe for concurrent use.
 type Rewriter struct {
-	files fs.FS
+	files    fs.FS
+	handlers uncaught.Finder
 
 	mu     sync.Mutex
 	guards []*Guard // by the number in the configuration; guarded by mu
@@ -39,34 +43,58 @@ type Rewriter struct {
 
 // NewRewriter returns a Rewriter for configurations that are built in this environment, and registers its plugins there. files has the
 // mappings that expressions import.
-func NewRewriter(environment *service.Environment, files fs.FS) (*Rewriter, error) {
-	r := &Rewriter{files: files}
+func NewRewriter(environment *service.Environment, files fs.FS, handlers uncaught.Finder) (*Rewriter, error) {
+	r := &Rewriter{files: files, handlers: handlers}
 	spec := service.NewConfigSpec().Fields(service.NewIntField(guardField), service.NewProcessorField(guardedField))
-	return r, errors.Join(environment.RegisterBatchProcessor(pluginName, spec, r.newProcessor), registerScanners(environment))
+	return r, errors.Join(environment.RegisterBatchProcessor(pluginName, spec, r.newProcessor), registerBody(environment), registerScanners(environment))
 }
 
 // position is a component's position in the configuration, which its guard needs.
-type position struct{ afterInput, beforeOutput bool }
+type position struct {
+	afterInput, beforeOutput bool
+	// strict is set in an input or an output to which the rule of package uncaught applies, except inside of the outputs in forFailed.
+	strict    bool
+	forFailed []*yaml.Node
+	// bodies are those of the nearest processor.
+	bodies map[*yaml.Node]uncaught.Body
+}
 
-// Processor guards the processors inside of a processor, but not that one: its caller uses ForProcessor.
-func (r *Rewriter) Processor(node *yaml.Node) *yaml.Node { return r.rewrite("", node, position{}) }
+// Processor guards the processors inside of a processor, but not that one: its caller uses Guard.
+func (r *Rewriter) Processor(node *yaml.Node) *yaml.Node {
+	return r.rewrite("", node, position{bodies: uncaught.Bodies(node)})
+}
+
+// Guard returns the guard of a processor.
+func (r *Rewriter) Guard(node *yaml.Node) *Guard {
+	g := ForProcessor(node, r.files)
+	g.handles = r.handlers.Handles(node)
+	for _, body := range uncaught.Bodies(node) {
+		g.collects = g.collects || body.Exits
+	}
+	return g
+}
 
 // Resource guards a processor resource and the processors inside of it.
 func (r *Rewriter) Resource(node *yaml.Node) *yaml.Node {
-	out := r.wrap(r.Processor(node), ForProcessor(node, r.files))
+	out := r.wrap(r.Processor(node), r.Guard(node))
 	out.Content = append(out.Content, scalar("label"), document.Value(node, "label"))
 	return out
 }
 
-// Input guards the processors and scanners of an input.
-func (r *Rewriter) Input(node *yaml.Node) *yaml.Node {
-	return r.rewrite("", guardScanners("", node), position{afterInput: true})
+// Input guards the processors and scanners of an input. strict applies the rule of package uncaught.
+func (r *Rewriter) Input(node *yaml.Node, strict bool) *yaml.Node {
+	return r.rewrite("", guardScanners("", node), position{afterInput: true, strict: strict})
 }
 
 // Output returns a copy of an output's configuration with a Guard around its processors, which fails parts whose content Benthos would
 // corrupt. Such parts are not written, unless catches is set because the output handles failed parts itself.
 func (r *Rewriter) Output(node *yaml.Node, catches bool) *yaml.Node {
 	return r.rewrite("", node, position{beforeOutput: !catches})
+}
+
+// StrictOutput is Output under the rule of package uncaught, which does not apply inside of the outputs in forFailed.
+func (r *Rewriter) StrictOutput(node *yaml.Node, catches bool, forFailed ...*yaml.Node) *yaml.Node {
+	return r.rewrite("", node, position{beforeOutput: !catches, strict: true, forFailed: forFailed})
 }
 
 // Interpolations returns the configuration of an output with checks of the values that it interpolates, for an output that does not run in
@@ -81,6 +109,7 @@ func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node 
 	if slices.Contains(literalKeys, key) && document.Value(node, "processors") == nil { // a branch of a workflow may have any name
 		return node
 	}
+	at.strict = at.strict && !slices.Contains(at.forFailed, node)
 	out := *node
 	if node.Kind == yaml.ScalarNode && !isMappingKey(key) {
 		out.Value = message.CheckInterpolations(node.Value)
@@ -123,20 +152,17 @@ func (r *Rewriter) processorsOf(component, list *yaml.Node, at position) *yaml.N
 // isOutputOnly reports whether the first key beside an option processors is the type of an output, not another option of a processor or of
 // a batching policy.
 func isOutputOnly(key string) bool {
-	return slices.Contains([]string{"broker", "cache", "drop_on", "fallback", "file", "http_client", "reject", "retry", "switch"}, key)
+	return slices.Contains([]string{"broker", "cache", "drop_on", "fallback", "file", "http_client", "reject", "reject_errored", "retry", "switch"}, key)
 }
-
-// passThrough are the processors that read nothing themselves, and whose processors have guards.
-var passThrough = []string{"try", "catch", "for_each", "processors", "parallel", "resource", "noop"}
 
 // list rewrites a list of processors. unchecked says that the first one gets parts whose values no guard has checked.
 func (r *Rewriter) list(list *yaml.Node, at position, unchecked bool) *yaml.Node {
-	out := *list
+	out, body := *list, at.bodies[list]
 	out.Content = make([]*yaml.Node, len(list.Content))
 	for i, marked := range list.Content {
-		node := document.Omit(marked, native.StepField, native.KeyField, native.OnceField)
-		out.Content[i] = r.rewrite("", node, at)
-		g := ForProcessor(node, r.files)
+		node := document.Omit(marked, native.StepField, native.KeyField, native.OnceField, uncaught.HandlesField)
+		g := r.Guard(node)
+		g.handles = r.handlers.Handles(marked)
 		if step := document.Value(marked, native.StepField); step != nil {
 			g.step = step.Value
 		}
@@ -144,10 +170,11 @@ func (r *Rewriter) list(list *yaml.Node, at position, unchecked bool) *yaml.Node
 			g.key, g.once = key.Value, document.Value(marked, native.OnceField) != nil
 		}
 		g.afterInput, g.beforeOutput, g.checksInput = at.afterInput, at.beforeOutput, unchecked && i == 0
-		kind, _ := typeOf(node)
-		if g.step != "" || g.checksInput || !slices.Contains(passThrough, kind) || kind == "resource" && at != (position{}) {
-			out.Content[i] = r.wrap(out.Content[i], g)
-		}
+		g.enforces, at.bodies = at.strict, uncaught.Bodies(node)
+		out.Content[i] = r.wrap(r.rewrite("", node, at), g)
+	}
+	if body != (uncaught.Body{}) {
+		return inBody(&out, body)
 	}
 	return &out
 }
@@ -195,7 +222,10 @@ func (p *processor) ProcessBatch(ctx context.Context, batch service.MessageBatch
 	if p.guard.once {
 		ctx = native.WithOnce(ctx)
 	}
-	return p.runObserved(ctx, batch)
+	if p.guard.enforces {
+		ctx = uncaught.Enforce(ctx)
+	}
+	return p.guard.skipFailed(ctx, batch, p.runObserved) // an observer does not see a step that is skipped
 }
 
 // Close implements service.BatchProcessor.

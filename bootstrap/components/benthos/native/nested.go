@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -74,6 +75,9 @@ func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
 	contents := map[*yaml.Node][]*yaml.Node{}
 	for i, site := range step.Registered() {
 		contents[site.Node] = standIn(site, Placeholder, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.Itoa(i)})
+		if (uncaught.Finder{}).Handles(site.Node) {
+			contents[site.Node] = append(contents[site.Node], &yaml.Node{Value: uncaught.HandlesField}, &yaml.Node{Value: "true"})
+		}
 	}
 	for s := range step.All {
 		if s == step || s.Node.Kind != yaml.MappingNode {

@@ -230,18 +230,16 @@ func (p *pipeline) standard() (*yaml.Node, error) {
 	return p.names[ids[0]][0], nil
 }
 
-// passesFailures reports whether a failed part continues to the next service. It does in Benthos, and in a workflow that handles failed
-// parts itself.
-func (p *pipeline) passesFailures(services *yaml.Node, catches func(ports.Spec) bool) (bool, error) {
+// passing returns how many of these processors pass their failed parts on. All do in Benthos.
+func (p *pipeline) passing(services *yaml.Node, specs []ports.Spec, traits func(ports.Spec) ports.Traits) int {
 	w, is := p.workflows[services]
-	if !is || w.onError != nil {
-		return !is || w.onError.Pass, nil
+	if !is {
+		return len(specs)
 	}
-	specs, err := p.specs(services)
 	if w.producer.Type != "" {
-		specs = append(specs, w.producer)
+		specs = append(slices.Clip(specs), w.producer)
 	}
-	return slices.ContainsFunc(specs, catches), err
+	return adapterfile.Passing(specs, w.onError, traits)
 }
 
 // mock puts another processor in the place of one. It keeps the name of the old one if it has none.
@@ -314,7 +312,7 @@ func (p *pipeline) specs(at *yaml.Node) ([]ports.Spec, error) {
 		spec := ports.Spec{Kind: profiler.KindService, ID: idOf(node, "service", i+1), File: p.file}
 		spec.Path = filepath.Base(p.file) + "/" + spec.ID
 		if loaded := p.services[node]; loaded.ID != "" {
-			spec.ID, spec.Path, spec.File = loaded.ID, loaded.Path, loaded.File
+			spec.ID, spec.Path, spec.File, spec.Errors = loaded.ID, loaded.Path, loaded.File, loaded.Errors
 		}
 		own := &yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
 		for key, value := range document.Pairs(node) {

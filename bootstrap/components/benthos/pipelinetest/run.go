@@ -163,8 +163,8 @@ type steps struct {
 	specs    []ports.Spec
 	services []ports.Service
 	effects  effects
-	// passes is set if a failed part continues to the next processor.
-	passes bool
+	// passing is the number of processors, from the first on, whose failed parts continue to the next one.
+	passing int
 }
 
 // run puts the batches through all processors. Parts that stop at a failure are returned last, each in a separate batch, as in a workflow.
@@ -179,7 +179,7 @@ func (s *steps) run(ctx context.Context, batches []ports.Batch) ([]ports.Batch, 
 				return nil, err
 			}
 			for _, batch := range out {
-				if !s.passes {
+				if i >= s.passing {
 					failed = append(failed, takeFailed(batch)...)
 				}
 				if batch.Parts() > 0 {
@@ -271,7 +271,7 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 		}
 	}
 	if err == nil {
-		s.passes, err = p.passesFailures(at, func(spec ports.Spec) bool { return made.Traits(spec).Catches })
+		s.passing = p.passing(at, specs, made.Traits)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.close(context.Background()))

@@ -52,7 +52,7 @@ func (s *site) producer(options string) ports.Producer {
 	producer := bridgetest.Build(s.t, producerType, s.env, "{directory: out, fsync: false, "+options+"}").Producer()
 	must(s.t, producer.Open(s.t.Context()))
 	s.t.Cleanup(func() { must(s.t, producer.Close(context.Background())) })
-	return guard.Producer(producer, &yaml.Node{}, nil, false)
+	return guard.Producer(producer, &yaml.Node{}, nil, guard.FailedWritten)
 }
 
 func (s *site) consume(consumer ports.Consumer, contents ...string) {

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -25,6 +26,8 @@ type Service struct {
 	// opening is a lock that a waiting message can give up.
 	opening chan struct{}
 	open    atomic.Bool
+	// Handles is set if the service is a handler of package uncaught.
+	Handles bool
 }
 
 // Pure implements ports.Service.
@@ -68,12 +71,25 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 		writes = message.WritesAnywhere
 	}
 	given := message.Numbered(own.MessagesFor(writes))
-	made, err := s.Run(ctx, given, nil, len(given), unchanged)
-	if err != nil || len(made) == 0 {
+	run := func(ctx context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
+		var indexes []int
+		for i := 0; len(parts) < len(given) && i < len(parts); i++ {
+			indexes = append(indexes, message.IndexOf(parts[i]))
+		}
+		made, err := s.Run(ctx, parts, indexes, len(given), unchanged)
+		return []service.MessageBatch{made}, err
+	}
+	var results []service.MessageBatch
+	if s.Handles {
+		results, err = run(ctx, given)
+	} else {
+		results, err = uncaught.Skip(ctx, given, run)
+	}
+	if err != nil || len(results[0]) == 0 {
 		return nil, err
 	}
-	message.Trace([]service.MessageBatch{made}, len(given), unchanged)
-	return own.Become(made), nil
+	message.Trace(results, len(given), uncaught.Classify(ctx, given, unchanged))
+	return own.Become(results[0]), nil
 }
 
 func unchanged(err error) error { return err }

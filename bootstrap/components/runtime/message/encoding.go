@@ -104,7 +104,7 @@ func (e encodingError) Unwrap() []error { return []error{e.error, charset.ErrNot
 // refusedKey is the key of the mark that Refuse sets.
 type refusedKey struct{}
 
-// Refuse returns a failed part that the outputs of this project do not write. Benthos gives an output the parts that its processors have
+// Refuse returns a part that our outputs do not write while it has an error. Benthos gives an output the parts that its processors have
 // failed like all others.
 //
 //nolint:contextcheck,nolintlint // a part has its own context; the finding would appear at each caller

@@ -2,6 +2,7 @@ package message
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"sync"
 
@@ -128,6 +129,9 @@ func IsRepeat(request any, part *service.Message) bool {
 // that stands for it.
 func WriteOnce(output any, part *service.Message, do func() error) error {
 	if refusal := Refusal(part); refusal != nil {
+		if _, temporary := errors.AsType[*ExternalError](refusal); temporary {
+			return refusal
+		}
 		do = func() error { return &component.ContentError{Err: refusal} }
 	}
 	w, found := part.Context().Value(writeKey{}).(write)
@@ -148,6 +152,17 @@ func WriteOnce(output any, part *service.Message, do func() error) error {
 	defer w.receipts.mu.Unlock()
 	w.receipts.byOutput[output] = err
 	return nil
+}
+
+// HideRefusal records for Receipts.TakeRefusals why an output does not write a part. It returns false if the part has no receipts.
+func HideRefusal(output any, part *service.Message, reason error) bool {
+	w, found := part.Context().Value(writeKey{}).(write)
+	if found {
+		w.receipts.mu.Lock()
+		defer w.receipts.mu.Unlock()
+		w.receipts.byOutput[output] = reason
+	}
+	return found
 }
 
 // TakeRefusals returns the refusals that were hidden from Benthos, by the index of their parts. It removes their receipts, so that a

@@ -41,6 +41,11 @@ func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) 
 	defer done()
 	keys := message.Keys(messages)
 	if o.multipart {
+		for _, m := range messages {
+			if refusal := message.Refusal(m); refusal != nil {
+				return component.Content(refusal)
+			}
+		}
 		return o.request(ctx, messages, keys, keys[0]+message.Members(messages))
 	}
 	failed := map[int]error{}

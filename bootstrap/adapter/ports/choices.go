@@ -1,0 +1,30 @@
+package ports
+
+// ErrorRule specifies where a part goes after a processor has failed it.
+type ErrorRule uint8
+
+const (
+	// ErrorsByStep applies below compatibility level 0.5. The part continues to the end of its step. In a workflow without an on-error in
+	// which any step catches errors, it continues to the producer.
+	ErrorsByStep ErrorRule = iota
+	// ErrorsStrict lets the part skip everything but handlers of errors. It fails if none follows.
+	ErrorsStrict
+	// ErrorsPass is on-error: pass. The part continues through all processors, and is written.
+	ErrorsPass
+	// ErrorsAsBenthos is ErrorsPass as the default of a Benthos file.
+	ErrorsAsBenthos
+)
+
+// Risk is a set of risks that the check of a configuration warns of, unless the workflow accepts them.
+type Risk uint8
+
+// The risks, in the order of RiskNames.
+const (
+	RiskUnconfirmed Risk = 1 << iota
+	RiskDuplicates
+	RiskStrayLines
+	RiskEmptyCache
+)
+
+// RiskNames returns the values of the setting accept.
+func RiskNames() []string { return []string{"unconfirmed", "duplicates", "stray-lines", "empty-cache"} }

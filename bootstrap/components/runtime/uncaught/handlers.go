@@ -1,0 +1,123 @@
+package uncaught
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+)
+
+// HandlesField stands beside a generated processor that is a handler, such as the placeholder of a service.
+const HandlesField = "understudy_handles"
+
+var (
+	// errorCall matches a call of a Bloblang function that reads the error of a part.
+	errorCall = regexp.MustCompile(`(^|[^.\w])(errored|error|error_source_(name|label|path))\(\)`)
+	// successTest matches a test that a part has no error.
+	successTest = regexp.MustCompile(`!\s*errored\(\)|errored\(\)\s*(==\s*false|!=\s*true)|error\(\)\s*==\s*null`)
+)
+
+// readsError reports whether options read the error with which a part arrives. Nested processors do not count.
+func readsError(options *yaml.Node) bool {
+	if options.Kind == yaml.MappingNode {
+		options = document.Omit(options, "processors", "result_map")
+	}
+	return errorCall.MatchString(options.Value) || slices.ContainsFunc(options.Content, readsError)
+}
+
+func checkOf(options *yaml.Node) string {
+	if check := document.Value(options, "check"); check != nil {
+		return strings.TrimSpace(check.Value)
+	}
+	return ""
+}
+
+func asksForFailed(check string) bool {
+	return errorCall.MatchString(successTest.ReplaceAllString(check, ""))
+}
+
+// isForFailed reports whether a case is meant for failed parts: its check asks for them, or an earlier case takes all other parts.
+func isForFailed(cases []*yaml.Node, i int) bool {
+	return asksForFailed(checkOf(cases[i])) || slices.ContainsFunc(cases[:i], func(earlier *yaml.Node) bool {
+		check := checkOf(earlier)
+		return check != "" && successTest.FindString(check) == check && !document.Flag(earlier, "continue") && !document.Flag(earlier, "fallthrough")
+	})
+}
+
+// typeOf returns the type and the options of a component.
+func typeOf(node *yaml.Node) (kind string, options *yaml.Node) {
+	options = &yaml.Node{}
+	for key, value := range document.Pairs(node) {
+		beside := key.Value == "label" || key.Value == "type" || strings.HasPrefix(key.Value, "understudy_") // see native.StepField
+		if !beside && (kind == "" || kind == "processors") {
+			kind, options = key.Value, value
+		}
+	}
+	return kind, options
+}
+
+// Bodies returns the lists directly inside of a processor that need a Body.
+func Bodies(processor *yaml.Node) map[*yaml.Node]Body {
+	bodies := map[*yaml.Node]Body{}
+	switch kind, options := typeOf(processor); kind {
+	case "catch":
+		bodies[options] = Body{Handles: true, Exits: true}
+	case "while":
+		retries := asksForFailed(checkOf(options))
+		bodies[document.Value(options, "processors")] = Body{Handles: retries, Exits: !retries}
+	case "switch", "group_by":
+		for i, c := range options.Content {
+			if isForFailed(options.Content, i) {
+				bodies[document.Value(c, "processors")] = Body{Handles: true}
+			}
+		}
+	}
+	return bodies
+}
+
+// Finder finds the handlers in resolved configurations. It maps the labels of resources to their configurations, and may be nil.
+type Finder map[string]*yaml.Node
+
+// resource returns a resource, and a Finder without it, so that a cycle ends.
+func (f Finder) resource(label string) (Finder, *yaml.Node) {
+	rest := maps.Clone(f)
+	delete(rest, label)
+	return rest, f[label]
+}
+
+// Handles reports whether a processor is a handler for the errors of the processors before it. A catch further down in a nested list is not:
+// it belongs to the processors of that list.
+func (f Finder) Handles(processor *yaml.Node) bool {
+	switch kind, options := typeOf(processor); kind {
+	case "catch":
+		return true
+	case "try":
+		return false
+	case "processors", "for_each":
+		return f.beginsWithHandler(options)
+	case "parallel":
+		return f.beginsWithHandler(document.Value(options, "processors"))
+	case "while":
+		return asksForFailed(checkOf(options)) && !document.Flag(options, "at_least_once")
+	case "switch", "group_by":
+		for i, c := range options.Content {
+			if isForFailed(options.Content, i) || f.beginsWithHandler(document.Value(c, "processors")) {
+				return true
+			}
+		}
+		return false
+	case "resource":
+		rest, resource := f.resource(options.Value)
+		return rest.Handles(resource)
+	default:
+		return readsError(options) || document.Value(processor, HandlesField) != nil
+	}
+}
+
+func (f Finder) beginsWithHandler(list *yaml.Node) bool {
+	return list != nil && len(list.Content) > 0 && f.Handles(list.Content[0])
+}

@@ -1,0 +1,75 @@
+package components_test
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// newestWorkflow is workflow at level 0.5.
+func newestWorkflow(parts ...string) string {
+	return strings.Replace(workflow(parts...), "adapter:\n", "adapter:\n  compatibility: '0.5'\n", 1)
+}
+
+// One message has the parts 1, 2 and 3, of which FAIL fails the second. POST writes to a server, which refuses a 2 at /picky.
+func TestUncaughtErrorsAreNotWritten(t *testing.T) {
+	const resources = "adapter:\n  resources: {processor_resources: [{label: both, processors: [FAIL, POST]}, {label: rescue, processors: [CATCH]}]}\n"
+	for name, test := range map[string]struct {
+		services, producer, onError string
+		out, posted                 string
+		stored                      int
+	}{
+		"after an optional lookup":  {services: "{branch: {processors: [PICKY, CATCH]}}, FAIL", out: "1 3", posted: "1 2 3", stored: 1},
+		"before an optional lookup": {services: "FAIL, {processors: [POST, CATCH]}", out: "1 3", posted: "1 3", stored: 1},
+		"after a catch":             {services: "{noop: {}}, CATCH, FAIL", out: "1 3", stored: 1},
+		"on the way to a catch":     {services: "FAIL, POST, {produce: {fs: {directory: DIR/x, create: true}}}, CATCH", out: "1 caught 3", posted: "1 3"},
+		"nested":                    {services: "{for_each: [FAIL, {branch: {processors: [POST]}}, {retry: {processors: [{noop: {}}]}}]}", out: "1 3", posted: "1 3", stored: 1},
+		"in resources":              {services: "{resource: both}, {resource: rescue}", out: "1 caught 3", posted: "1 3"},
+		"a catch that writes":       {services: "FAIL, {catch: [POST, {mapping: root = deleted()}]}", out: "1 3", posted: "2"},
+		"a catch that fails":        {services: "FAIL, {catch: [PICKY, {mapping: root = deleted()}]}", out: "1 3", posted: "2", stored: 1},
+		"a case that only reports":  {services: "FAIL, {switch: [{check: errored(), processors: [POST]}]}", out: "1 3", posted: "2", stored: 1},
+		"a case for other parts":    {services: "FAIL, {switch: [{check: this > 0, processors: [POST]}, {check: errored(), processors: [CATCH]}]}", out: "1 3", posted: "1 3", stored: 1},
+		"a loop":                    {services: "{while: {check: this < 9, processors: [PICKY, {mapping: root = this * 5}]}}", out: "25 75", posted: "1 2 3 5 15", stored: 1},
+		"a loop that retries":       {services: "FAIL, {for_each: [{while: {check: errored(), processors: [POST, CATCH]}}]}", out: "1 caught 3", posted: "2"},
+		"a branch for failures":     {services: "FAIL", producer: "{switch: {cases: [{check: '!errored()', output: FILE}, {output: POST}]}}", out: "1 3", posted: "2"},
+		"a branch for other errors": {services: "FAIL", producer: "{switch: {cases: [{check: errored() && this > 2, output: POST}, {output: FILE}]}}", out: "1 3", stored: 1},
+		"a fallback for failures":   {services: "FAIL", producer: "{fallback: [{reject_errored: FILE}, POST]}", out: "1 3", posted: "2"},
+		"in an output":              {producer: "{broker: {outputs: [{file: {path: DIR/out}, processors: [FAIL, POST]}, {drop: {}}]}}", out: "1 3", posted: "1 3", stored: 1},
+		"in an output of Benthos":   {producer: "{all: [{drop: {}, processors: [{noop: {}}, FAIL]}, FILE]}", out: "1 3", stored: 1},
+		"in a fan_out":              {producer: "{broker: {outputs: [{drop: {}, processors: [{for_each: [FAIL]}]}, FILE]}}", out: "1 2 3", stored: 1},
+		"in a batching":             {producer: "{broker: {outputs: [FILE], batching: {count: 3, processors: [FAIL, POST]}}}", out: "1 3", posted: "1 3", stored: 1},
+		"pass":                      {services: "{resource: both}", onError: "pass", out: "1 2 3", posted: "1 2 3"},
+	} {
+		t.Run(strings.ReplaceAll(name, " ", "-"), func(t *testing.T) {
+			posted := &logBuffer{}
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				body, _ := io.ReadAll(r.Body)
+				if _, _ = posted.Write(append(body, ' ')); r.URL.Path == "/picky" && string(body) == "2" {
+					w.WriteHeader(http.StatusBadRequest)
+				}
+				_, _ = w.Write(body)
+			}))
+			t.Cleanup(server.Close)
+			text := newestWorkflow(`consumer: {generate: {mapping: 'root = [1, 2, 3]', count: 1, interval: ""}}`, "on-error: "+cmp.Or(test.onError, "store"),
+				"services: [{unarchive: {format: json_array}}, "+test.services+"]", "producer: "+cmp.Or(test.producer, "FILE"))
+			w := run(t, strings.NewReplacer(
+				"FAIL", `{mapping: 'root = if content() == "2" { throw("no") }'}`, "CATCH", `{catch: [{mapping: root = "caught"}]}`,
+				"POST", "{http: {url: '"+server.URL+"'}}", "PICKY", "{http: {url: '"+server.URL+"/picky'}}", "FILE", "{file: {path: DIR/out}}",
+			).Replace(strings.Replace(text, "adapter:\n", resources, 1)))
+			select {
+			case <-w.Done():
+			case <-within(t).Done():
+				t.Fatalf("the message does not end\n%s", w.log)
+			}
+			list, err := w.store.List(t.Context())
+			must(t, err)
+			out, sent, stored := strings.Join(w.lines(), " "), strings.TrimSpace(posted.String()), len(list)
+			if out != test.out || sent != test.posted || stored != test.stored {
+				t.Errorf("wrote %q, posted %q and stored %d; want %q, %q and %d", out, sent, stored, test.out, test.posted, test.stored)
+			}
+		})
+	}
+}
