@@ -112,7 +112,7 @@ func TestFailedMessagesAreStored(t *testing.T) {
 		"the disk is full: not acknowledged": {
 			settings: []string{"on-error: store"},
 			fail:     map[string][]error{"store put a": {errDisk}},
-			want:     "store put a|mirror released a|settle a failed",
+			want:     "store put a|" + notedReturn + "|mirror released a|settle a failed",
 		},
 		"on-error fails: in the store, not lost": {
 			settings: []string{"on-error: {out: {}}", "retries: 0"}, idempotent: true,
@@ -124,10 +124,10 @@ func TestFailedMessagesAreStored(t *testing.T) {
 			fail: map[string][]error{
 				"produce files/w/on-error a as a error-step=bad error=bad content": {errors.New("down")}, "store put a": {errDisk},
 			},
-			want: "mirror producing a|produce files/w/on-error a as a error-step=bad error=bad content|store put a|mirror released a|settle a failed",
+			want: "mirror producing a|produce files/w/on-error a as a error-step=bad error=bad content|store put a|" + notedReturn + "|mirror released a|settle a failed",
 		},
 		"nobody asked for anything": {want: "store put a|mirror held a|settle a ok", stored: 1},
-		"nobody but the source":     {settings: []string{"on-error: source"}, want: "mirror released a|settle a failed"},
+		"nobody but the source":     {settings: []string{"on-error: source"}, want: notedReturn + "|mirror released a|settle a failed"},
 		"the mirror fails for a while": {
 			settings: []string{"on-error: store"},
 			fail:     map[string][]error{"mirror held a": {errors.New("later")}},

@@ -156,6 +156,9 @@ func calledFrom(method string) bool {
 	}
 }
 
+// notedReturn is the call that records that the message a goes back to its source after a possible effect.
+const notedReturn = `mirror received understudy//note/"a"(returned)`
+
 // mirror is the fake ports.Mirror of a world.
 type mirror struct{ *world }
 

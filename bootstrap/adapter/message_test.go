@@ -85,7 +85,7 @@ func TestMessagePaths(t *testing.T) {
 		"a service fails, nobody takes it": {
 			settings: []string{twoServices},
 			services: map[string]serviceFunc{"up": mark},
-			want:     []string{"mirror received a", "process up a", "mirror released a", "settle a failed"},
+			want:     []string{"mirror received a", "process up a", notedReturn, "mirror released a", "settle a failed"},
 		},
 		"a service marks a part, on-error gets it": {
 			settings: []string{twoServices, "on-error: {out: {}}"},
@@ -129,7 +129,7 @@ func TestMessagePaths(t *testing.T) {
 			fail:       map[string][]error{"produce files/w/producer a as a": {errDown, errDown}},
 			want: []string{
 				"mirror received a", "produce files/w/producer a as a", "produce files/w/producer a as a",
-				"mirror released a", "settle a failed",
+				notedReturn, "mirror released a", "settle a failed",
 			},
 		},
 		"on-error fails, too": {
@@ -139,7 +139,7 @@ func TestMessagePaths(t *testing.T) {
 			fail:       map[string][]error{"produce files/w/on-error a as a error-step=up error=bad content": {errDown}},
 			want: []string{
 				"mirror received a", "process up a", "mirror producing a", "produce files/w/on-error a as a error-step=up error=bad content",
-				"mirror released a", "settle a failed",
+				notedReturn, "mirror released a", "settle a failed",
 			},
 		},
 		"the mirror fails for a while": {
@@ -303,7 +303,7 @@ func TestCheckpointRefused(t *testing.T) {
 				"mirror done a",
 			},
 		},
-		"the source has it":                          {want: []string{"mirror received a", "process grow a", refused, "mirror released a", "settle a failed"}},
+		"the source has it":                          {want: []string{"mirror received a", "process grow a", refused, notedReturn, "mirror released a", "settle a failed"}},
 		"nobody has it, and there is a failed store": {settings: []string{"acknowledge: early"}, store: true},
 	} {
 		t.Run(name, func(t *testing.T) {

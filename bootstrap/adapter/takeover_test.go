@@ -347,7 +347,7 @@ func TestFailedProduceIsReleased(t *testing.T) {
 		w.source().put("a")
 		a := w.start(t, workflowText("retries: 0"))
 		time.Sleep(time.Minute)
-		w.expect(t, "mirror received a", "mirror producing a", "produce files/w/producer a as a", "mirror released a", "settle a failed")
+		w.expect(t, "mirror received a", "mirror producing a", "produce files/w/producer a as a", notedReturn, "mirror released a", "settle a failed")
 		stop(t, a)
 	})
 }

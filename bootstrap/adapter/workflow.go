@@ -150,6 +150,7 @@ func (b *builder) addSource(w *worker.Workflow, handlers []*errorHandler) {
 	s := flow.Source{
 		Transient: traits.Transient, Redelivers: w.Consumer.Redelivers(), Shared: b.options.AllNodes,
 		EarlyAck: ack.Early, AlwaysEarly: ack.Always, EarlyResponse: ack.AfterResponse,
+		Answered: ack.Answered, RepeatsMayDiffer: cfg.Consumer.Repeats == ports.RepeatsMayDiffer,
 	}
 	lateResult := cfg.Acknowledge == spec.AcknowledgeLate && onError.UntilSuccess // with an on-error the file says how a failure ends
 	switch {

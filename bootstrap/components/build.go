@@ -59,7 +59,7 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 		}
 	}
 	if identity != nil {
-		consumer = benthos.NewIdentified(consumer, identity, s.Path, b.common.Logger)
+		consumer = benthos.NewIdentified(consumer, identity, s.Spec, b.common.Logger)
 	}
 	if b.secrets.Any() {
 		consumer = &redactingConsumer{consumer, b.secrets}

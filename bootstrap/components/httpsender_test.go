@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
@@ -38,8 +39,16 @@ func (m *receiptMirror) Receive(_ context.Context, e ports.Entry) (bool, error) 
 		old.Receipt = e.Receipt
 		e = old
 	}
+	e.Changed = time.Now()
 	m.entries[e.MessageID] = e
 	return false, nil
+}
+
+func (m *receiptMirror) Release(_ context.Context, id string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.entries, id)
+	return nil
 }
 
 func (m *receiptMirror) Hold(_ context.Context, id, reason string) error {

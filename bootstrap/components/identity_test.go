@@ -216,7 +216,7 @@ func FuzzMessageID(f *testing.F) {
 			return
 		}
 		input := &oneMessage{content: content}
-		delivery, err := benthos.NewIdentified(input, identity, "a/b/c/d", slog.New(slog.DiscardHandler)).Receive(t.Context())
+		delivery, err := benthos.NewIdentified(input, identity, ports.Spec{Path: "a/b/c/d"}, slog.New(slog.DiscardHandler)).Receive(t.Context())
 		must(t, err)
 		if id := delivery.MessageID; id != "" && (!strings.HasPrefix(id, "a/b/c/d@") || len(id) > len("a/b/c/d@")+256 || !utf8.ValidString(id)) {
 			t.Errorf("id %q", id)

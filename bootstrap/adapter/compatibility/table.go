@@ -95,6 +95,8 @@ var later = []Default{
 	{V05, OuterService | Producer | Retried, "http http_client", "retries", "0", nil},
 	{V05, Consumer, "cron", "missed", "once", nil},
 	{V05, Service, "pgp_decrypt", "inner-signature", "remove", is("verify-key-file", "")},
+	{V05, Workflow, "", "repeats", "identical", contains("message-id", "")},
+	{V05, Workflow, "", "without-id", "fail", contains("message-id", "")},
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

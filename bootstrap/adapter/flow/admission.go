@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -15,9 +16,7 @@ type Known struct {
 	Record Record
 	// Elsewhere says that the record belongs to another workflow, which shares the source.
 	Elsewhere bool
-	// Returned says that the message went back to its sender although a receiver may have it.
-	Returned bool
-	Splits   Splits
+	Splits    Splits
 }
 
 // Continues reports whether a delivery of the message ends its wait.
@@ -57,7 +56,7 @@ func newAdmission(p *Policy, a Arrival, splits Splits) admission {
 // Delivered begins with a delivery.
 func Delivered(p *Policy, a Arrival, known *Known) *Message {
 	m := newAdmission(p, a, known.Splits)
-	if known.Returned || a.Redelivered {
+	if a.Redelivered {
 		m.expose(MaybeSent)
 		m.at.replayed = true
 	}
@@ -115,7 +114,8 @@ func (a admission) recognize(parts int, known *Known) {
 	if known.Status == InStore && !known.Elsewhere {
 		a.note(NoteAlreadyStored, nil)
 		if a.policy.Source.Sender == SenderWantsResult {
-			a.origin.senderError = a.storedFailure(Receipt(known.Record.Receipt))
+			a.repeatResult(Receipt(known.Record.Receipt))
+			a.origin.senderError = cmp.Or(a.origin.senderError, a.storedFailure())
 		}
 		a.acknowledge(Outcome{Kind: Repeated})
 		return
@@ -127,11 +127,8 @@ func (a admission) recognize(parts int, known *Known) {
 	a.acknowledge(Outcome{Kind: Repeated})
 }
 
-// storedFailure returns the failure for the repeat of a message that is in the store.
-func (a admission) storedFailure(first Receipt) error {
-	if failure := first.failure(); failure != nil {
-		return failure
-	}
+// storedFailure returns the failure for the repeat of a stored message whose receipt has none.
+func (a admission) storedFailure() error {
 	if a.policy.Endless() { // such a workflow stores only refused content
 		return &component.ContentError{Err: errStored}
 	}
@@ -224,7 +221,8 @@ func (a admission) answerRepeat() {
 			a.origin.senderError = component.ErrIDReused
 			a.note(NoteReused, nil)
 		default:
-			a.origin.senderError, fate = e.Receipt.failure(), PartRepeated
+			fate = PartRepeated
+			a.repeatResult(e.Receipt)
 			a.note(NoteRepeat, nil)
 		}
 		a.count(fate, a.parts)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // HaltError is why a message is left unfinished.
@@ -45,9 +46,7 @@ func (d departure) returnToSource() {
 			d.rest(Awaited, "")
 			d.giveBack(d.outcome)
 		default:
-			if d.exposure == MaybeSent {
-				d.emit(RememberReturned{})
-			}
+			d.rememberReturn(RememberReturned{Commit: true, Return: Return{Refused: component.IsContent(d.outcome.Err)}})
 			d.awaitAny(Release{}, func(e Event) {
 				switch {
 				case e.Result != Halted:
@@ -95,9 +94,7 @@ func (d departure) halted() {
 		if d.entry.stage == stageNew && !d.origin.owned { // only its source has it
 			d.count(PartReturned, d.parts)
 		}
-		if d.exposure == MaybeSent { // a stopping adapter still takes what its senders have sent, and that may be this message again
-			d.emit(RememberReturned{})
-		}
+		d.rememberReturn(RememberReturned{}) // a stopping adapter still takes what its senders have sent, and that may be this message again
 		d.giveBack(d.outcome)
 		return
 	}
@@ -110,6 +107,7 @@ func (d departure) halted() {
 		return
 	}
 	d.count(PartReturned, d.parts)
+	d.rememberReturn(RememberReturned{})
 	d.awaitAny(Pause{Kind: BeforeReturn}, func(Event) { d.giveBack(d.outcome) })
 }
 
@@ -127,6 +125,7 @@ func (d departure) forNextStart() {
 	case exposed:
 		d.rest(Awaited, "")
 	default:
+		d.rememberReturn(RememberReturned{})
 		d.releaseAtStop()
 		return
 	}

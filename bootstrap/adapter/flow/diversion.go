@@ -45,6 +45,7 @@ func (d diversion) offer(handlers []Handler, i int, all error) {
 	}
 	f, h := d.failure, handlers[i]
 	d.discardResponse()
+	d.origin.reply = d.origin.sentReply()
 	if d.origin.senderError = nil; d.policy.Source.Sender == SenderWantsResult && !h.Answers {
 		d.origin.senderError = f
 	}

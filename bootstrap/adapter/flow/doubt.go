@@ -38,7 +38,7 @@ func (r *Record) MayHaveArrived() bool { return MayBeSent(&r.Entry.Entry) || por
 // can be late if it waited for an operator, or if the producer has not reached its receiver yet, and so does not know its capabilities.
 func (m *Message) resumeDoubt(r *Record, e *Envelope) {
 	wasIdempotent := m.facts.Idempotent || e.Layout != ""
-	m.failures.inDoubt = ports.IsInDoubt(r.Reason) || wasIdempotent && !r.HasFailed()
+	m.failures.inDoubt = m.failures.inDoubt || ports.IsInDoubt(r.Reason) || wasIdempotent && !r.HasFailed()
 	if m.failures.inDoubt && (m.isResumedByOperator(r) || !m.facts.Idempotent) {
 		m.expose(Expirable)
 	}

@@ -51,8 +51,13 @@ type (
 	}
 	// DiscardResponse forgets the response of a step that has failed.
 	DiscardResponse struct{ effect }
-	// RememberReturned notes that a receiver may have a message which the table forgets. If its sender repeats it, it is marked.
-	RememberReturned struct{ effect }
+	// RememberReturned keeps the Return for the next delivery of the id: in this term or, with Commit, in the mirror. The worker adds the
+	// fields of the Envelope. Complete says that the message has passed all its steps, so that its route does not bind the next delivery.
+	RememberReturned struct {
+		effect
+		Return
+		Commit, Complete bool
+	}
 	// RecordSplit notes that this message is split off its parent at a step or, with Undo, that it is not any more.
 	RecordSplit struct {
 		effect

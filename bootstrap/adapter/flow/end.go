@@ -10,8 +10,15 @@ import (
 
 // finish records that the message is done: in the mirror first, then at the source.
 func (m *Message) finish(o Outcome) {
-	m.recordResult(func() {
-		m.await(Finish{}, func(Event) { m.finished(o) })
+	finished := func(Event) { m.finished(o) }
+	m.settleReply(o, func() {
+		if !m.freesID() {
+			m.recordResult(m.result(m.origin.reply), func() { m.await(Finish{}, finished) })
+			return
+		}
+		refused := component.IsContent(o.Err) || o.Err == nil && m.origin.reply.Status < statusFailed
+		m.rememberReturn(RememberReturned{Commit: true, Complete: o.Kind == Done, Return: Return{Refused: refused}})
+		m.await(Release{AtStop: true}, finished)
 	})
 }
 

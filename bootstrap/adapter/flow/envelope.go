@@ -26,6 +26,8 @@ type Envelope struct {
 	EditedAfter string `json:"editedAfter,omitempty"`
 	// Stored has the digests that the parts had when the message was stored. They reveal an edit.
 	Stored []ports.Digest `json:"stored,omitempty"`
+	// Fault is the text of a Delivery.Fault that no source would report again.
+	Fault string `json:"fault,omitempty"`
 	// Trace is the trace context of the sender.
 	Trace component.TraceContext `json:"trace,omitzero"`
 	// Tracked has the ports.ErasureHash of the first business keys. A service may remove them from the content, and a failed message may

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Event is the result of a request. The comment of each request says which fields it fills.
@@ -25,8 +26,9 @@ type Event struct {
 	// Producing says that the mirror has recorded the produce together with the reception.
 	Producing bool
 	// Ahead says that the reception was committed while earlier messages are unfinished.
-	Ahead   bool
-	Receipt Receipt
+	Ahead    bool
+	Receipt  Receipt
+	Response *component.Response
 }
 
 // Result is the kind of an Event.
@@ -74,8 +76,8 @@ type Facts struct {
 	Failing bool
 	// SentElsewhere says that another node, or the cluster before a restore, may have produced the message.
 	SentElsewhere bool
-	// Responded says that a step has made a response, which has not been discarded.
-	Responded bool
+	// Response is the first one that a step has made and that has not been discarded, or nil.
+	Response *component.Response
 	// Blocked is not nil if an ordered workflow that stops has left an earlier message, which this one must not overtake.
 	Blocked error
 }
@@ -88,6 +90,8 @@ type Content struct {
 	Format       ports.FormatVersion
 	FirstAttempt string
 	Envelope     Envelope
+	// Earlier is filled by Load if the id went back to its source before.
+	Earlier *Return
 	// Exact says that the message has an id from its sender and is new here, or that an operator has edited it.
 	Exact bool
 	// Unreadable is filled by the Load of a record. It is the failure of content that its consumer could not read and that nobody has

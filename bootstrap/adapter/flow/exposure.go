@@ -6,7 +6,7 @@ import "github.com/understudy-ha/understudy/internal/cluster"
 // possible-duplicate. A split-off part has an Exposure of its own.
 type Exposure uint8
 
-// The exposures, in rising order.
+// The exposures, in rising order. A Return stores their values.
 const (
 	// NotSent: no receiver has the message.
 	NotSent Exposure = iota

@@ -89,8 +89,9 @@ func (m *Message) attemptAgain(failure error) {
 // store ends a failed message in the failed-message store: on this node's disk first, then in the mirror, so that it is not lost with the
 // node. Only then is its source acknowledged. If the store does not take it, nothing has changed, and untaken is called.
 func (m *Message) store(f *Failure, untaken func(error)) {
+	result := m.result(m.origin.sentReply())
 	failed := ports.Failed{
-		MessageID: m.id, ErrorStep: f.Step, Error: f.Reason(), Attempts: 1, Receipt: string(m.result()),
+		MessageID: m.id, ErrorStep: f.Step, Error: f.Reason(), Attempts: 1, Receipt: string(result),
 		PossibleDuplicate: m.keptAsSent() || len(m.children.known) > 0, // the store outlives the knowledge of which parts to leave out
 	}
 	if m.failures.inDoubt && !failed.PossibleDuplicate {
@@ -109,7 +110,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 			untaken(e.Err)
 			return
 		}
-		m.recordResult(func() { m.holdFailed(f, FailedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
+		m.recordResult(result, func() { m.holdFailed(f, FailedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
 	})
 }
 

@@ -46,6 +46,11 @@ type origin struct {
 	senderError error
 	// responded says that a service which has finished has made the response that waits to be sent.
 	responded bool
+	// reply is what a repeat gets, or nil. replySent says that the sender may have it, so that no failure replaces it.
+	reply     *reply
+	replySent bool
+	// earlier is nil unless the id went back to its source before.
+	earlier *Return
 	// order is set if an operator has sent the message, separation while it is being split off another message.
 	order      *Order
 	separation *separation
@@ -56,6 +61,13 @@ func (o *origin) isWaitedFor() bool { return o.open && o.resends }
 
 // isPatient reports whether neither a sender nor an operator waits for the result of the message.
 func (o *origin) isPatient() bool { return o.order == nil && !o.isWaitedFor() }
+
+func (o *origin) sentReply() *reply {
+	if !o.replySent {
+		return nil
+	}
+	return o.reply
+}
 
 func (o *origin) isFromStore() bool { return o.order != nil && o.order.Stored }
 

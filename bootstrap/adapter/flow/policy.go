@@ -69,6 +69,8 @@ type Source struct {
 	EarlyAck, AlwaysEarly bool
 	// EarlyResponse says that a response is sent after the service that has made it, and not at the end of the message.
 	EarlyResponse bool
+	// Answered says that a step or an on-error may answer the sender. RepeatsMayDiffer is the setting repeats: may-differ.
+	Answered, RepeatsMayDiffer bool
 	// Shared says that other nodes consume from the source too, and any of them may get a redelivery. This node then keeps nothing of a
 	// message that it is not working on: an unfinished one goes back to the source, and a failed one to the master's store.
 	Shared bool

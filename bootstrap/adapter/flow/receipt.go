@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -11,7 +12,7 @@ import (
 )
 
 // Receipt is what the mirror keeps with the id of a message that has a Delivery.Digest. By it the engine distinguishes a repeat from other
-// content under the same id, and gives a repeat the result of the first delivery. It is the digest; if the sender got a failure, a line
+// content under the same id, and gives a repeat the result of the first delivery. It is the digest; after a failure or a reply, a line
 // break and one of the results below follow. A message without a receipt, such as one that version 0.2.0 has finished, matches any digest.
 type Receipt string
 
@@ -19,6 +20,8 @@ const (
 	// resultRefused is followed by the ReasonForSender.
 	resultRefused = "refused:"
 	resultFailed  = "failed"
+	// resultReply is followed by a reply as JSON. Nodes before component.FormatReplies take it for a failure.
+	resultReply = "reply:"
 )
 
 var errFailedBefore = errors.New("the message is a repeat of one that has failed")
@@ -45,7 +48,7 @@ func (r Receipt) failure() error {
 	if reason, refused := strings.CutPrefix(result, resultRefused); refused {
 		return &component.ExplainedError{Err: &component.ContentError{Err: errFailedBefore}, Reason: reason}
 	}
-	if failed {
+	if failed && !strings.HasPrefix(result, resultReply) {
 		return errFailedBefore
 	}
 	return nil
@@ -56,20 +59,32 @@ func Differ(a, b string) bool {
 	return a != b && a != "" && b != "" && a != ports.AnyContent && b != ports.AnyContent
 }
 
-// result returns the receipt of a message that is about to be stored or finished.
-func (m *Message) result() Receipt {
-	return newReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError))
+// reply returns the reply that the sender of the first delivery was given, or nil.
+func (r Receipt) reply() (made *reply) {
+	_, result, _ := strings.Cut(string(r), "\n")
+	if text, is := strings.CutPrefix(result, resultReply); !is || json.Unmarshal([]byte(text), &made) != nil {
+		return nil
+	}
+	return made
 }
 
-// recordResult updates the receipt in the mirror. It writes nothing for a message that succeeds at its first attempt.
-func (m *Message) recordResult(then func()) {
-	result := m.result()
+// result returns the receipt of the message with a reply, which may be nil.
+func (m *Message) result(made *reply) Receipt {
+	if made == nil || m.facts.Format < component.FormatReplies {
+		return newReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError))
+	}
+	text, _ := json.Marshal(made) // it has only strings and numbers
+	return Receipt(m.entry.receipt.Digest() + "\n" + resultReply + string(text))
+}
+
+// recordResult updates the receipt in the mirror. A message that succeeds at its first attempt waits for no commit here.
+func (m *Message) recordResult(result Receipt, then func()) {
 	if result == m.entry.receipt || !m.entry.stage.isMirrored() {
 		m.entry.receipt = result
 		then()
 		return
 	}
-	m.await(WriteReceipt{Receipt: result}, func(Event) {
+	m.await(WriteReceipt{Receipt: result, Wait: result.failure() != nil || m.entry.receipt.failure() != nil}, func(Event) {
 		m.entry.receipt = result
 		then()
 	})

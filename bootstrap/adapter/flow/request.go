@@ -1,6 +1,9 @@
 package flow
 
-import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
 
 // Request is work whose result the core waits for.
 type Request interface {
@@ -66,9 +69,10 @@ type (
 	}
 	// ReadReceipt fills Receipt with that of a finished message.
 	ReadReceipt struct{ local }
-	// WriteReceipt replaces the receipt of the message.
+	// WriteReceipt replaces the receipt of the message. Without Wait, the next commit covers that.
 	WriteReceipt struct {
 		commit
+		Wait    bool
 		Receipt Receipt
 	}
 	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. With Wait it waits for
@@ -147,8 +151,8 @@ type (
 		ID    string
 		Place *Place
 		Identity
-		// Duplicate says that the batch is marked as a possible duplicate.
-		Duplicate bool
+		// Duplicate says that the batch is marked as a possible duplicate. InDoubt is that of ports.Call.
+		Duplicate, InDoubt bool
 		// MayLeave says that a stop of the workflow may end a wait for the connection.
 		MayLeave bool
 		// Persistent says that the message is tried until it is delivered.
@@ -172,12 +176,14 @@ type (
 		// received, if that is known.
 		AfterServices bool
 	}
-	// Acknowledge settles the delivery as safe. SenderError, if not nil, is what its sender gets in place of an answer. With
-	// Response the sender gets the response that a step has made.
+	// ReadReply fills Response with the result of Delivery.Reply.
+	ReadReply struct{ local }
+	// Acknowledge settles the delivery as safe. SenderError, if not nil, is what its sender gets in place of an answer.
+	// Response may be nil.
 	Acknowledge struct {
 		commit
 		SenderError error
-		Response    bool
+		Response    *component.Response
 	}
 	// Pause waits before the next attempt. Err is why, and Try counts the pauses before this one.
 	Pause struct {

@@ -1,30 +1,125 @@
 package flow
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+	"maps"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
 
 // A step may make a response to the sender of the message. The worker keeps the first one until the core has it sent or discarded.
 //
 // A response is an acknowledgement: its sender will not send the message again. So it is sent only after a commit, either that of the
 // service which has made it, or that of the end of the message. No later master runs that service again, with another result than the
-// sender has got.
+// sender has got. The same commit puts the response into the Receipt, for a sender that has missed it.
 
 var errNobodyToAnswer = errors.New("no sender waits for its reply")
 
+const (
+	// maxReply bounds the headers and the content of a reply, in bytes: the mirror keeps one with each id.
+	maxReply = 2048
+	// headerOmitted replaces the headers and the content of a reply that is not repeated in full.
+	headerOmitted = "Understudy-Reply-Omitted"
+	// A status from statusRefused on does not accept the request; from statusFailed on, the request itself is not at fault.
+	statusRefused, statusFailed = 400, 500
+)
+
+// reply is a response as a Receipt has it.
+type reply struct {
+	Status  int               `json:"status"`
+	Headers map[string]string `json:"headers,omitempty"`
+	Content []byte            `json:"content,omitempty"`
+	// After is the last service that had finished before. While the entry is there, the reply is not committed, and may be made again.
+	After string `json:"after,omitempty"`
+	// Only is the occurrence that may read the reply, if digests do not ensure that. Otherwise anybody who guessed the id could.
+	Only string `json:"only,omitempty"`
+}
+
+// newReply returns nil if no repeat can get the response.
+func (m *Message) newReply(made *component.Response) *reply {
+	if made == nil || m.entry.receipt == "" || m.policy.Source.EarlyAck && !m.origin.open {
+		return nil
+	}
+	r := &reply{Status: made.Status, Headers: maps.Clone(made.Headers), Content: made.Content, After: m.at.step}
+	delete(r.Headers, "Set-Cookie") // no credential is kept
+	size := len(r.Content)
+	for name, value := range r.Headers {
+		size += len(name) + len(value)
+	}
+	if size > maxReply {
+		r.omit()
+	}
+	if m.entry.receipt.Digest() == ports.AnyContent && !m.policy.Source.RepeatsMayDiffer {
+		r.Only = cmp.Or(m.keys.scope.Occurrence, "none")
+	}
+	return r
+}
+
+func (r *reply) omit() { r.Headers, r.Content = map[string]string{headerOmitted: "true"}, nil }
+
+// repeatResult gives the sender of a repeat the result of the first delivery.
+func (m *Message) repeatResult(first Receipt) {
+	m.origin.senderError = first.failure()
+	if r := first.reply(); r != nil {
+		if r.Only != "" && r.Only != m.keys.scope.Occurrence {
+			r.omit()
+		}
+		m.origin.reply = r
+	}
+}
+
+// resumeReply restores the reply that a finished service of a record has made.
+func (m *Message) resumeReply(r *Record) {
+	if made := Receipt(r.Receipt).reply(); made != nil && r.Step != "" && r.Step != made.After {
+		m.origin.reply, m.origin.replySent = made, m.policy.Source.EarlyResponse
+	}
+}
+
+// settleReply determines the reply of a message that is about to be finished.
+func (m *Message) settleReply(o Outcome, then func()) {
+	switch {
+	case m.origin.replySent:
+	case o.Kind == Done && m.origin.senderError != nil:
+		m.origin.reply = nil
+	case m.origin.reply != nil:
+	case m.facts.Response == nil && m.policy.Source.Answered && m.origin.open && m.origin.senderError == nil && m.entry.receipt != "":
+		m.await(ReadReply{}, func(e Event) {
+			m.origin.reply = m.newReply(e.Response)
+			then()
+		})
+		return
+	default:
+		m.origin.reply = m.newReply(m.facts.Response)
+	}
+	then()
+}
+
+// freesID reports whether the sender gets a refusal or a failure as its reply, and may send the message again. The id stays taken while
+// the store may have the message or a part of it.
+func (m *Message) freesID() bool {
+	return m.origin.reply != nil && m.origin.reply.Status >= statusRefused && m.origin.order == nil && len(m.children.known) == 0
+}
+
 // hasResponse reports whether a sender waits, and a step has made a response for it.
-func (m *Message) hasResponse() bool { return m.origin.open && m.facts.Responded }
+func (m *Message) hasResponse() bool { return m.origin.open && m.facts.Response != nil }
 
 // discardResponse makes room for another response.
 func (m *Message) discardResponse() {
-	if m.origin.responded = false; m.facts.Responded {
-		m.facts.Responded = false
+	if m.origin.responded = false; m.facts.Response != nil {
+		m.facts.Response = nil
 		m.emit(DiscardResponse{})
 	}
 }
 
 // acknowledgement returns what the sender of a message gets at its end. The response of an on-error takes the place of the failure.
 func (m *Message) acknowledgement(o Outcome) Acknowledge {
-	if m.hasResponse() && (o.Kind == OnError || o.Kind == Done && m.origin.senderError == nil) {
-		return Acknowledge{Response: true}
+	switch r := m.origin.reply; {
+	case o.Kind == Repeated && r != nil:
+		return Acknowledge{Response: &component.Response{Status: r.Status, Headers: r.Headers, Content: r.Content}}
+	case m.hasResponse() && (o.Kind == OnError || o.Kind == Done && m.origin.senderError == nil):
+		return Acknowledge{Response: m.facts.Response}
 	}
 	return Acknowledge{SenderError: m.policy.explain(m.origin.senderError)}
 }
@@ -38,8 +133,8 @@ func (s serving) respondsEarly() bool {
 // respond sends the response and continues with the next step. From now on the engine has to finish the message.
 func (s serving) respond() {
 	s.emit(ForgetOriginal{}) // an operator's retry must not run this service again either
-	s.await(Acknowledge{Response: true}, func(Event) {
-		s.origin.open, s.origin.owned = false, true
+	s.await(Acknowledge{Response: s.facts.Response}, func(Event) {
+		s.origin.open, s.origin.owned, s.origin.replySent = false, true, true
 		s.advance()
 	})
 }

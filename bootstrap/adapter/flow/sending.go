@@ -129,7 +129,7 @@ func (s *sending) send(try int) {
 		Cause: s.cause, Batch: s.cursor.batch, ID: batchID(s.id, s.cursor.batch+1, s.keys.format), Identity: s.keys.identity(s.at.route, len(s.policy.Services)),
 		Duplicate: s.exposure.marks(s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
 	}
-	r.Exact = r.Exact && !s.isOnError()
+	r.Exact, r.InDoubt = r.Exact && !s.isOnError(), s.failures.inDoubt
 	switch {
 	case s.onError.Original:
 		r.Original, r.Batch, r.ID = true, 0, s.id

@@ -131,7 +131,12 @@ func (s serving) keep() {
 		}
 		r := Save{Service: s.at.next, Route: s.at.route.text, Whole: s.entry.payload != payloadCurrent}
 		r.Wait = s.service.Checkpoint || s.respondsEarly() || s.precedesEffect()
-		s.await(r, func(e Event) { s.saved(e, r.Wait) })
+		made, receipt := s.origin.reply, s.entry.receipt
+		if made == nil && s.facts.Response != nil && s.origin.senderError == nil {
+			made = s.newReply(s.facts.Response)
+			receipt = s.result(made)
+		}
+		s.recordResult(receipt, func() { s.await(r, func(e Event) { s.saved(e, r.Wait, made) }) })
 	})
 }
 
@@ -141,7 +146,7 @@ func (s serving) precedesEffect() bool {
 	return len(rest) > 0 && rest[0].Affects && (s.parts > 1 || slices.ContainsFunc(passed, varies))
 }
 
-func (s serving) saved(e Event, waited bool) {
+func (s serving) saved(e Event, waited bool, made *reply) {
 	switch e.Result {
 	case Failed:
 		s.retryOrFail(failureOf(s.service.ID, e.Err))
@@ -163,12 +168,12 @@ func (s serving) saved(e Event, waited bool) {
 	s.emit(Advance{Step: s.service.ID, Route: s.at.route.text})
 	s.close(Close{Span: SpanTrial})
 	s.at.pass()
-	s.entry.uncommitted = !waited
-	// An earlier master began no later service before this checkpoint was committed. A message from the store starts before its checkpoints.
-	if s.service.Checkpoint && (s.origin.order == nil || s.origin.order.Release) {
+	s.entry.uncommitted, s.origin.reply = !waited, made
+	// An earlier master began no later service before this checkpoint was committed. A stored or returned message starts before that.
+	if s.service.Checkpoint && s.origin.earlier == nil && (s.origin.order == nil || s.origin.order.Release) {
 		s.at.replayed = false
 	}
-	if s.origin.responded = s.facts.Responded; waited && s.entry.payload == payloadCurrent && s.respondsEarly() {
+	if s.origin.responded = s.facts.Response != nil; waited && s.entry.payload == payloadCurrent && s.respondsEarly() {
 		s.respond()
 		return
 	}

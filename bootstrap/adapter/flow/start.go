@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // This file has how the work on a message begins with a record. For a delivery, see admission.
@@ -34,6 +36,9 @@ func newMessage(p *Policy, id string, splits Splits) *Message {
 func (m *Message) loaded(c Content) {
 	m.payload.load(&c)
 	m.keys = newKeys(m.id, &c)
+	if c.Earlier != nil {
+		m.inherit(c.Earlier, &c.Envelope)
+	}
 	m.count(PartReceived, max(0, sum(c.Sizes)-m.parts))
 }
 
@@ -93,6 +98,10 @@ func (m *Message) resume(r *Record) {
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)
 		m.resumeDoubt(r, &e.Content.Envelope)
+		m.resumeReply(r)
+		if fault := e.Content.Envelope.Fault; fault != "" && r.Step == "" && !m.origin.isFromStore() && !IsPart(m.id) {
+			m.payload.fault = component.Content(errors.New(fault))
+		}
 		switch err := m.locate(r, &e.Content); {
 		case err != nil:
 			m.hold(err.Error())

@@ -120,7 +120,7 @@ func (c *Claim) Take(statuses ...flow.Status) (w Waiting, found bool) {
 // Admit returns what is known of a message that a workflow's source has delivered. If the message waits for that delivery, its wait ends.
 func (c *Claim) Admit(workflow string) (known flow.Known) {
 	c.table.editKnown(c.id, func(r *row) {
-		known.Returned, known.Splits = r.returned, r.splits.Clone()
+		known.Splits = r.splits.Clone()
 		if w := r.waiting; w != nil {
 			known.Status, known.Record, known.Elsewhere = w.Status, w.Record, w.WorkflowID != workflow
 			if known.Continues() {

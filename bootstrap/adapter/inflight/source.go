@@ -44,24 +44,6 @@ func (t *Table) Arrive(id string) {
 	})
 }
 
-// maxReturned bounds how many returned messages are remembered: not every sender tries again.
-const maxReturned = 10_000
-
-// RememberReturned notes that a message went back to its sender although a receiver may have it.
-func (t *Table) RememberReturned(id string) {
-	t.edit(id, func(r *row) {
-		if t.returned++; t.returned > maxReturned {
-			for id, other := range t.rows {
-				if other.returned = false; other != r {
-					t.pruneLocked(id, other)
-				}
-			}
-			t.returned = 1
-		}
-		r.returned = true
-	})
-}
-
 // Settle ends a delivery, as ports.Delivery.Settle does.
 type Settle = func(ctx context.Context, failure error) error
 

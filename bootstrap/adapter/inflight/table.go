@@ -22,8 +22,8 @@ type Table struct {
 	rows map[string]*row
 	// counts has the number of waiting messages by workflow and status.
 	counts map[string]*[flow.Statuses]int
-	// puts numbers the waiting messages, and returned counts the rows that have that flag.
-	puts, returned int
+	// puts numbers the waiting messages.
+	puts int
 	// backlog is nil if the table is complete. It may be read without the lock.
 	backlog atomic.Pointer[backlog]
 }
@@ -39,8 +39,6 @@ type row struct {
 	splitMarks []string
 	// undelivered says that the message was in flight when the term began, and no source has delivered it since. It may be done by now.
 	undelivered bool
-	// returned says that the message went back to its sender, and left the mirror, although a receiver may have it.
-	returned bool
 }
 
 // Waiting is a message that no worker has.
@@ -85,7 +83,7 @@ func (t *Table) editKnown(id string, change func(*row)) {
 }
 
 func (t *Table) pruneLocked(id string, r *row) {
-	if r.claim == nil && r.waiting == nil && len(r.deliveries) == 0 && len(r.splits) == 0 && !r.undelivered && !r.returned {
+	if r.claim == nil && r.waiting == nil && len(r.deliveries) == 0 && len(r.splits) == 0 && !r.undelivered {
 		delete(t.rows, id)
 	}
 }

@@ -255,7 +255,12 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	m.adapter = a
 	unlock()
 	entries, backlog := splitBacklog(entries, m.term)
-	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Backlog: backlog, Succeeds: m.term.Number > 1, Format: w.format, Shared: func() bool {
+	finished := func(_ context.Context, id string) (bool, error) {
+		defer w.lock()()
+		found, _ := w.mirror.table.Finished(id)
+		return found, nil
+	}
+	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, Finished: finished, InFlight: entries, Backlog: backlog, Succeeds: m.term.Number > 1, Format: w.format, Shared: func() bool {
 		defer w.lock()()
 		return !w.alone
 	}})

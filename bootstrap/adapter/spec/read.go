@@ -83,7 +83,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
 	r.compatibility.Level.Apply(compatibility.Workflow, n)
-	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
+	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "repeats", "without-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
 	ids.count++
 	accepted, asBenthos := r.accepted(v, path), v["benthos"] != nil && v["on-error"] == nil
 	restoreFile := r.pipeline(v, n, path)
@@ -112,7 +112,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	place += "/" + w.ID
 	steps := map[string]int{}
 	w.Consumer = r.required(n, v, path, "consumer", profiler.KindConsumer, place, steps)
-	w.Consumer.MessageID = r.expression(v, path, "message-id")
+	r.messageID(&w.Consumer, v, path)
 	if w.Consumer.Accepted = accepted; asBenthos {
 		w.Consumer.Errors = ports.ErrorsAsBenthos
 	}
@@ -401,4 +401,16 @@ func list(words ...string) string {
 		shown[i] = clip(w)
 	}
 	return strings.Join(shown, ", ")
+}
+
+// messageID reads the setting message-id, and those that depend on it.
+func (r *reader) messageID(consumer *ports.Spec, v values, path string) {
+	consumer.MessageID = r.expression(v, path, "message-id")
+	consumer.Repeats = ports.Repeats(r.word(v, path, "repeats", "", string(ports.RepeatsIdentical), string(ports.RepeatsMayDiffer)))
+	consumer.NeedsID = r.word(v, path, "without-id", "accept", "fail") == "fail"
+	for _, key := range []string{"repeats", "without-id"} {
+		if n, set := v[key]; set && v["message-id"] == nil {
+			r.fault(n, path+"."+key, "it applies to the ids of message-id; add that, or remove this setting")
+		}
+	}
 }

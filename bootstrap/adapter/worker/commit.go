@@ -76,7 +76,6 @@ func (t *task) appendChanges(ops []cluster.Op, withProducing bool) []cluster.Op 
 	case flow.Finish:
 		ops = append(ops, cluster.Op{Kind: cluster.OpDone, MessageID: t.id, Receipt: cluster.KeepReceipt})
 	case flow.Release:
-		t.rememberReturned()
 		ops = append(ops, cluster.Op{Kind: cluster.OpReleased, MessageID: t.id})
 	}
 	return ops

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -45,13 +46,12 @@ func (s *snapshot) none() bool { return s.encoded == nil && s.batches == nil }
 func (t *task) load(r flow.Load) flow.Event {
 	c := &t.content
 	if !r.FromRecord {
-		exact, err := t.loadDelivery()
+		loaded, err := t.loadDelivery()
 		if err != nil {
 			return failed(err)
 		}
-		return flow.Event{Content: flow.Content{
-			Sizes: sizes(c.batches), Format: c.format, Envelope: c.envelope, Exact: exact, ByReference: c.batches[0].ByReference(),
-		}}
+		loaded.Sizes, loaded.ByReference = sizes(c.batches), c.batches[0].ByReference()
+		return flow.Event{Content: loaded}
 	}
 	c.rewinds, c.format, c.step = true, c.term.Codec.Format(t.record.Payload), t.record.Step
 	if c.saved = (snapshot{encoded: t.record.Payload}); c.step == "" {
@@ -75,33 +75,33 @@ func (t *task) load(r flow.Load) flow.Event {
 		return failed(err)
 	}
 	loaded.Envelope, loaded.UnfinishedParts = c.envelope, c.term.Table.UnfinishedParts(t.id)
-	loaded.Envelope.Writers = t.knownWriters()
+	loaded.Envelope.Writers, loaded.Earlier = t.knownWriters(), t.earlier()
 	return flow.Event{Content: loaded}
 }
 
-func (t *task) loadDelivery() (exact bool, err error) {
+func (t *task) loadDelivery() (loaded flow.Content, err error) {
 	defer ports.Recover("reading of the delivery", &err)
 	c, batch := &t.content, t.delivery.Batch
 	if batch == nil {
-		return false, errors.New("the delivery has no content")
+		return loaded, errors.New("the delivery has no content")
 	}
 	t.findParent(batch) // before the id of the sender is replaced
 	batch.SetMeta(ports.MetaMessageID, t.id)
 	t.loop.Workflow.Credentials.dropUnread(0, batch)
-	format, earlier := c.term.Understood(), c.term.returned.take(t.id)
-	if earlier != nil && earlier.format < component.FormatKeys && !flow.Differ(earlier.digest, t.digest) {
-		format = min(format, earlier.format) // the last node may have been upgraded since a receiver got the old keys
+	loaded = t.identify()
+	c.envelope = loaded.Envelope
+	if fault := t.delivery.Fault; component.IsContent(fault) && !t.loop.Workflow.Policy.Source.Redelivers && batch.Unreadable() == nil {
+		c.envelope.Fault = redact.ErrorText(fault)
 	}
-	c.envelope, exact = t.newEnvelope(format, earlier)
 	if c.envelope.Trace = receivedTrace(t.delivery); t.trail != nil {
 		c.envelope.Tracked = withKeys(nil, t.trail.keys)
 	}
-	NameReceived([]ports.Batch{batch}, format)
-	if err := c.begin(batch, format); err != nil {
-		return false, fmt.Errorf("encode for the mirror: %w", err)
+	NameReceived([]ports.Batch{batch}, loaded.Format)
+	if err := c.begin(batch, loaded.Format); err != nil {
+		return loaded, fmt.Errorf("encode for the mirror: %w", err)
 	}
 	c.original = c.saved
-	return exact, c.keepOriginal(t.loop.Workflow)
+	return loaded, c.keepOriginal(t.loop.Workflow)
 }
 
 // begin makes a batch the payload, and takes the first snapshot.

@@ -117,9 +117,13 @@ func (m *mirrorEntry) readReceipt() flow.Event {
 	return e
 }
 
-func (m *mirrorEntry) writeReceipt(receipt flow.Receipt) flow.Event {
+func (m *mirrorEntry) writeReceipt(r flow.WriteReceipt) flow.Event {
 	l := m.loop
-	entry := ports.Entry{Entry: cluster.Entry{MessageID: m.id, WorkflowID: l.Workflow.Config.ID, Receipt: string(receipt)}}
+	entry := ports.Entry{Entry: cluster.Entry{MessageID: m.id, WorkflowID: l.Workflow.Config.ID, Receipt: string(r.Receipt)}}
+	if !r.Wait && l.term.Mirror.Pipelines() && l.halted() == nil {
+		l.term.Mirror.Commit(l.ctx, []cluster.Op{ports.Received(entry)})
+		return flow.Event{}
+	}
 	return halted(l.writer.Write(l.ctx, m.id, "receipt", func(ctx context.Context) error {
 		_, err := l.term.Mirror.Receive(ctx, entry)
 		return err

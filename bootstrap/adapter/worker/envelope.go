@@ -2,7 +2,6 @@ package worker
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/google/uuid"
 
@@ -13,79 +12,16 @@ import (
 
 // This file writes and reads the flow.Envelope of a message.
 
-// newEnvelope returns the envelope of a delivery, and its flow.Content.Exact. earlier is nil unless the message was returned before.
-func (t *task) newEnvelope(format ports.FormatVersion, earlier *returnedMessage) (e flow.Envelope, exact bool) {
-	w, term := t.loop.Workflow, t.loop.term
-	e.Route, e.Writers = w.Policy.Route.String(), slices.Concat(w.Policy.Writers...)
-	if w.Producer.Idempotent() {
-		e.Layout = w.Policy.Layout
+// identify returns the basis of the keys of a delivery.
+func (t *task) identify() flow.Content {
+	w, term, d := t.loop.Workflow, t.loop.term, t.delivery
+	r := flow.Reception{
+		Digest: t.digest, Amendable: d.Amendable, Redelivered: d.Redelivered, Cluster: term.Cluster(), Earlier: t.earlier(),
+		Generated: len(t.id) == 36 && uuid.Validate(t.id) == nil, Chosen: t.digest != "" || w.Config.Consumer.MessageID != nil,
+		Content: func() ports.Digest { return combine(digestsOf(d.Batch)) },
 	}
-	if format < component.FormatKeys || isGenerated(t.id) {
-		return e, false
-	}
-	returned := earlier != nil
-	// With AnyContent a repeat may have other content, and only a mirror can tell it from a reused id.
-	content := t.digest
-	if content == "" || content == ports.AnyContent && !term.Unmirrored {
-		content = combine(digestsOf(t.delivery.Batch)).String()
-	}
-	if e.Occurrence = ports.DigestOf(term.Cluster(), content).String(); returned && (t.digest == "" || t.digest == ports.AnyContent) {
-		e.Occurrence = earlier.Occurrence
-	}
-	if returned && earlier.Occurrence == e.Occurrence && earlier.Route != "" {
-		route, _, _ := w.Policy.Locate(flow.Bookmark{Route: earlier.Route, Failed: true}) // any route can be begun
-		e.Route, e.SplitAt = route.String(), earlier.SplitAt
-	} else if splits, _ := term.Table.HasSplits(t.id); splits {
-		e.Route = w.Policy.Route.Unrelated(e.Occurrence).String()
-	}
-	return e, (t.digest != "" || w.Config.Consumer.MessageID != nil) && !returned && !term.Unmirrored && !t.delivery.Redelivered
-}
-
-func isGenerated(id string) bool { return len(id) == 36 && uuid.Validate(id) == nil }
-
-// rememberReturned is called when the mirror releases a message.
-func (t *task) rememberReturned() {
-	e := t.content.envelope
-	if t.record != nil { // it may have passed its first services in another version of the file
-		e.Route = ""
-	}
-	if loaded := t.content.batches != nil; loaded && !isGenerated(t.id) {
-		t.loop.term.returned.add(t.id, &returnedMessage{e, t.content.format, t.digest})
-	}
-}
-
-// maxReturned bounds returnedMessages: not every sender tries again.
-const maxReturned = 10_000
-
-// returnedMessage is what the keys of a message were made of.
-type returnedMessage struct {
-	flow.Envelope
-	format ports.FormatVersion
-	digest string
-}
-
-// returnedMessages has the messages that went back to their sources, by their ids. The next delivery is the same
-// occurrence, even if its sender has put a new time into it.
-type returnedMessages struct {
-	mu   sync.Mutex
-	byID map[string]*returnedMessage
-}
-
-func (r *returnedMessages) add(id string, e *returnedMessage) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byID == nil || len(r.byID) >= maxReturned {
-		r.byID = map[string]*returnedMessage{}
-	}
-	r.byID[id] = e
-}
-
-func (r *returnedMessages) take(id string) *returnedMessage {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	e := r.byID[id]
-	delete(r.byID, id)
-	return e
+	r.HasSplits, _ = term.Table.HasSplits(t.id)
+	return w.Policy.Identify(&r, t.facts())
 }
 
 // RouteOf returns the flow.Bookmark.Route of a payload. A damaged envelope is reported when the message is loaded.

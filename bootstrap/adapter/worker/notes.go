@@ -19,6 +19,8 @@ import (
 type noteTable struct {
 	mu        sync.Mutex
 	byMessage map[string]noteSet // guarded by mu
+	// returns has the time of each returnNote, by the id of its message. Guarded by mu.
+	returns map[string]time.Time
 }
 
 // noteSet has the notes of one message by their keys, and the ids of the unfinished messages that read them.
@@ -115,6 +117,7 @@ func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 		delete(finished, entries[i].MessageID)
 		t.notes.keepFor(entries[i].MessageID)
 	}
+	t.inheritReturns(entries, finished)
 	return finished
 }
 
@@ -122,6 +125,7 @@ func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 func (t *Term) ForgetNotes(id string) (release func()) {
 	t.notes.mu.Lock()
 	defer t.notes.mu.Unlock()
+	delete(t.notes.returns, id)
 	var marks []string
 	for _, owner := range lineage(id) {
 		set := t.notes.byMessage[owner]
@@ -142,9 +146,19 @@ func (t *Term) ForgetNotes(id string) (release func()) {
 	}
 }
 
+// releaseNotes is ForgetNotes, and waits for the mirror.
+func (t *Term) releaseNotes(id string) {
+	if release := t.ForgetNotes(id); release != nil {
+		release()
+	}
+}
+
 // endNotes is called when the state machine of a message has ended.
 func (t *task) endNotes(outcome flow.Outcome) {
 	kind := outcome.Kind
+	if t.returned || kind == flow.Left && t.earlier() != nil {
+		return
+	}
 	withParent := t.parent != nil && (kind == flow.Returned || kind == flow.Repeated)
 	if withParent || kind == flow.Done || kind == flow.OnError || kind == flow.Dropped || t.loop.Workflow.Policy.AllNodes {
 		if release := t.loop.term.ForgetNotes(t.id); release != nil {
@@ -161,24 +175,27 @@ func (m messageNotes) Get(key string) string {
 }
 
 // Set writes with the context of the workflow: a write that retry.timeout has cut off could leave a note that this node does not know of.
-func (m messageNotes) Set(key, text string) (err error) {
-	l, mark := m.loop, noteMark(m.id, key)
-	switch {
-	case l.term.Unmirrored || l.term.Understood() == component.FormatInitial: // 0.1.0 mistakes a mark for a message
+func (m messageNotes) Set(key, text string) error {
+	return m.loop.term.setNote(m.loop.ctx, m.loop.writer, m.id, key, text)
+}
+
+func (t *Term) setNote(ctx context.Context, writer Writer, id, key, text string) (err error) {
+	switch mark := noteMark(id, key); {
+	case t.Unmirrored || t.Understood() == component.FormatInitial: // 0.1.0 mistakes a mark for a message
 	case text == "":
-		err = l.writer.Release(l.ctx, mark)
+		err = writer.Release(ctx, mark)
 	default:
-		err = l.writer.Write(l.ctx, mark, "noted", func(ctx context.Context) error {
-			if l.term.notes.reserve(m.id, key) {
-				return ports.WriteMark(ctx, l.term.Mirror, mark, text)
+		err = writer.Write(ctx, mark, "noted", func(ctx context.Context) error {
+			if t.notes.reserve(id, key) {
+				return ports.WriteMark(ctx, t.Mirror, mark, text)
 			}
 			entry := cluster.Entry{MessageID: mark, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()}
-			_, err := l.term.Mirror.Receive(ctx, ports.Entry{Entry: entry})
+			_, err := t.Mirror.Receive(ctx, ports.Entry{Entry: entry})
 			return err
 		})
 	}
 	if err == nil {
-		l.term.notes.put(m.id, key, text)
+		t.notes.put(id, key, text)
 	}
 	return err
 }

@@ -35,7 +35,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	case flow.ReadReceipt:
 		return t.mirror.readReceipt()
 	case flow.WriteReceipt:
-		return t.mirror.writeReceipt(r.Receipt)
+		return t.mirror.writeReceipt(r)
 	case flow.Save:
 		return t.save(r)
 	case flow.RecordProducing:
@@ -48,7 +48,6 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	case flow.Drop:
 		return t.mirror.end()
 	case flow.Release:
-		t.rememberReturned()
 		return t.mirror.release(r.AtStop)
 	case flow.Withdraw:
 		return t.mirror.withdraw(r)
@@ -73,6 +72,8 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		return t.splitOff(&r)
 	case flow.Store:
 		return t.store(&r)
+	case flow.ReadReply:
+		return t.readReply()
 	case flow.Acknowledge:
 		return t.source.acknowledge(r)
 	case flow.Pause:
@@ -109,7 +110,7 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.DiscardResponse:
 		t.source.response.made.Store(nil)
 	case flow.RememberReturned:
-		table.RememberReturned(t.id)
+		t.rememberReturned(&e)
 	case flow.RecordSplit:
 		if e.Undo {
 			table.RemovePart(t.id)

@@ -51,7 +51,7 @@ func (p produceCall) result(err error) (e flow.Event) {
 // describe sets what a producer may ask of the engine.
 func (p produceCall) describe(c *ports.Call) {
 	identify(c, p.order.Identity)
-	c.Notes, c.RetryID = messageNotes{p.task}, p.retryID
+	c.Notes, c.RetryID, c.InDoubt = messageNotes{p.task}, p.retryID, p.order.InDoubt
 	if p.order.MayLeave {
 		c.Stopping = p.loop.waiting
 	}

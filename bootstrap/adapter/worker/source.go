@@ -48,8 +48,8 @@ func (s *source) acknowledge(r flow.Acknowledge) flow.Event {
 	if s.deferring && ctx == l.ctx {
 		ctx = l.deferring
 	}
-	if r.Response {
-		s.response.send(*s.response.made.Load())
+	if r.Response != nil && s.response != nil {
+		s.response.send(*r.Response)
 	}
 	if err := s.takeSettle()(ctx, r.SenderError); err != nil {
 		l.Workflow.Stats.Failure(err)
@@ -99,7 +99,7 @@ func (s *source) giveBack(failure error) {
 }
 
 // response keeps the first response that a step makes, until the core has it sent or discarded. A nil *response belongs to a message
-// without a sender that waits for one.
+// without a sender that could get one. send is nil if only a repeat could.
 type response struct {
 	send func(component.Response)
 	made atomic.Pointer[component.Response]
@@ -124,4 +124,18 @@ func (r *response) in(ctx context.Context) context.Context {
 	})
 }
 
-func (r *response) isMade() bool { return r != nil && r.made.Load() != nil }
+func (r *response) get() *component.Response {
+	if r == nil {
+		return nil
+	}
+	return r.made.Load()
+}
+
+// readReply performs flow.ReadReply.
+func (t *task) readReply() (e flow.Event) {
+	defer func() { _ = recover() }() // the acknowledgement renders the reply again, and reports the panic
+	if t.delivery != nil && t.delivery.Reply != nil {
+		e.Response = t.delivery.Reply(t.loop.ctx)
+	}
+	return e
+}

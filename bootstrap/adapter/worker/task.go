@@ -9,7 +9,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // task is one message with its state machine. One goroutine at a time runs it; others may only use what inflight.Owner offers.
@@ -40,6 +39,8 @@ type task struct {
 	memory *budget.Reservation
 	// anonymous says that the engine has made its id. alone says that it joins no group at the producer, diverted that an on-error has got it.
 	anonymous, alone, diverted bool
+	// returned says that its notes are kept for the next delivery of the id.
+	returned bool
 	// resumes says that Loop.resuming counts it.
 	resumes bool
 	// suspectNumber is its number among the suspects of the pipeline, from 1; 0 before its first trial.
@@ -76,7 +77,10 @@ func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 	t := l.newTask(d.MessageID)
 	t.delivery, t.digest, t.source.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
 	t.memory = d.Memory
-	if l.Workflow.Responds {
+	if d.Amendable {
+		t.source.settle = l.failingAmendments(d)
+	}
+	if l.Workflow.Responds || d.Digest != "" {
 		t.source.response = newResponse(d.Batch)
 	}
 	return t
@@ -185,22 +189,10 @@ func (t *task) begin() bool {
 	return true
 }
 
-// rejectIfReused settles a delivery, and returns true, if a message with the same id and other content is under way or waits.
-func (t *task) rejectIfReused() bool {
-	if t.digest == "" || !t.loop.term.Table.Differs(t.id, t.digest) {
-		return false
-	}
-	t.note(&flow.Note{Kind: flow.NoteReused})
-	if t.trail = openTrail(t); t.trail != nil {
-		t.trail.reused = true
-		t.trail.recordEnd(t, flow.Outcome{Kind: flow.Returned, Err: component.ErrIDReused})
-	}
-	t.source.giveBack(component.ErrIDReused)
-	return true
-}
-
 func (t *task) start(m *flow.Message) {
-	t.message = m
+	if t.message = m; t.source.settle == nil && t.digest != "" && t.loop.Workflow.Responds {
+		t.source.response = &response{}
+	}
 	t.trail = openTrail(t)
 	t.step(flow.Event{})
 }
@@ -302,7 +294,7 @@ func (t *task) facts() flow.Facts {
 		Format: l.term.Understood(), Unmirrored: l.term.Unmirrored,
 		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
 		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
-		Responded: t.source.response.isMade(), Failing: t.failing() != nil,
+		Response: t.source.response.get(), Failing: t.failing() != nil,
 	}
 	f.SentElsewhere = f.SentElsewhere || t.mayPrecedeRestore()
 	if l.blocked.Load() {

@@ -45,16 +45,16 @@ type Term struct {
 	Background sync.WaitGroup
 
 	// name is the gate's term.
-	name     string
-	trials   trials
-	returned returnedMessages
-	notes    noteTable
+	name   string
+	trials trials
+	notes  noteTable
 }
 
 // NewTerm begins a term. It does not keep run.InFlight.
 func NewTerm(run ports.Run, options Options) *Term {
 	run.InFlight = nil
 	t := &Term{Run: run, Options: options, name: run.Gate.Term(), trials: trials{turn: make(chan struct{}, 1)}}
+	t.notes.returns = map[string]time.Time{}
 	t.Work, t.Cancel = context.WithCancelCause(ports.WithCall(run.Gate.Context(), func(c *ports.Call) { c.Leads = run.Gate.Check }))
 	t.Receiving, t.StopReceiving = context.WithCancel(t.Work)
 	return t

@@ -114,19 +114,18 @@ func (i *Identity) of(batch *message.Batch) (string, error) {
 type Identified struct {
 	ports.Consumer
 	identity *Identity
-	path     string
+	spec     ports.Spec
 	log      *slog.Logger
 }
 
 var _ ports.Consumer = (*Identified)(nil)
 
 // NewIdentified gives the messages of an input ids.
-func NewIdentified(consumer ports.Consumer, identity *Identity, path string, log *slog.Logger) *Identified {
-	return &Identified{Consumer: consumer, identity: identity, path: path, log: log}
+func NewIdentified(consumer ports.Consumer, identity *Identity, spec ports.Spec, log *slog.Logger) *Identified {
+	return &Identified{Consumer: consumer, identity: identity, spec: spec, log: log}
 }
 
-// Receive gives the next message its id, with the path of this consumer in front, because no two sources may have the same id. A message that
-// has no id counts as a new message, with a warning.
+// Receive gives the next message its id, with the path of this consumer in front, because no two sources may have the same id.
 func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 	delivery, err := c.Consumer.Receive(ctx)
 	if err != nil {
@@ -134,27 +133,37 @@ func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	batch, ok := delivery.Batch.(*message.Batch)
 	if !ok {
-		return nil, fmt.Errorf("%s: a %T has no message id", c.path, delivery.Batch)
+		return nil, fmt.Errorf("%s: a %T has no message id", c.spec.Path, delivery.Batch)
 	}
-	id, err := c.identity.of(batch)
-	if err != nil {
-		c.log.Warn("a message has no id by message-id: if it is redelivered, it counts as a new message", "component", c.path, "error", err)
-		return delivery, nil
+	switch id, err := c.identity.of(batch); {
+	case err == nil:
+		c.name(delivery, id)
+	case !c.spec.NeedsID:
+		c.log.Warn("a message has no id by message-id: if it is redelivered, it counts as a new message", "component", c.spec.Path, "error", err)
+	case delivery.Fault == nil:
+		delivery.Fault = &component.ExplainedError{Reason: "it has no id", Err: component.Content(fmt.Errorf(
+			"message-id gives the message no id, so a repeat would not be recognised: %w; a retry delivers it, and without-id: accept "+
+				"lets such messages pass", err))}
 	}
-	delivery.MessageID, delivery.Digest = c.path+"@"+id, digestFor(batch, id)
 	return delivery, nil
 }
 
-// digestFor returns the ports.Delivery.Digest for a batch that a workflow's message-id has given this id. Only the sender's own key
-// promises the same content: a webhook may well redeliver an event with a new time in it.
-func digestFor(batch ports.Batch, id string) string {
-	switch request, is := message.RequestOf(batch); {
-	case !is:
-		return ""
-	case request.ID == id:
-		return request.Digest
+// name gives a delivery its id, and the digest that a repeat must have.
+func (c *Identified) name(d *ports.Delivery, id string) {
+	request, isRequest := message.RequestOf(d.Batch)
+	d.MessageID, d.Digest, d.Reply = c.spec.Path+"@"+id, "", request.Reply
+	switch {
+	case request.ID == id && c.spec.Repeats != ports.RepeatsMayDiffer: // the sender's own key promises the same content
+		d.Digest = request.Digest
+	case c.spec.Repeats == ports.RepeatsIdentical:
+		if d.Digest, d.Amendable = request.Digest, true; d.Digest == "" || d.Batch.Parts() > 1 { // an input may join several requests
+			for i := range d.Batch.Parts() {
+				d.Digest = ports.DigestOf(d.Digest, d.Batch.Digest(i).String()).String()
+			}
+		}
+	case isRequest:
+		d.Digest = ports.AnyContent
 	}
-	return ports.AnyContent
 }
 
 // Named is an input of requests whose messages have the ids that their senders gave them.
@@ -171,7 +180,7 @@ func (n Named) Receive(ctx context.Context) (*ports.Delivery, error) {
 		return nil, err
 	}
 	if request, _ := message.RequestOf(delivery.Batch); request.ID != "" {
-		delivery.MessageID, delivery.Digest = n.Path+"@"+request.ID, request.Digest
+		delivery.MessageID, delivery.Digest, delivery.Reply = n.Path+"@"+request.ID, request.Digest, request.Reply
 	}
 	return delivery, nil
 }

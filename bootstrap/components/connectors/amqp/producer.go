@@ -81,6 +81,9 @@ func (p *producer) Restrict(declared component.Capabilities) component.Capabilit
 	return declared
 }
 
+// ForgetsKeys makes the node mark every repeat, because other senders can fill the broker's id cache during an outage.
+func (*producer) ForgetsKeys() bool { return true }
+
 // TestConnection implements component.ConnectionTester.
 func (p *producer) TestConnection(ctx context.Context) error { return p.testConnection(ctx) }
 

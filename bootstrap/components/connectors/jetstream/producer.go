@@ -89,7 +89,7 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 		if err := p.open.publish(ctx, run[0].msg, run[0].part, run[0].part.Origin > 0); err != nil {
 			return []error{p.open.wrap("produce", run[0].msg.Subject, err)}
 		}
-		return make([]error, 1+p.open.chain(ctx, run[0], run[1:]))
+		return append([]error{nil}, p.open.chain(ctx, run[0], run[1:])...)
 	})
 }
 
@@ -161,6 +161,9 @@ func (p *Producer) Restrict(declared component.Capabilities) component.Capabilit
 	return declared
 }
 
+// ForgetsKeys makes the node mark every repeat, because an outage can last longer than the duplicate window.
+func (*Producer) ForgetsKeys() bool { return true }
+
 // remembers reports whether a stream detects duplicates for its whole duplicate window. A restarted server recovers only the ids of stored
 // messages, so a work queue forgets consumed ones, and a memory stream forgets all.
 func remembers(found *jetstream.StreamConfig, window time.Duration) bool {
@@ -175,8 +178,7 @@ type publisher struct {
 	fence     *fence
 	remembers *atomic.Bool
 	// chained is the length of the longest chain since one has broken.
-	chained    atomic.Int64
-	unanswered unanswered
+	chained atomic.Int64
 
 	mu sync.Mutex
 	// stream is nil until it was found and fits, and works only with the client foundBy; both are guarded by mu.
@@ -336,14 +338,13 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *compon
 	}
 	ctx, done := p.conn.while(ctx)
 	defer done()
-	p.unanswered.markRepeat(msg)
 	ack, err := p.fence.publish(ctx, p.conn.current.Load().js, stream, msg, part.Term.String())
 	if errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, jetstream.ErrStreamNotFound) {
 		p.forget(stream)
 	}
 	if err != nil {
 		if p.mayBeStored(err) {
-			p.unanswered.add(msg)
+			msg.Header.Set(HeaderPossibleDuplicate, "true") // for the next attempt of this call
 		}
 		return orCause(ctx, err)
 	}
@@ -353,7 +354,6 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *compon
 
 // confirm records the answer of the stream.
 func (p *publisher) confirm(part *component.Message, msg *nats.Msg, ack *jetstream.PubAck) {
-	p.unanswered.remove(msg)
 	if part.Answer = fmt.Sprintf("stream %s, sequence %d", ack.Stream, ack.Sequence); ack.Duplicate {
 		part.Answer += ", published before"
 		p.conn.log.Info("message was produced before, the stream has it", "message-id", msg.Header.Get(HeaderMessageID), "subject", msg.Subject)
@@ -385,4 +385,15 @@ func (p *publisher) wrap(doing, subject string, err error) error {
 		to += ", subject " + subject
 	}
 	return p.conn.wrap(doing+to, err)
+}
+
+// codeStoreFailed is the answer of a full stream.
+const codeStoreFailed jetstream.ErrorCode = 10077
+
+// mayBeStored reports whether a publish that will be retried may have succeeded in spite of its error.
+func (p *publisher) mayBeStored(err error) bool {
+	if answer, is := errors.AsType[*jetstream.APIError](err); is && answer.ErrorCode == codeStoreFailed {
+		return false
+	}
+	return p.again(err) && !errors.Is(err, jetstream.ErrNoStreamResponse)
 }

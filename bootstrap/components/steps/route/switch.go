@@ -79,7 +79,9 @@ func (s *Switch) Produce(ctx context.Context, batch ports.Batch) error {
 		if err = a.end(); temporary == nil || !s.untilSuccess || endsWork(err) {
 			return err
 		}
-		ports.CallOf(ctx).Retrying(temporary, pause)
+		if ports.CallOf(ctx).Retrying(temporary, pause); !ports.CallOf(ctx).InDoubt {
+			ctx = ports.WithCall(ctx, func(c *ports.Call) { c.InDoubt = true })
+		}
 		select {
 		case <-time.After(pause):
 		case <-ports.CallOf(ctx).Stopping.Done():

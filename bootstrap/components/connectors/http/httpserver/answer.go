@@ -86,6 +86,20 @@ func (e *Endpoint) render(ctx context.Context, parts []*component.Message) *resp
 	return r
 }
 
+// RenderReply returns the response for the parts of a sync_response, so that the node can keep it for repeats. It returns nil after an
+// error, which Delivery.Reply then reports.
+func (c *Consumer) RenderReply(ctx context.Context, parts []*component.Message) *component.Response {
+	r := (&Endpoint{endpointConfig: c.config}).render(ctx, parts)
+	if r.err != nil {
+		return nil
+	}
+	made := &component.Response{Status: r.status, Headers: make(map[string]string, len(r.header)), Content: r.content}
+	for name := range r.header {
+		made.Headers[name] = r.header.Get(name)
+	}
+	return made
+}
+
 func (r *response) write(w http.ResponseWriter, request *http.Request) {
 	header := w.Header()
 	maps.Copy(header, r.header)

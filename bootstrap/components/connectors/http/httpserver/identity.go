@@ -12,9 +12,9 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// identity is how a repeat of a request is recognized. Both fields are empty for a request without an Idempotency-Key.
+// identity is how a repeat of a request is recognized.
 type identity struct {
-	// key is the Idempotency-Key as a component.ShortID.
+	// key is the Idempotency-Key as a component.ShortID; empty if the request has none.
 	key    string
 	digest string
 }
@@ -24,9 +24,6 @@ type identity struct {
 // compression and the multipart boundary. Nodes of different versions compare digests, so the calculation must never change.
 func identify(request *http.Request, parts []httpbody.Part) identity {
 	key := request.Header.Get("Idempotency-Key")
-	if key == "" {
-		return identity{}
-	}
 	var query []string
 	for name, value := range parameters(request.URL.RawQuery) {
 		if !credential.Resembles(name) {
