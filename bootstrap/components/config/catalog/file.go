@@ -46,6 +46,7 @@ var workflowSettings = []component.Option{
 	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},
 	{Name: "acknowledge", Type: component.TypeString, Choices: []string{"late", "early"}, Doc: "When the source gets its acknowledgement."},
 	{Name: "on-takeover", Type: component.TypeString, Choices: []string{"replay", "hold", "drop"}, Doc: "What a new master does with messages in flight."},
+	{Name: "accept", Type: component.TypeStrings, Doc: "The risks that -configcheck should not warn of."},
 	{Name: "max-takeovers", Type: component.TypeInt, Min: "0", Doc: "After how many takeovers without progress a message is held."},
 	{Name: "retries", Type: component.TypeInt, Min: "0", Doc: "Short for retry.max."},
 	{Name: "retry", Type: component.TypeObject, Doc: "How a failed step is retried.", Options: []component.Option{
