@@ -16,6 +16,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/Azure/go-amqp"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/jsontree"
 )
 
 // This file converts between the values of AMQP and those of JSON. What JSON cannot express is kept beside the value, as the name of its type.
@@ -282,7 +284,7 @@ func parseJSON(text []byte) (any, error) {
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
-	value, err := nextJSON(decoder, 0)
+	value, err := nextJSON(decoder, jsontree.MemoryFor(text), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -292,9 +294,12 @@ func parseJSON(text []byte) (any, error) {
 	return value, nil
 }
 
-func nextJSON(decoder *json.Decoder, depth int) (any, error) {
+func nextJSON(decoder *json.Decoder, memory *jsontree.Memory, depth int) (any, error) {
 	token, err := decoder.Token()
 	bracket, nested := token.(json.Delim)
+	if err == nil {
+		err = memory.Add(bracket == '{')
+	}
 	if err != nil || !nested {
 		return token, err
 	}
@@ -308,7 +313,7 @@ func nextJSON(decoder *json.Decoder, depth int) (any, error) {
 				return nil, err
 			}
 		}
-		element, err := nextJSON(decoder, depth+1)
+		element, err := nextJSON(decoder, memory, depth+1)
 		if err != nil {
 			return nil, err
 		}

@@ -41,7 +41,7 @@ func init() {
 // admitMaps refuses rows whose maps would need more than four times the limit for a result. Short rows need over 100 times their size.
 func admitMaps(rows, width int) error {
 	const perRow, perCell = 350, 70 // bytes
-	return budget.CheckSize(int64(rows) * int64(perRow+perCell*width) / 4)
+	return budget.CheckParsed(int64(rows) * int64(perRow+perCell*width))
 }
 
 // newParseMethod replaces Benthos's parse_csv.

@@ -95,16 +95,18 @@ func Map(value any, convert func(scalar any) any) any {
 	return convert(value)
 }
 
-// Memory estimates the bytes that a tree needs besides its texts. Many small objects need fifty times as much as their JSON.
+// Memory estimates the bytes that a tree needs. Many small objects need fifty times as much as their JSON.
 type Memory int64
 
-// Add counts a value, and returns a *budget.LimitError if the tree needs more than four times the limit for a result.
+// MemoryFor begins the estimate for a text, which is copied into the tree, and again into the result.
+func MemoryFor(text []byte) *Memory { return new(Memory(2 * len(text))) }
+
+// Add counts a key or a value, and returns the error of budget.CheckParsed.
 func (m *Memory) Add(isObject bool) error {
-	const valueBytes, objectBytes, factor = 40, 340, 4
-	if *m += valueBytes; isObject {
-		*m += objectBytes
+	if *m += budget.ValueMemory; isObject {
+		*m += budget.ObjectMemory
 	}
-	return budget.CheckSize(int64(*m) / factor)
+	return budget.CheckParsed(int64(*m))
 }
 
 // Parse reads one JSON document. Of a key that occurs twice, the last value is used.
@@ -118,7 +120,7 @@ func Parse(text []byte) (any, error) {
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
-	value, err := parseValue(decoder, new(Memory), 0)
+	value, err := parseValue(decoder, MemoryFor(text), 0)
 	if limit := (*budget.LimitError)(nil); errors.As(err, &limit) {
 		return nil, err
 	} else if err != nil {
@@ -167,6 +169,7 @@ func parseValue(decoder *json.Decoder, memory *Memory, depth int) (any, error) {
 	for decoder.More() {
 		var key json.Token
 		if delimiter == '{' {
+			*memory += budget.ValueMemory // checked with the value
 			if key, err = decoder.Token(); err != nil {
 				return nil, err
 			}

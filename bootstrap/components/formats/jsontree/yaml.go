@@ -8,10 +8,15 @@ import (
 	"io"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 )
 
 // ParseYAML reads one YAML document. It refuses what JSON cannot express in exactly one way: aliases, and numbers such as 010 or .inf.
 func ParseYAML(text []byte) (any, error) {
+	if err := budget.CheckYAML(text); err != nil {
+		return nil, err
+	}
 	var document, more yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	if err := decoder.Decode(&document); err != nil {

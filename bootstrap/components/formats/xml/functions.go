@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xmljson"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/xpath"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // init adds the methods to the global Bloblang environment, the only one that interpolations use.
@@ -99,6 +100,9 @@ func newParseXML(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			return nil, err
 		}
 		text, err := xmljson.ToJSON(doc, xmljson.Options{Form: form(), Cast: cast, CastAll: numbers() == numbersAll, Lists: options.Lists})
+		if err == nil {
+			err = message.CheckParsedSize(text)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -214,6 +214,9 @@ func setContent(m *service.Message, result *component.Message) error {
 	if !is {
 		return component.Content(errors.New("field: the content is no JSON object"))
 	}
+	if err := message.CheckParsedSize(result.Content); err != nil {
+		return err
+	}
 	decoder := json.NewDecoder(bytes.NewReader(result.Content))
 	decoder.UseNumber() // a key may have more digits than a float64
 	var value any

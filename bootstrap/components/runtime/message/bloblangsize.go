@@ -144,7 +144,7 @@ func newSplit(_ string, arguments []any) (bloblang.Method, error) {
 	delimiter := bloblang.ValueToString(arguments[0])
 	return textMethod(func(text string, isBytes bool) (any, error) {
 		count := strings.Count(text, delimiter) + 1
-		if err := checkMemory(int64(count) * valueMemory); err != nil {
+		if err := budget.CheckParsed(int64(count) * budget.ValueMemory); err != nil {
 			return nil, err
 		}
 		pieces := make([]any, 0, count)
@@ -261,9 +261,9 @@ func checkMatches(arguments []any) (func(any) error, error) {
 	if err != nil {
 		return nil, err
 	}
-	perMatch := valueMemory * int64(2+2*pattern.NumSubexp())
+	perMatch := budget.ValueMemory * int64(2+2*pattern.NumSubexp())
 	if pattern.NumSubexp() > 0 {
-		perMatch += objectMemory
+		perMatch += budget.ObjectMemory
 	}
 	return func(target any) error {
 		_, err := textMethod(func(text string, _ bool) (any, error) {
@@ -271,7 +271,7 @@ func checkMatches(arguments []any) (func(any) error, error) {
 				return text, nil
 			}
 			matches, _ := countMatches(pattern, text)
-			return text, checkMemory(matches * perMatch)
+			return text, budget.CheckParsed(matches * perMatch)
 		})(target)
 		return err
 	}, nil
@@ -288,7 +288,7 @@ func checkExplode(arguments []any) (func(any) error, error) {
 			exploded = object[unescape.Replace(key)]
 		}
 		copies := entries(exploded)
-		if err := checkMemory(copies * (memoryOf(target) - memoryOf(exploded))); err != nil {
+		if err := budget.CheckParsed(copies * (memoryOf(target) - memoryOf(exploded))); err != nil {
 			return err
 		}
 		return budget.CheckSize(copies * (SizeOf(target) - SizeOf(exploded)))
@@ -303,7 +303,7 @@ func memoryOf(value any) (size int64) {
 			size += 16 + memoryOf(element)
 		}
 	case map[string]any:
-		size = max(objectMemory, int64(len(value))*valueMemory)
+		size = max(budget.ObjectMemory, int64(len(value))*budget.ValueMemory)
 		for _, element := range value {
 			size += memoryOf(element)
 		}
@@ -320,7 +320,7 @@ func entries(value any) int64 {
 
 // checkEntries is for methods that make an object of each element.
 func checkEntries([]any) (func(any) error, error) {
-	return func(target any) error { return checkMemory(entries(target) * objectMemory) }, nil
+	return func(target any) error { return budget.CheckParsed(entries(target) * budget.ObjectMemory) }, nil
 }
 
 // checkCollapse checks the keys that collapse makes: each repeats the whole path to its value.

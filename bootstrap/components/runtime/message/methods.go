@@ -16,6 +16,7 @@ import (
 	"golang.org/x/text/language"
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 )
 
@@ -188,7 +189,7 @@ func checkYAML(content []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := CheckYAMLText(text); err != nil {
+	if err := budget.CheckYAML(text); err != nil {
 		return nil, err
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))

@@ -80,21 +80,6 @@ func CheckWrittenSize(value any, indent int) error {
 	return nil
 }
 
-// About how many bytes of memory parsed values need, apart from their text.
-const (
-	objectMemory = 336
-	valueMemory  = 40
-)
-
-// checkMemory returns a *budget.LimitError if parsed values would need too much memory. They may have four times the limit for the size
-// of a result, which by default is half of the node's memory.
-func checkMemory(memory int64) error {
-	if err := budget.CheckSize(memory / 4); err != nil {
-		return fmt.Errorf("the values would need about %d bytes of memory, of which a quarter counts: %w", memory, err)
-	}
-	return nil
-}
-
 // JSONCounts counts the elements of a JSON text.
 type JSONCounts struct {
 	// Objects is the number of objects, Members the number of their keys, and Values about the number of all values.
@@ -126,14 +111,14 @@ func CountJSON(text []byte) (counts JSONCounts) {
 // CheckParsedSize returns a *budget.LimitError if a JSON text would need too much memory when it is parsed: [{},{},{}] needs more than a
 // hundred times its size.
 func CheckParsedSize(text []byte) error {
-	if int64(len(text))*objectMemory < budget.CurrentLimits().Size {
+	if int64(len(text))*budget.ObjectMemory < budget.CurrentLimits().Size {
 		return nil
 	}
 	if start := bytes.TrimLeft(text, charset.BOM+" \t\r\n"); len(start) == 0 || start[0] != '[' && start[0] != '{' {
 		return nil
 	}
 	counts := CountJSON(text)
-	if err := checkMemory(int64(len(text)) + counts.Objects*objectMemory + counts.Values*valueMemory); err != nil {
+	if err := budget.CheckParsed(int64(len(text)) + counts.Objects*budget.ObjectMemory + counts.Values*budget.ValueMemory); err != nil {
 		return fmt.Errorf("the JSON is too large to be parsed at once (unarchive splits it without that): %w", err)
 	}
 	return nil
@@ -158,14 +143,4 @@ func CheckYAMLSize(document *yaml.Node) error {
 		return size
 	}
 	return budget.CheckSize(measure(document))
-}
-
-// CheckYAMLText returns a *budget.LimitError if a YAML text would need too much memory when it is parsed.
-func CheckYAMLText(text []byte) error {
-	const nodeMemory = 200 // a yaml.Node, and the value that is made of it
-	var nodes int64
-	for _, separator := range []string{"\n", ",", ":", "- ", "[", "{"} {
-		nodes += int64(bytes.Count(text, []byte(separator)))
-	}
-	return checkMemory(nodes * nodeMemory)
 }

@@ -89,7 +89,7 @@ func TestSizesOfValues(t *testing.T) {
 		"shared values": {message.CheckWrittenSize([]any{deep, deep}, 0), message.CheckWrittenSize(doubled, 0)},
 		"indentation":   {message.CheckWrittenSize(deep, 1), message.CheckWrittenSize(deep, 4)},
 		"aliases":       {aliases(10), aliases(20)},
-		"YAML nodes":    {message.CheckYAMLText(bytes.Repeat([]byte("[],"), 100)), message.CheckYAMLText(bytes.Repeat([]byte("[],"), 1000))},
+		"YAML nodes":    {budget.CheckYAML(bytes.Repeat([]byte("[],"), 100)), budget.CheckYAML(bytes.Repeat([]byte("[],"), 1000))},
 		"JSON objects": {
 			message.CheckParsedSize([]byte(`["\"` + strings.Repeat("{},", 1000) + `"]`)), message.CheckParsedSize([]byte("[" + strings.Repeat("{},", 1000) + "1]")),
 		},

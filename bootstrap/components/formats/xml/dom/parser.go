@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 )
 
 // Parse parses a document. The text must be valid UTF-8, as Decode returns it.
@@ -60,9 +62,13 @@ func parse(text string, accepted syntax) (*Document, error) {
 	if at := IndexIllegal(text); at >= 0 {
 		return nil, errorAt(text, at, "XML does not allow the character %+.1q", text[at:])
 	}
+	nodes := estimateNodes(text)
+	if err := checkMemory(text, nodes, 0); err != nil {
+		return nil, err
+	}
 	p := &parser{
 		scanner: scanner{text: text}, syntax: accepted, names: newNameTable(), open: []openElement{{node: Root}},
-		doc: &Document{text: text, nodes: append(make([]record, 0, estimateNodes(text)), record{parent: None})},
+		doc: &Document{text: text, nodes: append(make([]record, 0, nodes), record{parent: None})},
 	}
 	// White space before the declaration is not well-formed, but common and harmless.
 	p.skipSpace()
@@ -72,6 +78,9 @@ func parse(text string, accepted syntax) (*Document, error) {
 	}
 	for !p.done() {
 		p.next()
+		if err := checkMemory(text, cap(p.doc.nodes), len(p.names.names)); err != nil {
+			return nil, err
+		}
 	}
 	if len(p.open) > 1 {
 		p.failf("the document ends within <%.80s>", p.currentName())
@@ -88,6 +97,12 @@ func parse(text string, accepted syntax) (*Document, error) {
 	p.doc.nodes[Root].end = Node(len(p.doc.nodes))
 	p.doc.names = p.names.names
 	return p.doc, nil
+}
+
+// checkMemory checks a tree with this many nodes and distinct names.
+func checkMemory(text string, nodes, names int) error {
+	const nodeMemory, nameMemory = 24, 200
+	return budget.CheckParsed(int64(len(text)) + int64(nodes)*nodeMemory + int64(names)*nameMemory)
 }
 
 func (p *parser) repaired() string {

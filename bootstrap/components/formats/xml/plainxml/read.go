@@ -13,11 +13,15 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/jsontree"
 )
 
 // maxDepth is the deepest nesting of elements that is read.
 const maxDepth = 500
+
+// attributeMemory is for the token, the key and the value.
+const attributeMemory = 4 * budget.ValueMemory
 
 // ToJSON returns the root element of a document in UTF-8 as a JSON object. It must have the name root.
 //
@@ -27,7 +31,12 @@ func ToJSON(text []byte, root string) ([]byte, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("the XML is not UTF-8; convert it with the service charset")
 	}
-	r := reader{Decoder: xml.NewDecoder(bytes.NewReader(text)), source: text, memory: new(jsontree.Memory)}
+	r := reader{Decoder: xml.NewDecoder(bytes.NewReader(text)), source: text, memory: jsontree.MemoryFor(text)}
+	// The decoder reads all attributes of an element at once, so they are counted in advance.
+	*r.memory += jsontree.Memory(attributeMemory * bytes.Count(text, []byte("=")))
+	if err := r.memory.Add(true); err != nil {
+		return nil, err
+	}
 	r.CharsetReader = func(_ string, input io.Reader) (io.Reader, error) { return input, nil }
 	document := &jsontree.Object{}
 	if _, err := r.children(document, "", 0); err != nil {
@@ -73,6 +82,12 @@ func (r reader) children(into *jsontree.Object, parent string, depth int) (selfC
 			return r.InputOffset() == start, nil
 		case xml.CharData:
 			addText(into, string(r.source[start:r.InputOffset()]))
+			if len(bytes.TrimSpace(t)) == 0 {
+				continue
+			}
+			if err := r.memory.Add(false); err != nil {
+				return false, err
+			}
 		}
 	}
 	return false, fmt.Errorf("elements are nested more than %d deep", maxDepth)
