@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -240,9 +241,14 @@ func (p *peers) sendLast(ctx context.Context) {
 	_ = withEach(ctx, alive, "%s: %v", func(other *peer) error { return p.converge(ctx, other) }) // they catch up when this node returns
 }
 
+const unconfirmed = " has not erased its records yet"
+
+// IsUnconfirmed reports whether a warning of Erase is about a node that has not confirmed the erasure.
+func IsUnconfirmed(warning string) bool { return strings.Contains(warning, unconfirmed) }
+
 // confirmErasures waits until the other nodes have applied all erasures, and returns a warning for each one that has not.
 func (p *peers) confirmErasures(ctx context.Context, s *store.Store) []string {
-	const format = "node %s has not erased its records yet, and does so when it is reached: %v"
+	const format = "node %s" + unconfirmed + ", and does so when it is reached: %v"
 	alive, down := p.list(ctx, 0)
 	warnings := withEach(ctx, alive, format, func(other *peer) error {
 		for {

@@ -233,10 +233,11 @@ func (h *History) Erase(ctx context.Context, request *historyv1.EraseHistoryRequ
 	if err != nil {
 		return nil, err
 	}
-	_ = h.peers.catchUp(ctx, catchUpTimeout) // only for the count: each node also looks for the key itself
+	_ = h.peers.catchUp(ctx, catchUpTimeout) // each node also looks for the key itself
 	var messages int
+	var warnings []string
 	if request.Key != "" {
-		messages, err = s.EraseKey(name, value, request.Who)
+		messages, warnings, err = h.eraseKey(ctx, s, name, value, request.Who)
 	} else {
 		messages, err = s.EraseMessage(idText(request.MessageId), request.Who)
 	}
@@ -245,5 +246,5 @@ func (h *History) Erase(ctx context.Context, request *historyv1.EraseHistoryRequ
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	return &historyv1.EraseHistoryResponse{Messages: uint32(messages), Warnings: h.peers.confirmErasures(ctx, s)}, nil
+	return &historyv1.EraseHistoryResponse{Messages: uint32(messages), Warnings: append(h.peers.confirmErasures(ctx, s), warnings...)}, nil
 }

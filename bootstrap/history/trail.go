@@ -286,7 +286,7 @@ func (t *trail) Describe(d ports.Description) {
 			weight += 16 + len(value)
 		}
 		if key.Omitted {
-			t.Add(ports.Event{Kind: ports.EventNote, Detail: fmt.Sprintf("only %d values of the key %s are recorded", len(key.Values), key.Name)})
+			t.Add(ports.Event{Kind: ports.EventNote, Detail: fmt.Sprintf("only %d%s", len(key.Values), truncationNote(key.Name))})
 		}
 	}
 	t.mu.Lock()

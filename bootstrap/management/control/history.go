@@ -135,7 +135,7 @@ func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.Er
 		return nil, status.Error(codes.FailedPrecondition, status.Convert(errNoHistory).Message()+"; only the audit trail was searched")
 	}
 	response, err := s.history.Erase(ctx, request)
-	if err == nil && (len(response.Warnings) == 0 || s.uplink != nil) { // otherwise they name the same nodes
+	if err == nil && (!slices.ContainsFunc(response.Warnings, history.IsUnconfirmed) || s.uplink != nil) { // otherwise they name the same nodes
 		response.Warnings = append(response.Warnings, warnings...)
 	}
 	return response, historyError(err)
