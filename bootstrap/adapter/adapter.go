@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -193,6 +194,9 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	}
 	a.run = r
 	a.current.Store(r)
+	if !r.RepeatsUntil.IsZero() && a.cfg.Compatibility.Level.AtLeast(compatibility.V05) {
+		r.catchUp.start(r)
+	}
 	for _, u := range units {
 		if u.loop != nil {
 			r.launch(u) //nolint:contextcheck // a loop has the contexts of its term

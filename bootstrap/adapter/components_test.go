@@ -8,6 +8,7 @@ import (
 	"errors"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -216,6 +217,7 @@ func (f *factory) Close(context.Context) error { return nil }
 
 // consumer gives what the test puts in.
 type consumer struct {
+	backlog atomic.Pointer[component.Backlog]
 	// ahead are the ids of messages that it has read when it is to read no more.
 	ahead      []string
 	world      *world
@@ -233,7 +235,12 @@ type consumer struct {
 	connectsAt time.Time
 }
 
-func (*consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
+func (c *consumer) Backlog() (component.Backlog, bool) {
+	if backlog := c.backlog.Load(); backlog != nil {
+		return *backlog, true
+	}
+	return component.Backlog{}, false
+}
 
 func (c *consumer) Unconnected() error {
 	if time.Now().Before(c.connectsAt) {

@@ -23,6 +23,7 @@ type run struct {
 	memory      *ports.Memory
 	corrections corrections
 	stopMarks   stopMarks
+	catchUp     catchUp
 }
 
 func newRun(a *Adapter, with ports.Run) *run {
@@ -34,6 +35,7 @@ func newRun(a *Adapter, with ports.Run) *run {
 		Table: &a.table, Codec: a.codec, Log: a.log, Store: a.options.Failed, BeforeStore: r.storeSync.noteStored, Memory: a.options.Memory,
 		MaxMirrored: a.options.MaxMirrored, RedeliveryWait: a.options.RedeliveryWait, Grace: a.options.Grace, Recorder: a.options.Recorder,
 	}
+	r.catchUp.ends, options.CatchingUp = map[string]time.Time{}, r.catchUp.covers
 	if a.weaver != nil {
 		options.LogContext = a.weaver.LogContext()
 	}

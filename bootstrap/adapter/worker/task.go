@@ -306,7 +306,8 @@ func (t *task) facts() flow.Facts {
 // mayPrecedeRestore reports whether the cluster that a restore has replaced may have had the message.
 func (t *task) mayPrecedeRestore() bool {
 	until := t.loop.term.RepeatsUntil
-	return !until.IsZero() && t.progress.since.Load() != 0 && t.progress.received().Before(until)
+	return !until.IsZero() && t.progress.since.Load() != 0 &&
+		(t.progress.received().Before(until) || t.loop.term.CatchingUp(t.loop.Workflow.Config.ID, t.progress.received()))
 }
 
 // interruption asks the gate, and returns the result Halted or DropOrdered if nothing more may be done for the message; else OK.

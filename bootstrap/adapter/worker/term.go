@@ -25,6 +25,8 @@ type Options struct {
 	// Store is nil if this node keeps no failed messages. BeforeStore is called with the id of each message that a worker is about to store.
 	Store       ports.FailedStore
 	BeforeStore func(id string)
+	// CatchingUp reports whether a message that was received after Run.RepeatsUntil may have waited in its source since before.
+	CatchingUp func(workflow string, received time.Time) bool
 	// Recorder is nil if this node keeps no history.
 	Recorder ports.Recorder
 	// Memory, MaxMirrored, RedeliveryWait and Grace are those of adapter.Options.
