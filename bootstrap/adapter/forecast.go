@@ -2,6 +2,8 @@ package adapter
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -9,15 +11,17 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
-// bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids.
-func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bookmark {
+// bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids. Unless flowing is set, it omits those
+// that nothing hinders, which are expected to finish while the workflow stops.
+func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[string]flow.Bookmark {
 	all, payloads := map[string]flow.Bookmark{}, map[string][]byte{}
 	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
 		if owner != nil {
-			if p := owner.Progress(); p.Workflow == workflow {
+			if p := owner.Progress(); p.Workflow == workflow && (flowing || p.Reason != "") {
 				all[id] = flow.Bookmark{Route: p.Route, Step: p.Step}
 			}
 		} else if w != nil && w.WorkflowID == workflow {
@@ -46,42 +50,61 @@ func (r *run) bookmarks(ctx context.Context, workflow string) map[string]flow.Bo
 	return all
 }
 
-// forecast returns what becomes of the messages of a workflow under another policy; nil stands for its removal.
-func (r *run) forecast(ctx context.Context, u *unit, after *flow.Policy) recovery.Forecast {
-	before := &u.workflow.Policy
-	if after != nil && after.Route.String() == before.Route.String() && sameWriters(before, after) && after.Imported == before.Imported {
-		return recovery.Forecast{}
-	}
-	return recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID))
-}
-
-// Forecast describes the messages that could not continue after a Reload now, with one line for each reason.
-func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.Factory) (lines []string) {
-	r, err := a.lockRun(ctx)
-	if err != nil {
-		return nil
+// Forecast is a dry run of Reload. It returns the refusal, or a line for each effect on messages.
+func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.Factory) (lines []string, err error) {
+	r, _ := a.lockRun(ctx) // an adapter that does not run has no messages
+	if r == nil {
+		return nil, ctx.Err()
 	}
 	defer a.unlock()
-	b, workflows := a.builder.withFactory(factory), map[string]*spec.WorkflowConfig{}
-	for _, c := range a.options.view(cfg).Channels {
-		for i := range c.Workflows {
-			workflows[c.Workflows[i].ID] = &c.Workflows[i]
-		}
+	cfg = a.options.view(cfg)
+	b := a.builder.withFactory(factory)
+	b.imported, b.weaver = cfg.Compatibility.Imported, nil
+	_, stay := a.compare(cfg, b)
+	otherLevel := cfg.Compatibility.Level != a.cfg.Compatibility.Level || b.imported != a.builder.imported
+	if otherLevel { // the next term builds the unchanged workflows at this level too
+		clear(stay)
 	}
+	policies, err := b.policies(ctx, a.root, cfg, stay)
+	if err != nil {
+		return nil, err
+	}
+	successions := spec.Successions(a.cfg, cfg)
 	for _, u := range a.units() {
-		var after *flow.Policy
-		if w := workflows[u.cfg.ID]; w != nil {
-			after = &flow.Policy{Writers: b.writers(w), Imported: cfg.Compatibility.Imported}
-			for _, s := range w.Services {
-				after.Services = append(after.Services, b.describeService(s))
-			}
-			after.Route = flow.NewRoute(after.Services)
+		before, after := &u.workflow.Policy, policies[u.cfg.ID]
+		if stay[u.cfg.ID] != nil {
+			continue
 		}
-		for _, line := range r.forecast(ctx, u, after).Lines() {
-			lines = append(lines, "workflow "+u.cfg.ID+": "+line)
+		if err := r.refusal(ctx, u, after, successions); err != nil {
+			return nil, fmt.Errorf("workflow %s: %w", u.cfg.ID, err)
+		}
+		if after == nil || otherLevel || after.Route.String() != before.Route.String() || !sameWriters(before, after) {
+			for _, line := range recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID, true)).Lines() {
+				lines = append(lines, "workflow "+u.cfg.ID+": "+line)
+			}
 		}
 	}
-	return lines
+	for _, s := range successions {
+		if s.Renamed() {
+			lines = append(lines, s.NewIDs()+": a repeat of an earlier message would not be recognised")
+		}
+	}
+	return lines, nil
+}
+
+// policies builds the workflows that do not stay, closes them unopened, and returns their policies by their ids.
+func (b *builder) policies(ctx context.Context, root *node, cfg *spec.Config, stay map[string]*unit) (map[string]*flow.Policy, error) {
+	policies := map[string]*flow.Policy{}
+	for _, c := range cfg.Channels {
+		parent := b.channel(root, &spec.ChannelConfig{ID: c.ID}, nil) // on-errors do not affect where a message continues
+		for i := range c.Workflows {
+			if w := &c.Workflows[i]; stay[w.ID] == nil {
+				built := b.workflow(parent, w, &stats.Workflow{})
+				policies[w.ID], b.errs = &built.Policy, append(b.errs, built.node.close(ctx))
+			}
+		}
+	}
+	return policies, errors.Join(b.errs...)
 }
 
 // writers returns flow.Policy.Writers.
@@ -96,13 +119,25 @@ func sameWriters(a, b *flow.Policy) bool {
 	return slices.Equal(slices.Concat(a.Writers...), slices.Concat(b.Writers...))
 }
 
-// refusal returns why a stopped workflow must not continue under another policy, or nil. It reads the messages only if there can be a reason.
-func (r *run) refusal(ctx context.Context, u *unit, after *flow.Policy) error {
-	if before := &u.workflow.Policy; !recovery.MovesIDs(before, after) && sameWriters(before, after) {
+// refusal returns why the waiting messages of a workflow forbid its change, or nil. after is nil if no workflow has its id any more. It reads
+// the messages only if there can be a reason.
+func (r *run) refusal(ctx context.Context, u *unit, after *flow.Policy, successions []spec.Succession) error {
+	before, newIDs := &u.workflow.Policy, ""
+	if i := slices.IndexFunc(successions, func(s spec.Succession) bool { return s.Before.ID == u.cfg.ID }); i >= 0 {
+		newIDs = successions[i].NewIDs()
+	}
+	if newIDs == "" && (after == nil || !recovery.MovesIDs(before, after) && sameWriters(before, after)) {
 		return nil
 	}
-	f := r.forecast(ctx, u, after)
-	if f.Refusal == nil && len(f.Rekeyed) > 0 {
+	messages := r.bookmarks(ctx, u.cfg.ID, false)
+	for id, b := range messages {
+		if newIDs != "" && !b.Failed && r.Table.Get(id).Status != flow.OnHold {
+			return fmt.Errorf("%s, so the unfinished message %s could be delivered again under another id; wait until the messages have "+
+				"finished, or move them to the store with inflight fail", newIDs, id)
+		}
+	}
+	f := recovery.Reload(before, after, messages)
+	if f.Refusal == nil && len(f.Rekeyed) > 0 && u.loop == nil {
 		r.Log.Warn("the reload changes the keys of failed messages", "workflow", u.cfg.ID, "effects", f.Lines())
 	}
 	return f.Refusal

@@ -1,6 +1,7 @@
 package adapter_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,9 @@ func TestReloadThatMovesAServiceID(t *testing.T) {
 					waiting.Reason = reason
 					a := w.start(t, workflowText(before), waiting)
 					synctest.Wait()
+					if _, err := w.forecast(t, a, workflowText("services: "+c.services)); (err != nil) != c.refused {
+						t.Error("the dry run:", err)
+					}
 					_, faults, err := w.reload(t, a, workflowText("services: "+c.services))
 					refused := err != nil && strings.Contains(err.Error(), "the id service-2 names another service now, so message m ")
 					if refused != c.refused || err != nil && !refused || faults != nil || states(a) != "w started" {
@@ -90,17 +94,52 @@ func TestForecastNamesAMessageThatWouldBeHeld(t *testing.T) {
 		a := w.start(t, workflowText("services: [{do: a}, {id: call, do: b}]"))
 		synctest.Wait()
 		for services, want := range map[string]string{
-			"[{do: new}, {do: a}, {id: call, do: corrected}]": "",
+			"[{do: new}, {do: a}, {id: call, do: corrected}]": "workflow w: message m would bypass the new service service-1, which comes before its next step",
+			"[{do: a}, {id: call, do: corrected}, {do: new}]": "",
 			"[{id: call, do: b}, {do: a}]": "workflow w: message m would be held: the message has yet to pass the service call, " +
 				"which now comes before one that it has passed",
 		} {
-			cfg, err := load(t, workflowText("services: "+services))
-			if err != nil {
-				t.Fatal(err)
+			if got, err := w.forecast(t, a, workflowText("services: "+services)); err != nil || got != want {
+				t.Errorf("%s: got %q, %v; want %q", services, got, err, want)
 			}
-			if got := strings.Join(a.Forecast(t.Context(), cfg, w.factory), "\n"); got != want {
-				t.Errorf("%s: got %q, want %q", services, got, want)
-			}
+		}
+		stop(t, a)
+	})
+}
+
+func (w *world) forecast(t *testing.T, a *adapter.Adapter, text string) (string, error) {
+	t.Helper()
+	cfg, err := load(t, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, err := a.Forecast(t.Context(), cfg, w.factory)
+	return strings.Join(lines, "\n"), err
+}
+
+func renamedWorkflow() string { return strings.Replace(workflowText(""), "id: w", "id: v", 1) }
+
+func TestRenameWaitsForUnfinishedMessages(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.plan("produce files/w/producer x as m", errors.New("down"))
+		w.deliverText("m", "x")
+		a := w.start(t, workflowText(""))
+		synctest.Wait()
+		_, dry := w.forecast(t, a, renamedWorkflow())
+		if _, _, err := w.reload(t, a, renamedWorkflow()); dry == nil || err == nil || !strings.HasSuffix(err.Error(), dry.Error()) || states(a) != "w started" {
+			t.Errorf("the dry run: %v; the reload: %v; %s", dry, err, states(a))
+		}
+		stop(t, a)
+	})
+}
+
+func TestMessagesOfARenamedWorkflowStayInHealth(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		a := w.start(t, workflowText(""), entry("m", cluster.EntryHeld, "", "x"))
+		before := a.StrayReasons()
+		_, _, err := w.reload(t, a, renamedWorkflow())
+		if after := a.StrayReasons(); err != nil || len(before) != 0 || len(after) != 1 || after[0].Workflow != "w" {
+			t.Error(before, err, after)
 		}
 		stop(t, a)
 	})

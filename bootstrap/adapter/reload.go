@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
@@ -38,6 +39,10 @@ func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Fa
 	n, err := a.plan(ctx, cfg, factory, nil)
 	if err != nil {
 		return change, nil, err
+	}
+	n.successions = spec.Successions(oldCfg, cfg)
+	if err := n.refusal(ctx); err != nil {
+		return change, nil, n.discard(ctx, err)
 	}
 	failures := n.apply(ctx)
 	if a.stopping() {
@@ -94,15 +99,21 @@ type reloadPlan struct {
 	// built are the new units, retired the old units that are not needed any more, and retiredNodes the same for on-errors.
 	built, retired []*unit
 	retiredNodes   []*node
+	successions    []spec.Succession
 	// newNodes are on-errors and channels that are new.
 	newNodes []*node
 	// failures are why units of built do not start in a running adapter, nodeFailures why newNodes do not.
 	failures     map[*unit]error
 	nodeFailures []error
+	// refused is the refusal after the stop.
+	refused error
 }
 
 // unstarted is why not all that is new has started, nil if it has.
 func (n *reloadPlan) unstarted() error {
+	if n.refused != nil {
+		return n.refused
+	}
 	faults := slices.Clone(n.nodeFailures)
 	for _, u := range n.built {
 		if err := n.failures[u]; err != nil {
@@ -153,16 +164,38 @@ func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Fact
 	if len(b.errs) == 0 {
 		return n, nil
 	}
-	ctx, cancel := worker.Extended(ctx, a.options.Grace)
+	return nil, n.discard(ctx, b.errs...)
+}
+
+// refusal returns why waiting messages forbid the plan. It is called before the workflows stop, as in a dry run, and again for the
+// messages that the stop has left unfinished.
+func (n *reloadPlan) refusal(ctx context.Context) error {
+	if n.adapter.run == nil || n.rollsBack {
+		return nil
+	}
+	for _, old := range n.retired {
+		var after *flow.Policy
+		if i := slices.IndexFunc(n.built, func(u *unit) bool { return u.cfg.ID == old.cfg.ID }); i >= 0 {
+			after = &n.built[i].workflow.Policy
+		}
+		if err := n.adapter.run.refusal(ctx, old, after, n.successions); err != nil {
+			return fmt.Errorf("workflow %s: %w", old.cfg.ID, err)
+		}
+	}
+	return nil
+}
+
+// discard closes what a plan has built, and returns the reasons as one error.
+func (n *reloadPlan) discard(ctx context.Context, errs ...error) error {
+	ctx, cancel := worker.Extended(ctx, n.adapter.options.Grace)
 	defer cancel()
-	errs := b.errs
 	for _, u := range n.built {
 		errs = append(errs, u.workflow.node.close(ctx))
 	}
 	for _, node := range n.newNodes {
 		errs = append(errs, node.close(ctx))
 	}
-	return nil, fmt.Errorf("nothing was changed: %w", errors.Join(errs...))
+	return fmt.Errorf("nothing was changed: %w", errors.Join(errs...))
 }
 
 // channel rebuilds a channel, and reuses the unchanged parts of the old one.
@@ -220,18 +253,15 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 			faults = append(faults, err)
 		}
 	}
+	n.refused = n.refusal(ctx)
 	for _, u := range n.built {
-		var moved error
-		if i := slices.IndexFunc(n.retired, func(old *unit) bool { return old.cfg.ID == u.cfg.ID }); i >= 0 && a.run != nil && !n.rollsBack {
-			moved = a.run.refusal(ctx, n.retired[i], &u.workflow.Policy)
-		}
 		switch {
 		case stuck[u.cfg.ID] != nil:
 			faults = append(faults, u.workflow.node.close(ctx))
 		case a.run == nil:
 			faults = append(faults, u.workflow.node.init(ctx))
-		case moved != nil:
-			n.failures[u] = moved
+		case n.refused != nil:
+			n.failures[u] = n.refused
 		case !stopped[u.cfg.ID]:
 			u.stats.ClearFailure() // it belongs to the old workflow
 			if err := u.startBuilt(ctx, a.run); err != nil {

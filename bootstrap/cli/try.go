@@ -130,6 +130,7 @@ func (c *tryCommand) runAll(ctx context.Context, t *trial.Trial, args []string, 
 		if err != nil {
 			return err
 		}
+		t.Redact(&result)
 		report.Messages = append(report.Messages, result)
 	}
 	return nil

@@ -167,6 +167,18 @@ func TestTrySavesATest(t *testing.T) {
 	w.expectNoEffects()
 }
 
+func TestTryHidesWhatComesFromTheNodesFiles(t *testing.T) {
+	w := newWorkbench(t)
+	w.write("erp", "s3cret\n")
+	w.write("map.blobl", "let k = file(\""+os.Getenv("DIR")+"/erp\").string().trim()\nmeta k = [$k]\nroot = {\"name\": $k, \"quantity\": 1}\n")
+	w.expect("try,orders,orders.csv,--save,private", exitOK, `"name":"***"`, "/customers/***")
+	if saved, err := os.ReadFile("tests/private.try.yaml"); err != nil || bytes.Contains(saved, []byte("s3cret")) {
+		t.Errorf("the saved test: %s, %v", saved, err)
+	}
+	w.write("erp", "another-s3cret\n")
+	w.expect("test", exitOK)
+}
+
 func TestTryAFailedMessage(t *testing.T) {
 	w := newWorkbench(t)
 	payload, _ := proto.Marshal(&mirrorv1.Payload{Batches: []*mirrorv1.PayloadBatch{{Parts: []*mirrorv1.PayloadPart{{Content: []byte(`{"quantity":500}`)}}}}})

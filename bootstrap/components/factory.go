@@ -70,6 +70,8 @@ type Options struct {
 	FormerKeys func() bool
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
+	// PrivateValues are hidden too, except in business keys.
+	PrivateValues []string
 	// After is the factory of the previous file in a reload. Resources that both files define identically are kept.
 	After *Factory
 	// Memory is the memory budget of the node, for consumers that reserve a message before they read it. nil means no limit.
@@ -113,6 +115,7 @@ func New(options Options) (*Factory, error) {
 		before, f.secrets, f.clients, f.options.After = after.analyzer, after.secrets, after.clients, nil
 	}
 	f.secrets.Add(options.Secrets...)
+	f.secrets.AddPrivate(options.PrivateValues...)
 	f.secrets.LearnVariables(options.Resources, options.LookupEnv)
 	f.secrets.LearnVariables(options.HTTP, options.LookupEnv)
 	mux, process := before.servers.mux, before.servers.process
@@ -184,7 +187,7 @@ func (f *Factory) Producer(spec ports.Spec) (ports.Producer, error) {
 
 // Tracker implements ports.Factory.
 func (f *Factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
-	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.secrets.Hide)
+	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.secrets.HideCredentials)
 	return tracker, f.secrets.Error(errors.Join(faults...))
 }
 

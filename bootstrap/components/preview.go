@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -104,6 +105,11 @@ func (f *Factory) Preview(ctx context.Context, s *steptree.Step, batch ports.Bat
 	instance.Component = p
 	err = instance.Write(ctx, messages, func(*component.Message) {})
 	for i, preview := range p.results {
+		for name, value := range preview.Fields { // an expression may have computed a credential
+			if header, is := strings.CutPrefix(name, "header "); is {
+				f.secrets.Add(redact.InSetting(header, value)...)
+			}
+		}
 		p.results[i].Err = f.secrets.Error(preview.Err)
 		for name, value := range preview.Fields {
 			preview.Fields[name] = f.secrets.Hide(value)
@@ -111,6 +117,9 @@ func (f *Factory) Preview(ctx context.Context, s *steptree.Step, batch ports.Bat
 	}
 	return p.results, f.secrets.Error(err)
 }
+
+// Hide returns a text without secrets, as Preview does.
+func (f *Factory) Hide(text string) string { return f.secrets.Hide(text) }
 
 // previewing takes the place of a component behind its bridge, so it gets the parts with their options evaluated as in a real write.
 type previewing struct {

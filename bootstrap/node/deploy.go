@@ -35,6 +35,14 @@ func (t *deployTarget) Record() rollout.Record { return t.releases.state.Load().
 func (t *deployTarget) Stage(request *controlv1.DeployRequest) (*release.Loaded, error) {
 	t.engine.changing.Lock()
 	defer t.engine.changing.Unlock()
+	next, err := t.stageLocked(request)
+	if err != nil {
+		return nil, err
+	}
+	return next, t.releases.checkRenames(next, request.Force)
+}
+
+func (t *deployTarget) stageLocked(request *controlv1.DeployRequest) (*release.Loaded, error) {
 	if request.Previous {
 		return t.releases.previous(request.Force)
 	}

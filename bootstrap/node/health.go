@@ -108,6 +108,7 @@ func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
 		}}
 	}
 	m.runner.problems.Set(code, reasons)
+	m.runner.problems.Set(health.FailedMessages, m.runner.engine.Adapter().StrayReasons())
 	return status
 }
 

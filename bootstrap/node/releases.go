@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
@@ -46,13 +48,42 @@ func (s *setup) loadAdapter() error {
 		err = r.resumeRollback(&state)
 	}
 	err = s.applyLevel(r.running, errors.Join(err, s.level.load(s.cfg.DataDir)))
-	s.releases, s.adapter, s.warnings = r, r.running.Config, append(s.warnings, r.running.Outside...)
+	s.releases, s.adapter, s.warnings = r, r.running.Config, slices.Concat(s.warnings, r.running.Outside, r.running.PrivateNotices(false))
+	r.files.Store(r.running.Watch())
+	if err == nil && state.Current.Digest != s.adapter.Digest {
+		err = r.checkRenamesAtStart(state.Current.Digest)
+	}
 	record := state.Current
 	if record.Digest != s.adapter.Digest { // it keeps its serial, so that a deployment that it has missed still replaces it
 		record = rollout.Record{Serial: record.Serial, Node: record.Node, Undone: record.Undone, Digest: s.adapter.Digest}
 	}
 	r.state.Store(new(state.With(record, own, time.Now())))
 	return err
+}
+
+// checkRenamesAtStart compares the node's files with the release that ran last. Below level 0.5 it only warns.
+func (r *releases) checkRenamesAtStart(digest string) error {
+	last, _ := r.load(digest) // there may be none, or its variables may be gone
+	if last == nil || r.setup.isWorker() {
+		return nil
+	}
+	err := spec.CheckRenames(last.Config, r.running.Config)
+	switch {
+	case err == nil:
+	case r.running.Config.Compatibility.Level.AtLeast(compatibility.V05):
+		return fmt.Errorf("%w; keep the ids, or move those files away and remove %s", err, r.store.Path(""))
+	default:
+		r.setup.warnings = append(r.setup.warnings, err.Error()+"; keep the ids, or move those files away")
+	}
+	return nil
+}
+
+// checkRenames returns why a reload or a deployment needs --force.
+func (r *releases) checkRenames(next *release.Loaded, force bool) error {
+	if err := spec.CheckRenames(r.running.Config, next.Config); err != nil && !force && !r.setup.isWorker() {
+		return fmt.Errorf("%w; keep the ids, or add --force when the folder has no such files", err)
+	}
+	return nil
 }
 
 // applyLevel gives a release the inherited compatibility level. invalid is the error that came with it.
@@ -68,6 +99,8 @@ type releases struct {
 	store   release.Store
 	state   atomic.Pointer[release.State]
 	running *release.Loaded
+	// files watches the files of running.
+	files atomic.Pointer[release.Watch]
 	// replaced are the versions before the latest reloads, the newest last. oldVariables is set while one of them overrides the files.
 	replaced     []reloaded
 	oldVariables atomic.Bool
@@ -102,6 +135,7 @@ func (r *releases) commit(next *release.Loaded, record rollout.Record, amended b
 		defer r.oldVariables.Store(false)
 	}
 	r.running, r.replaced, state.Amended = next, nil, state.Amended || amended
+	r.files.Store(next.Watch())
 	if err := r.save(state); err != nil {
 		return fmt.Errorf("the release is in use, but was not recorded, so a restart may use another: %w", err)
 	}
@@ -143,6 +177,9 @@ func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Lo
 	} else if next, err = r.setup.readOwn(); state.Current.Deployed && state.Overrides(next) && !request.Force {
 		next, err = r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
 	}
+	if err == nil {
+		err = r.checkRenames(next, request.Force)
+	}
 	if next == nil || next.Config.Digest == state.Current.Digest {
 		return next, state.Current, err
 	}
@@ -159,10 +196,7 @@ func (r *releases) warning() string {
 	case state.Variables != nil && state.Variables.Values != nil:
 		return "after reload --previous this node uses earlier values of its variables; correct its files and reload"
 	case r.oldVariables.Load():
-		return "after reload --previous this node uses earlier values of its variables, but only until it restarts; correct its files and reload"
-	case state.Variables != nil:
-		return "reload --previous had restored earlier credentials, which are not stored, so the start has read the rejected values again; " +
-			"correct this node's files and reload"
+		return "after reload --previous this node uses earlier values of its variables, and cannot restart, because credentials are not stored; correct its files and reload"
 	}
 	if state.InsteadOf == "" || state.Current.Deployed {
 		return ""

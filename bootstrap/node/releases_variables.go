@@ -1,7 +1,9 @@
 package node
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -77,8 +79,16 @@ func (r *releases) resumeRollback(state *release.State) error {
 	if state.Variables != nil && state.Variables.Rejected != r.running.Config.FileDigest {
 		state.Variables = nil
 	}
-	if state.Variables == nil || state.Variables.Values == nil {
+	if state.Variables == nil {
 		return nil
+	}
+	if state.Variables.Values == nil {
+		var files []string
+		for _, s := range variablesOf(r.running) {
+			files = append(files, s.Path)
+		}
+		return fmt.Errorf("%s: reload --previous has rejected these variables, and the earlier ones include credentials, which are not stored; "+
+			"correct the file, or add a comment to it to confirm its values", strings.Join(files, ", "))
 	}
 	restored, err := r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties(), state.Variables.Files(r.running.Config)...)
 	if err != nil {

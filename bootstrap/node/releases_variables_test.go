@@ -37,10 +37,10 @@ func TestRollbackOfVariablesAcrossARestart(t *testing.T) {
 		must(r.noteReload(earlier, before, previous))
 	}
 	const good = "v=http://127.0.0.1:9000/good\np=tulips\nodd\\=name=\\ é"
-	remedies := map[string]func(){"an edit": func() { define(good + "\nmore=1") }, "a reload": func() { reload(start(), false) }}
+	remedies := map[string]func(*releases){"an edit": func(*releases) { define(good + "\nmore=1") }, "a reload": func(r *releases) { reload(r, false) }}
 	for _, c := range []struct{ bad, warning, laterWarning, laterURL string }{
 		{"v=http://127.0.0.1:9000/bad\np=tulips\nadded=x", "of its variables;", "of its variables;", "/good${added:}"},
-		{"v=http://127.0.0.1:9000/bad\np=daisies", "only until it restarts", "the rejected values again", "/bad"},
+		{"v=http://127.0.0.1:9000/bad\np=daisies", "cannot restart", "has rejected these variables", ""},
 	} {
 		for remedy, apply := range remedies {
 			define(good)
@@ -52,6 +52,12 @@ func TestRollbackOfVariablesAcrossARestart(t *testing.T) {
 				t.Errorf("after the rollback of %q: %q", c.bad, got)
 			}
 			for range 2 {
+				if c.laterURL == "" {
+					if err := (&setup{cfg: r.setup.cfg}).loadAdapter(); err == nil || !strings.Contains(err.Error(), c.laterWarning) {
+						t.Errorf("a restart with %q: %v", c.bad, err)
+					}
+					continue
+				}
 				r = start()
 				running, err := yaml.Marshal(r.setup.adapter.Tree)
 				must(err)
@@ -63,10 +69,39 @@ func TestRollbackOfVariablesAcrossARestart(t *testing.T) {
 			if must(err); strings.Contains(string(stored), "tulips") {
 				t.Errorf("the password is stored: %s", stored)
 			}
-			apply()
+			apply(r)
 			if got := start().warning(); got != "" {
 				t.Errorf("after %s: %q", remedy, got)
 			}
+		}
+	}
+}
+
+func TestRenameOfAWorkflowThatKeepsFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	load := func(id, level string) (*setup, error) {
+		text := "adapter: {id: a, compatibility: " + level + ", channels: [{workflows: [{id: " + id +
+			", consumer: {fs: {directory: in, after: keep}}, producer: {drop: {}}}]}]}"
+		if err := os.WriteFile("adapter.yaml", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s := &setup{cfg: &config.Config{AdapterFile: "adapter.yaml", DataDir: "data"}}
+		return s, s.loadAdapter()
+	}
+	running, err := load("old", "0.5")
+	if err != nil {
+		t.Fatal(err)
+	}
+	running.releases.start(slog.New(slog.DiscardHandler))
+	if s, err := load("new", "0.4"); err != nil || len(s.warnings) != 1 {
+		t.Errorf("a start at level 0.4: %v, %q", err, s.warnings)
+	}
+	if _, err := load("new", "0.5"); err == nil || !strings.Contains(err.Error(), "delivered again") {
+		t.Errorf("a start at level 0.5: %v", err)
+	}
+	for _, force := range []bool{false, true} {
+		if _, _, err := running.releases.forReload(&controlv1.ReloadRequest{Force: force}); (err == nil) != force {
+			t.Errorf("a reload with force %v: %v", force, err)
 		}
 	}
 }

@@ -46,6 +46,11 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 			out.Faults = append(out.Faults, control.Text("the rollback of the variables was not recorded: "+err.Error()))
 		}
 	}
+	if err == nil {
+		for _, notice := range next.PrivateNotices(false) {
+			out.Forecast = append(out.Forecast, control.Text(notice))
+		}
+	}
 	if err == nil && request.Previous {
 		out.KeptIn = control.Text(e.setup.releases.store.Path(out.Digest))
 		if !request.DryRun && e.setup.releases.oldVariables.Load() {
@@ -79,7 +84,11 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 	if record == nil {
 		if w != nil {
 			setChange(out, w.Compare(cfg, fresh))
-			for _, line := range w.Forecast(ctx, cfg, fresh) {
+			lines, err := w.Forecast(ctx, cfg, fresh)
+			if err != nil {
+				return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+next.Explain(errors.Join(err, fresh.Close(ctx))))
+			}
+			for _, line := range lines {
 				out.Forecast = append(out.Forecast, control.Text(line))
 			}
 		}

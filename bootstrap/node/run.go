@@ -50,9 +50,13 @@ func Check(ctx context.Context, options Options) error {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
 	if s.adapter != nil {
-		for _, note := range append(s.adapter.LevelNotes(release.ImportedMappings), s.level.keys.notes(s.adapter.Compatibility.Level)...) {
+		notes := append(s.adapter.LevelNotes(release.ImportedMappings), s.adapter.NewestLevelNotes(release.ImportedMappings)...)
+		for _, note := range append(notes, s.level.keys.notes(s.adapter.Compatibility.Level)...) {
 			fmt.Fprintln(options.Stdout, "note:", note)
 		}
+	}
+	if s.cfg.Workload.Enabled() && s.hasElection() && len(s.cfg.Check.Command) == 0 && s.cfg.Check.URL == "" {
+		fmt.Fprintln(options.Stdout, "note: failover.check is not set, so a node whose program hangs stays master; set it to a command or a URL that tests the program")
 	}
 	for _, line := range s.hideAll(s.outline) {
 		fmt.Fprintln(options.Stdout, "step:", line)
@@ -321,6 +325,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	shared.Go(func() { r.watchRestore(sharing) })
 	shared.Go(func() { r.engine.followIdentity(sharing) })
 	shared.Go(func() { r.watchSetAside(sharing) })
+	go r.watchFiles(sharing)
 	shared.Go(func() { r.commands.RunAudit(sharing) })
 	err := node.Run(ctx)
 	endSharing()

@@ -94,6 +94,12 @@ func TestDeploy(t *testing.T) {
 	}
 	mapped := adapter(`from "config/order.blobl"`)
 	writeConfig(t, author, "adapter.yaml", mapped)
+	writeConfig(t, author, "order.blobl", `root = "draft"`)
+	expectCommand(t, author, true, "is not shown because only its owner can read it", "deploy", "--dry-run")
+	if err := os.Chmod(author.ConfigFile("order.blobl"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	expectCommand(t, author, true, `+root = "draft"`, "deploy", "--dry-run")
 	writeConfig(t, author, "order.blobl", `root = "second"`)
 	expectCommand(t, author, true, `+root = "second"`, "deploy", "--dry-run")
 	stamps("first")

@@ -17,6 +17,8 @@ type Forecast struct {
 	Held map[string][]string
 	// Rekeyed has the ids of the failed messages whose retry would have another key, by the path of the step.
 	Rekeyed map[string][]string
+	// Bypassed has the ids of the messages that will not pass a new service, by its id.
+	Bypassed map[string][]string
 	// Refusal is why the reload must not take place; nil if it may.
 	Refusal error
 }
@@ -27,12 +29,17 @@ type Forecast struct {
 // service now, nothing could detect it later, so the reload is refused. So is one that would repeat a write under another key, unless it
 // corrects a receiver: the messages may be waiting for that correction.
 func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forecast {
-	f := Forecast{Held: map[string][]string{}, Rekeyed: map[string][]string{}}
+	f := Forecast{Held: map[string][]string{}, Rekeyed: map[string][]string{}, Bypassed: map[string][]string{}}
 	corrects := after != nil && hasOtherReceiver(before, after) && hasOtherReceiver(after, before)
 	for _, id := range slices.Sorted(maps.Keys(messages)) {
 		b, err := messages[id], errRemoved
 		if after != nil {
 			_, _, err = after.Locate(b)
+			routed := b
+			routed.Route = cmp.Or(b.Route, before.Route.String())
+			for _, service := range after.Bypassed(routed) {
+				f.Bypassed[service] = append(f.Bypassed[service], id)
+			}
 			err = cmp.Or(err, after.CheckImported(b))
 		}
 		if err != nil {
@@ -87,13 +94,16 @@ func hasOtherReceiver(a, b *flow.Policy) bool {
 // Lines describes the forecast for an operator.
 func (f Forecast) Lines() (lines []string) {
 	if f.Refusal != nil {
-		lines = append(lines, "the reload would be refused: "+f.Refusal.Error())
+		lines = append(lines, "the reload would be refused unless the messages finish while the workflow stops: "+f.Refusal.Error())
 	}
 	for _, reason := range slices.Sorted(maps.Keys(f.Held)) {
 		lines = append(lines, fmt.Sprintf("message %s would be held: %s", some(f.Held[reason]), reason))
 	}
 	for _, path := range slices.Sorted(maps.Keys(f.Rekeyed)) {
 		lines = append(lines, fmt.Sprintf("a retry of message %s would have another key at %s: check first whether that receiver has it", some(f.Rekeyed[path]), path))
+	}
+	for _, service := range slices.Sorted(maps.Keys(f.Bypassed)) {
+		lines = append(lines, fmt.Sprintf("message %s would bypass the new service %s, which comes before its next step", some(f.Bypassed[service]), service))
 	}
 	return lines
 }

@@ -100,6 +100,8 @@ type Snapshot struct {
 	GeneratedFrom string
 	// Relocate points the settings of a component, with their variables replaced, at the copies of their files. It may be nil.
 	Relocate func(*yaml.Node)
+	// PrivateValues are secret because of the files that they come from.
+	PrivateValues []string
 }
 
 // FailedConfig bounds the failed-message store. A message that would exceed a limit is not stored, and so not

@@ -33,7 +33,9 @@ var levelKinds = map[profiler.Kind]compatibility.Kind{
 
 func (r *reader) readLevel(adapter values) {
 	declared := compatibility.Level(r.word(adapter, "adapter", "compatibility", append([]string{""}, compatibility.Levels()...)...))
-	r.compatibility.Level, r.compatibility.Declared = cmp.Or(declared, r.compatibility.Level), declared != ""
+	if c := &r.compatibility; !c.Declared {
+		c.Level, c.Declared = cmp.Or(declared, c.Level), declared != ""
+	}
 	r.compatibility.Imported = declared.AtLeast(compatibility.V04) && strings.Contains(r.texts[0], ImportMark)
 }
 
@@ -62,7 +64,7 @@ func (c *Config) Assuming(level compatibility.Level) (*Config, error) {
 	if c.Compatibility.Declared || c.Compatibility.Level == level {
 		return c, nil
 	}
-	other, err := loadSources(c.File, c.Sources, level, nil)
+	other, err := loadSources(c.File, c.Sources, Compatibility{Level: level}, nil)
 	if other != nil {
 		other.Snapshot = c.Snapshot
 	}
@@ -80,9 +82,45 @@ func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
 	if old == c {
 		format = `workflow %s keeps the results of 0.2.0 with %s, because its cluster was upgraded; set adapter.compatibility to "0.2" to confirm that`
 	}
-	added := maps.Clone(old.Compatibility.added)
+	defaults := old.levelDefaults(imported)
+	for _, w := range c.workflows() {
+		if settings := defaults[w.ID]; len(settings) > 0 {
+			notes = append(notes, fmt.Sprintf(format, w.ID, strings.Join(settings, ", ")))
+		}
+	}
+	return notes
+}
+
+// NewestLevelNotes returns a line for each workflow that the newest level would change. imported is that of LevelNotes.
+func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string) (notes []string) {
+	if c.Compatibility.Level == compatibility.Newest || c.GeneratedFrom != "" { // an adapter.xml cannot set a level
+		return nil
+	}
+	newest, _ := loadSources(c.File, c.Sources, Compatibility{Level: compatibility.Newest, Declared: true}, nil) // what it refuses has a warning now
+	if newest == nil {
+		return nil
+	}
+	before, after := c.levelDefaults(imported), newest.levelDefaults(imported)
+	for _, w := range c.workflows() {
+		var changes []string
+		if settings := without(after[w.ID], before[w.ID]); settings != "" {
+			changes = append(changes, "set "+settings)
+		}
+		if settings := without(before[w.ID], after[w.ID]); settings != "" {
+			changes = append(changes, "no longer set "+settings)
+		}
+		if len(changes) > 0 {
+			notes = append(notes, fmt.Sprintf("workflow %s: compatibility %q would %s", w.ID, compatibility.Newest, strings.Join(changes, ", and ")))
+		}
+	}
+	return notes
+}
+
+// levelDefaults returns, by the id of a workflow, the defaults that the level gives it.
+func (c *Config) levelDefaults(imported func(*yaml.Node) string) map[string][]string {
+	added, defaults := maps.Clone(c.Compatibility.added), map[string][]string{}
 	addImported := func(place string, node *yaml.Node) {
-		added[place] = slices.Concat(added[place], compatibility.V02.Apply(compatibility.Method, &yaml.Node{Value: imported(node)}))
+		added[place] = slices.Concat(added[place], c.Compatibility.Level.Apply(compatibility.Method, &yaml.Node{Value: imported(node)}))
 	}
 	if c.Resources != nil {
 		addImported(c.ID, c.Resources)
@@ -94,10 +132,9 @@ func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
 		place := c.ID + "/" + channel.ID
 		for _, w := range channel.Workflows {
 			settings := slices.Concat(added[place+"/"+w.ID], added[place], added[c.ID])
-			if slices.Sort(settings); len(settings) > 0 {
-				notes = append(notes, fmt.Sprintf(format, w.ID, strings.Join(slices.Compact(settings), ", ")))
-			}
+			slices.Sort(settings)
+			defaults[w.ID] = slices.Compact(settings)
 		}
 	}
-	return notes
+	return defaults
 }

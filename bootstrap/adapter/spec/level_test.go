@@ -34,3 +34,17 @@ func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
 		t.Error("an unknown level is accepted")
 	}
 }
+
+func TestNewestLevelNotes(t *testing.T) {
+	for level, want := range map[string]string{"0.2": "no longer set sql binary: text", "0.3": "sql groups: true", "0.5": ""} {
+		cfg, err := LoadGenerated("adapter.yaml", []byte("adapter: {id: a, compatibility: "+level+
+			", channels: [{workflows: [{id: w, consumer: {stdin: {}}, producer: {sql: {key-form: unique}}}]}]}"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		notes := strings.Join(cfg.NewestLevelNotes(func(*yaml.Node) string { return "" }), "\n")
+		if !strings.Contains(notes, want) || (notes == "") != (want == "") || strings.Contains(notes, "key-form") || strings.Contains(notes, "\n") {
+			t.Errorf("at level %s: %q, want %q", level, notes, want)
+		}
+	}
+}

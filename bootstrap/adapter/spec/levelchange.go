@@ -13,9 +13,8 @@ func (c *Compatibility) ChangesFrom(old Compatibility) (lines []string) {
 	}
 	list := func(verb string, in, notIn map[string][]string) {
 		for place, settings := range in {
-			settings = slices.DeleteFunc(slices.Clone(settings), func(s string) bool { return slices.Contains(notIn[place], s) })
-			if slices.Sort(settings); len(settings) > 0 {
-				lines = append(lines, fmt.Sprintf("%s: level %q %s %s", place, c.Level, verb, strings.Join(slices.Compact(settings), ", ")))
+			if differing := without(settings, notIn[place]); differing != "" {
+				lines = append(lines, fmt.Sprintf("%s: level %q %s %s", place, c.Level, verb, differing))
 			}
 		}
 	}
@@ -23,4 +22,11 @@ func (c *Compatibility) ChangesFrom(old Compatibility) (lines []string) {
 	list("sets", c.added, old.added)
 	slices.Sort(lines)
 	return lines
+}
+
+// without lists the settings that are not among the others.
+func without(settings, others []string) string {
+	settings = slices.DeleteFunc(slices.Clone(settings), func(s string) bool { return slices.Contains(others, s) })
+	slices.Sort(settings)
+	return strings.Join(slices.Compact(settings), ", ")
 }

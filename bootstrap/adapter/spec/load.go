@@ -49,7 +49,7 @@ func parse(file string, text []byte) (*Config, error) { return LoadGenerated(fil
 // LoadGenerated is Load for a text that was generated from file. lines maps its lines to those of the file, which errors then name.
 // included are files that are not on disk.
 func LoadGenerated(file string, text []byte, lines map[int]int, included ...Source) (*Config, error) {
-	return parseWith(file, text, lines, compatibility.Base, nil, func(name, path string) ([]byte, error) {
+	return parseWith(file, text, lines, Compatibility{Level: compatibility.Base}, nil, func(name, path string) ([]byte, error) {
 		if i := slices.IndexFunc(included, func(s Source) bool { return s.Path == name }); i >= 0 {
 			return included[i].Text, nil
 		}
@@ -67,9 +67,9 @@ func renumber(n *yaml.Node, lines map[int]int) {
 }
 
 // parseWith is LoadGenerated with the level for a file that sets none, values that replace those of the files of variables, and a
-// function that reads included files.
+// function that reads included files. A level with Declared replaces that of the file.
 func parseWith(
-	file string, text []byte, lines map[int]int, level compatibility.Level, overrides Variables, readFile func(name, path string) ([]byte, error),
+	file string, text []byte, lines map[int]int, level Compatibility, overrides Variables, readFile func(name, path string) ([]byte, error),
 ) (*Config, error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("%s:1: the file has more than %d bytes", file, maxFileSize)
@@ -86,12 +86,13 @@ func parseWith(
 		return nil, withoutSecrets(err, string(decoded))
 	}
 	r := &reader{file: file, texts: []string{string(decoded)}, readFile: readFile, sources: []Source{{Path: file, Text: text}}}
-	r.compatibility = Compatibility{Level: level, added: map[string][]string{}}
+	r.compatibility = Compatibility{Level: level.Level, Declared: level.Declared, added: map[string][]string{}}
 	renumber(root, lines)
 	root = r.expand(root)
 	expanded := len(r.faults) == 0
 	r.applyVariableFiles(root, overrides)
 	cfg := r.config(root)
+	r.reportQuotes()
 	if expanded {
 		cfg.Tree = root
 	}
@@ -222,6 +223,7 @@ type reader struct {
 	resources []*yaml.Node
 	http      *yaml.Node
 	warnings  []error
+	quoted    quotedVariables
 	// texts are the files that were read. secrets are the credentials that variables have put into the Benthos files.
 	texts, secrets []string
 	// readFile reads an included file, and sources has each file once.

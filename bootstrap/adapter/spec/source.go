@@ -28,10 +28,10 @@ func (s Source) Variables() bool { return strings.HasSuffix(s.Path, variablesSuf
 // LoadSources is Load for the Sources of an earlier Config. file is where the adapter file is now, for relative paths and for errors.
 // Files of variables that are not among the sources are read from there.
 func LoadSources(file string, sources []Source) (*Config, error) {
-	return loadSources(file, sources, compatibility.Base, nil)
+	return loadSources(file, sources, Compatibility{Level: compatibility.Base}, nil)
 }
 
-func loadSources(file string, sources []Source, level compatibility.Level, overrides Variables) (*Config, error) {
+func loadSources(file string, sources []Source, level Compatibility, overrides Variables) (*Config, error) {
 	if len(sources) == 0 {
 		return nil, errors.New("the adapter file is missing")
 	}
@@ -79,5 +79,5 @@ func (s Source) Tree() *yaml.Node {
 
 // Overriding returns the file as it reads with other values for the variables of its files. The results are those of Load.
 func (c *Config) Overriding(values Variables) (*Config, error) {
-	return loadSources(c.File, c.Sources, c.Compatibility.Level, values)
+	return loadSources(c.File, c.Sources, c.Compatibility, values)
 }

@@ -121,6 +121,9 @@ func (r *reader) applyVariableFiles(root *yaml.Node, overrides Variables) {
 		if err != nil {
 			r.fault(name, path, "%s: %v", name.Value, err)
 		}
+		if name.Value != SystemFile {
+			r.quoted.add(text)
+		}
 		sum := sha256.Sum256(text)
 		r.included = append(r.included, hex.EncodeToString(sum[:]))
 	}
@@ -138,6 +141,7 @@ func (r *reader) applyVariableFiles(root *yaml.Node, overrides Variables) {
 	for name, value := range variables {
 		r.secrets = append(r.secrets, redact.InVariable(name, value)...)
 	}
+	r.quoted.find("", root)
 	r.replaceFromFiles(root, variables)
 }
 

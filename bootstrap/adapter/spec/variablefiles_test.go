@@ -67,3 +67,18 @@ func TestInvalidVariableFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotedVariables(t *testing.T) {
+	for definition, reported := range map[string]bool{
+		`in="a b"`: true, `db.password='x' `: true, "base=\"a\"\nin=${base}/in": true,
+		`in=\"a\"`: false, `text="a"`: false, `unused="a"`: false, `in="a" "b"`: false,
+	} {
+		cfg, err := loadWithVariables("name=a\npool-size=1\n" + definition)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := cfg.Assuming("0.5"); (err != nil) != reported || (len(cfg.Warnings) > 0) != reported {
+			t.Errorf("%s: warnings %v; at level 0.5: %v", definition, cfg.Warnings, err)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/internal/spelling"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -39,6 +40,8 @@ type Trial struct {
 	passing []ports.Spec
 	// steps has the services and producers at any depth by their ids. It is read-only after New.
 	steps map[string]*step
+	// private has the values of private files.
+	private redact.Secrets
 }
 
 // step is a step of the workflow, as the file has it.
@@ -56,6 +59,7 @@ type step struct {
 // an error.
 func New(ctx context.Context, cfg *spec.Config, factory *components.Factory, options Options) (*Trial, error) {
 	t := &Trial{factory: factory, steps: map[string]*step{}}
+	t.private.Add(cfg.PrivateValues...)
 	if err := t.findWorkflow(cfg, options.Workflow); err != nil {
 		return t, err
 	}

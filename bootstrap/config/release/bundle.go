@@ -22,6 +22,8 @@ type file struct {
 	Name     string   `json:"name"`
 	Language language `json:"language,omitempty"`
 	Text     []byte   `json:"text,omitempty"`
+	// Private is set if only its owner could read the original. It is not part of a digest.
+	Private bool `json:"private,omitempty"`
 }
 
 // bundle is a file that the adapter names, followed by all files that it needs. Their names start at their common folder, so relative
@@ -83,7 +85,7 @@ func (c *collector) add(dir string, r reference) (int, error) {
 		return -1, err
 	}
 	index := len(c.Files)
-	c.Files = append(c.Files, file{path, r.language, text})
+	c.Files = append(c.Files, file{path, r.language, text, isPrivate(info)})
 	return index, c.follow(c.Files[index])
 }
 

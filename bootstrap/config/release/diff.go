@@ -44,6 +44,7 @@ func Diff(old, next *Loaded) string {
 	slices.Sort(paths)
 	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return bytes.Equal(oldFiles[path], files[path]) })
 	hide := hider{values: map[string]bool{}}
+	hide.add(slices.Concat(old.Config.PrivateValues, next.Config.PrivateValues))
 	for _, source := range slices.Concat(before, after) {
 		hide.learn(source)
 	}
@@ -57,8 +58,13 @@ func Diff(old, next *Loaded) string {
 			out.WriteString(hide.diff(source.Path, source, spec.Source{}))
 		}
 	}
+	wasPrivate, private := old.privateFiles(), next.privateFiles()
 	for _, path := range paths {
-		out.WriteString(hide.diffText(path, oldFiles[path], files[path]))
+		if wasPrivate[path].Private || private[path].Private {
+			out.WriteString(header(path) + "(the file differs, and is not shown because only its owner can read it)\n")
+		} else {
+			out.WriteString(hide.diffText(path, oldFiles[path], files[path]))
+		}
 	}
 	text := out.String()
 	if len(text) > maxDiff {

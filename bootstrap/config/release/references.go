@@ -48,6 +48,8 @@ type reference struct {
 	relative bool
 	// spell returns what replaces the text from start to end, for another path.
 	spell func(path string) string
+	// reread is set for a call with no_cache.
+	reread bool
 }
 
 const quoted = `"(?:[^"\\\n]|\\.)*"`
@@ -57,6 +59,7 @@ var (
 	bloblangToken = regexp.MustCompile(`(?:\A(?:\s|#.*\n)*from|(?m:^)[ \t]*import)[ \t]+(` + quoted + `)|` +
 		`\bfile(_rel)?\(\s*(?:(?:path:\s*)?(` + quoted + `)\s*(?:(\)(?:\.\s*string\(\))?\.\s*parse_(?:json|yaml|csv|xml)\()|[,)]))?|` +
 		`"""(?s:.*?)"""|` + quoted + `|#.*`)
+	noCache     = regexp.MustCompile(`^\s*(?:no_cache:\s*)?true`)
 	schemaToken = regexp.MustCompile(`"\$ref"\s*:\s*"([^"#]+)`)
 	// xmlToken matches a comment, text without an expression, a literal reference, or what makes references unpredictable.
 	xmlToken = regexp.MustCompile(`<!--(?s:.*?)-->|>[^<>{]*</|` +
@@ -84,6 +87,7 @@ func (l language) references(text string) (found []reference) {
 func bloblangReferences(text string) (found []reference) {
 	for _, at := range bloblangToken.FindAllStringSubmatchIndex(text, -1) {
 		r := reference{start: at[6], end: at[7], language: local, relative: at[4] >= 0, spell: strconv.Quote}
+		r.reread = text[at[1]-1] == ',' && noCache.MatchString(text[at[1]:])
 		if at[2] >= 0 {
 			r.start, r.end, r.language, r.relative = at[2], at[3], bloblang, true
 		} else if at[8] >= 0 {
@@ -125,7 +129,7 @@ func urlReference(name string, start, end int, l language) []reference {
 		if !ok || path == "" {
 			return nil
 		}
-		return []reference{{start, end, path, l, false, fileURL}}
+		return []reference{{start, end, path, l, false, fileURL, false}}
 	}
 	if name == "" || strings.Contains(name, "://") {
 		return nil
@@ -133,7 +137,7 @@ func urlReference(name string, start, end int, l language) []reference {
 	if decoded, err := url.PathUnescape(name); err == nil {
 		name = decoded
 	}
-	return []reference{{start, end, name, l, !filepath.IsAbs(name), fileURL}}
+	return []reference{{start, end, name, l, !filepath.IsAbs(name), fileURL, false}}
 }
 
 func fileURL(path string) string {

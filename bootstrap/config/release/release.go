@@ -98,6 +98,7 @@ func (r *Release) identify(cfg *spec.Config) {
 		}
 	}
 	cfg.Digest, cfg.SharedDigest = r.Digest(), shared.Digest()
+	cfg.PrivateValues = (&Loaded{Release: r, Config: cfg}).privateValues()
 }
 
 // Digest identifies the release. For an adapter file that refers to nothing, it is the SHA-256 of that file.

@@ -52,7 +52,7 @@ func must(t *testing.T, err error) {
 
 func write(t *testing.T, name, text string) {
 	t.Helper()
-	must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)))
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600), os.Chmod(name, 0o640)))
 }
 
 var store = Store{DataDir: "data"}

@@ -16,7 +16,7 @@ type VariableRollback struct {
 	// Rejected is the FileDigest of the release with the node's files of variables. The rollback ends when they change.
 	Rejected string `json:"rejected"`
 	// Values are the earlier values that differ, by file and name; a nil value was undefined. Credentials are never stored, so if one of
-	// them differs, Values is nil and a start reads the rejected files.
+	// them differs, Values is nil and the node does not start with the rejected files.
 	Values map[string]map[string]*string `json:"values,omitempty"`
 }
 

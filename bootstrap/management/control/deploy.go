@@ -68,7 +68,7 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 	for _, path := range slices.Sorted(maps.Keys(staged.Referred())) {
 		out.Files = append(out.Files, Text(path))
 	}
-	for _, warning := range staged.Outside {
+	for _, warning := range slices.Concat(staged.Outside, staged.PrivateNotices(true)) {
 		out.Warnings = append(out.Warnings, Text(warning))
 	}
 	if !request.DryRun {
@@ -78,6 +78,7 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 		defer func() { end(out.Fault == "", "") }()
 	}
 	out.Fault = deployFaults[s.roll(ctx, request, out, ReloadTimeout(len(own.Workflows), s.stopTimeout))]
+	useDiffOf(s.nodeID, out.Nodes)
 	switch cfg := s.engine.Config(); {
 	case request.DryRun:
 	case out.Fault != "":
@@ -152,6 +153,16 @@ func (s *deployHandler) roll(ctx context.Context, request *controlv1.DeployReque
 		response, err := s.send(ctx, id, question, ReloadCheckTimeout+timeout)
 		describe(nodes[id], d.Phase(), response, err)
 		d.Step(rollout.Answer{Silent: err != nil, Failed: response.GetError() != "", Record: recordOf(response.GetRecord())})
+	}
+}
+
+// useDiffOf gives the diff of the deploying node to all nodes with the same release. Only that node has the permissions of the files.
+func useDiffOf(id string, nodes []*controlv1.NodeReload) {
+	i := slices.IndexFunc(nodes, func(n *controlv1.NodeReload) bool { return n.NodeId == id && n.Reload != nil })
+	for _, node := range nodes {
+		if i >= 0 && node.Reload != nil && node.Reload.DigestBefore == nodes[i].Reload.DigestBefore {
+			node.Reload.Diff = nodes[i].Reload.Diff
+		}
 	}
 }
 

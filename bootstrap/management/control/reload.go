@@ -191,11 +191,35 @@ func (r *clusterReload) run(ctx context.Context) *controlv1.ReloadClusterRespons
 			continue
 		}
 		if r.reload(context.WithoutCancel(ctx), node); node.State != NodeReloaded {
-			out.Fault = r.stoppedAt(node)
+			if r.undo(context.WithoutCancel(ctx), node) {
+				out.Fault = "the master has refused the reload, so all nodes keep their release"
+			} else {
+				out.Fault = r.stoppedAt(node)
+			}
 			break
 		}
 	}
 	return out
+}
+
+// undo returns the standbys to their releases if the master has refused for a reason that arose after its check. It reports whether
+// all have returned.
+func (r *clusterReload) undo(ctx context.Context, at *controlv1.NodeReload) bool {
+	if !at.Master || at.State != NodeFailed || ReloadApplied(at) || r.request.Previous {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	for _, node := range r.nodes {
+		if node.State != NodeReloaded || node.Reload.Digest == node.Reload.DigestBefore {
+			continue
+		}
+		back := &controlv1.ReloadRequest{Previous: true, Force: true, Digest: node.Reload.DigestBefore, Who: r.request.Who}
+		if _, err := r.send(ctx, node.NodeId, back); err == nil {
+			node.State = NodeUndone
+		}
+	}
+	return r.inState(NodeReloaded) == ""
 }
 
 func (r *clusterReload) check(ctx context.Context, node *controlv1.NodeReload) {

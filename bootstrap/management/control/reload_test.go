@@ -66,3 +66,21 @@ func TestClusterReload(t *testing.T) {
 		})
 	}
 }
+
+func TestStandbysGoBackIfTheMasterRefuses(t *testing.T) {
+	r := clusterReload{request: &controlv1.ReloadClusterRequest{}, nodes: []*controlv1.NodeReload{{NodeId: "b"}, {NodeId: "a", Master: true}}, timeout: time.Minute}
+	var activated []string
+	r.send = func(_ context.Context, node string, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+		switch {
+		case request.DryRun:
+		case node == "a":
+			return nil, status.Error(codes.FailedPrecondition, "a message waits")
+		default:
+			activated = append(activated, fmt.Sprint(request.Digest, " ", request.Previous))
+		}
+		return &controlv1.ReloadResponse{Digest: "new", DigestBefore: "old"}, nil
+	}
+	if out := r.run(t.Context()); fmt.Sprint(activated) != "[new false old true]" || !strings.Contains(out.Fault, "all nodes keep their release") {
+		t.Error(activated, out)
+	}
+}

@@ -62,7 +62,7 @@ func (o Options) readPipeline(file, adapter string, environment map[string]strin
 		if p.adapter, err = o.loadAdapter(adapter, environment); err != nil {
 			return nil, err
 		}
-		p.secrets = append(p.secrets, p.adapter.Secrets...)
+		p.secrets = append(append(p.secrets, p.adapter.Secrets...), p.adapter.PrivateValues...)
 	}
 	if p.isAdapter {
 		p.root = p.adapter.Tree

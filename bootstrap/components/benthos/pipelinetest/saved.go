@@ -144,6 +144,16 @@ func runSaved(ctx context.Context, target Target, options Options) Result {
 			if err != nil {
 				return err
 			}
+			// A test may expect a secret, or what try shows in its place.
+			for _, want := range m.Writes {
+				for field, value := range want.To {
+					want.To[field] = t.Hide(value)
+				}
+			}
+			if len(m.compare(filepath.Dir(target.Definition), got)) == 0 {
+				continue
+			}
+			t.Redact(&got)
 			for _, wrong := range m.compare(filepath.Dir(target.Definition), got) {
 				result.Failures = append(result.Failures, "message "+m.Input.ID+": "+wrong)
 			}

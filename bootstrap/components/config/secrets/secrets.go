@@ -13,7 +13,22 @@ import (
 )
 
 // Secrets are the credentials of an adapter file. The zero value has none. It is safe for concurrent use.
-type Secrets struct{ redact.Secrets }
+type Secrets struct {
+	redact.Secrets
+	credentials redact.Secrets
+}
+
+// Add adds credentials.
+func (s *Secrets) Add(credentials ...string) {
+	s.Secrets.Add(credentials...)
+	s.credentials.Add(credentials...)
+}
+
+// AddPrivate adds values that must not be shown, but may be ordinary data, such as the customer numbers in a private table.
+func (s *Secrets) AddPrivate(values ...string) { s.Secrets.Add(values...) }
+
+// HideCredentials is Hide without the private values. It is for business keys, by which messages are found and erased.
+func (s *Secrets) HideCredentials(text string) string { return s.credentials.Hide(text) }
 
 // Learn adds the credentials in a resolved node.
 func (s *Secrets) Learn(node *yaml.Node) {

@@ -1,0 +1,80 @@
+package spec
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+)
+
+var (
+	quotedValue = regexp.MustCompile(`^(?:"[^"]*"|'[^']*')\s*$`)
+	// codeOption matches the options in whose language quotes have a meaning.
+	codeOption = regexp.MustCompile(`(?:^|[_-])(?:mapping|mutation|bloblang|map|check|code|statement|query|values|body|table)$`)
+)
+
+// quotedVariables finds values that are quoted as for a shell. A properties file keeps the quotes, so they would be part of a folder's
+// name or a password.
+type quotedVariables struct {
+	// written has the definitions without their escaped quotes, which are intended.
+	written Variables
+	uses    []quotedUse
+}
+
+type quotedUse struct {
+	name string
+	at   *yaml.Node
+}
+
+func (q *quotedVariables) add(text []byte) {
+	if q.written == nil {
+		q.written = Variables{}
+	}
+	for _, escaped := range []string{`\\`, `\"`, `\'`} {
+		text = bytes.ReplaceAll(text, []byte(escaped), []byte("_"))
+	}
+	_ = q.written.Add(text) // the caller reports the error of the original text
+}
+
+// find records the uses in the value of an option, before its variables are replaced.
+func (q *quotedVariables) find(option string, n *yaml.Node) {
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode {
+			option = n.Content[i-i%2].Value
+		}
+		q.find(option, child)
+	}
+	if codeOption.MatchString(option) {
+		return
+	}
+	seen := map[string]bool{}
+	var follow func(text string)
+	follow = func(text string) {
+		for _, match := range fileVariable.FindAllStringSubmatch(text, -1) {
+			if name := match[1]; !seen[name] {
+				if seen[name] = true; quotedValue.MatchString(q.written[name]) {
+					q.uses = append(q.uses, quotedUse{name, n})
+				}
+				follow(q.written[name])
+			}
+		}
+	}
+	literal, _, _ := strings.Cut(n.Value, "${!")
+	follow(literal)
+}
+
+// reportQuotes is called once the level is known.
+func (r *reader) reportQuotes() {
+	const problem = "its file has the value in quotes, which become part of it; remove them, or put a backslash before each to keep them"
+	for _, use := range r.quoted.uses {
+		if r.compatibility.Level.AtLeast(compatibility.V05) {
+			r.fault(use.at, "variable "+use.name, problem)
+		} else {
+			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: variable %s: %s", r.file, use.at.Line, use.name, problem))
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+)
+
+// Succession is a workflow, and the one that reads its source in another version of the adapter file. The path of a consumer is in the ids
+// of its messages and names its stored state, so a renamed workflow does not recognise what the old one has received.
+type Succession struct{ Before, After *WorkflowConfig }
+
+// sourceOptions identify what a consumer reads.
+var sourceOptions = []string{"url", "address", "bucket", "prefix", "directory", "path", "topic", "queue", "stream", "table"}
+
+// Successions pairs the workflows of two versions. Default ids are positions, so the settings count for more than the path.
+func Successions(before, after *Config) (all []Succession) {
+	old, next := before.workflows(), after.workflows()
+	for _, same := range []func(Succession) bool{
+		func(s Succession) bool { return !s.Renamed() && s.sameSettings() }, Succession.sameSettings,
+		func(s Succession) bool { return !s.Renamed() && s.sameSource() }, Succession.sameSource,
+	} {
+		old = slices.DeleteFunc(old, func(w *WorkflowConfig) bool {
+			i := slices.IndexFunc(next, func(other *WorkflowConfig) bool { return same(Succession{w, other}) })
+			if i >= 0 {
+				all = append(all, Succession{w, next[i]})
+				next = slices.Delete(next, i, i+1)
+			}
+			return i >= 0
+		})
+	}
+	return all
+}
+
+func (c *Config) workflows() (all []*WorkflowConfig) {
+	for _, channel := range c.Channels {
+		for i := range channel.Workflows {
+			all = append(all, &channel.Workflows[i])
+		}
+	}
+	return all
+}
+
+// consumerOption returns nil if the option is not set.
+func (w *WorkflowConfig) consumerOption(name string) *yaml.Node {
+	return valueAt(valueAt(w.Consumer.Node, w.Consumer.Type), name)
+}
+
+func (s Succession) had(option string) bool { return s.Before.consumerOption(option) != nil }
+
+func (s Succession) changes(option string) bool {
+	return Canonical(s.Before.consumerOption(option)) != Canonical(s.After.consumerOption(option))
+}
+
+func (s Succession) sameSettings() bool {
+	return Canonical(s.Before.Consumer.Node) == Canonical(s.After.Consumer.Node)
+}
+
+func (s Succession) sameSource() bool {
+	return s.Before.Consumer.Type == s.After.Consumer.Type && slices.ContainsFunc(sourceOptions, s.had) && !slices.ContainsFunc(sourceOptions, s.changes)
+}
+
+// Renamed reports whether the adapter, the channel, the workflow or its consumer has another id.
+func (s Succession) Renamed() bool { return s.Before.Consumer.Path != s.After.Consumer.Path }
+
+// NewIDs describes the change that gives a redelivered message another id, or returns "".
+func (s Succession) NewIDs() string {
+	before, after := s.Before.Consumer.Path, s.After.Consumer.Path
+	switch {
+	case path.Dir(before) != path.Dir(after):
+		return path.Dir(before) + " is renamed to " + path.Dir(after)
+	case s.Renamed():
+		return before + " is renamed to " + after
+	case s.had("records") && s.changes("batch"):
+		return "the option batch of " + before + " changes"
+	}
+	return ""
+}
+
+// CheckRenames returns an error for each renamed workflow that would deliver finished files or records again.
+func CheckRenames(before, after *Config) error {
+	var faults []error
+	for _, s := range Successions(before, after) {
+		switch mode := s.Before.consumerOption("after"); {
+		case !s.Renamed():
+		case mode != nil && mode.Value == "keep":
+			faults = append(faults, fmt.Errorf("%s, so all finished files in its folder would be delivered again", s.NewIDs()))
+		case s.had("records"):
+			faults = append(faults, fmt.Errorf("%s, so a half-read file would be delivered again from its first record", s.NewIDs()))
+		}
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,58 @@
+//go:build unix
+
+package release
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestSecretsByOrigin(t *testing.T) {
+	site(t, `mapping: from "m/a.blobl"`, map[string]string{
+		"m/a.blobl": `root = [file_rel("erp"), file("bank.json").parse_json(), file("rates.csv").parse_csv(), file("letter"), file("ini")]`,
+		"m/erp":     "tulips\n", "bank.json": `{"pin": "daisies"}`, "rates.csv": "dollar", "letter": "Dear customer", "ini": "a = red roses\nb=1",
+		"site.properties": "ERP=violets\nTOPIC=orders\nBASE=/srv/files\nWAIT=1500ms",
+	})
+	for _, name := range []string{"bank.json", "ini", "site.properties"} {
+		must(t, os.Chmod(name, 0o600))
+	}
+	before := own(t)
+	for value, secret := range map[string]bool{
+		"tulips": true, "daisies": true, " red roses\n": true, "violets": true,
+		"pin": false, "dollar": false, "Dear customer": false, "orders": false, "/srv/files": false, "1500ms": false,
+	} {
+		if slices.Contains(before.Config.PrivateValues, value) != secret {
+			t.Errorf("%q is secret: want %v", value, secret)
+		}
+	}
+	write(t, "bank.json", `{"pin": "007"}`)
+	must(t, os.Chmod("bank.json", 0o600))
+	sent, err := json.Marshal(own(t).Release)
+	must(t, err)
+	received, err := decode(sent)
+	must(t, err)
+	after, err := received.Load("adapter.yaml", nil)
+	if must(t, err); strings.Contains(Diff(before, after), "007") || len(after.PrivateNotices(true)) != 1 {
+		t.Errorf("another node shows %s with the notices %q", Diff(before, after), after.PrivateNotices(true))
+	}
+}
+
+func TestWatchFindsContentThatIsNotInUse(t *testing.T) {
+	files := map[string]string{"rates.csv": "old", "cached": "old", "fresh": "old"}
+	running := site(t, `mapping: 'root = [file("rates.csv").parse_csv(), file("cached"), file(path: "fresh", no_cache: true)]'`, files)
+	w := running.Watch()
+	for _, c := range [][2]string{{"old", ""}, {"newer", "cached rates.csv"}, {"old", ""}, {"newest", "cached rates.csv"}} {
+		for name := range files {
+			write(t, name, c[0])
+		}
+		if ignored, secrets := w.Poll(); strings.Join(ignored, " ") != c[1] || c[1] != "" && !slices.Contains(secrets, c[0]) {
+			t.Errorf("with %s: ignored %q, secrets %q", c[0], ignored, secrets)
+		}
+	}
+	if ignored, _ := running.Watch().Poll(); len(ignored) > 0 {
+		t.Errorf("files that differed at the activation are reported: %q", ignored)
+	}
+}
