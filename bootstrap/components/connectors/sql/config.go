@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -32,6 +33,10 @@ type connectionConfig struct {
 	connections int
 	timeout     time.Duration
 	style       style
+	strict      bool
+	// timesStated is set if the file has the option times.
+	timesStated bool
+	problems    problem.Reporter
 }
 
 // WriterConfig says how what is written is protected.
@@ -42,6 +47,8 @@ type WriterConfig struct {
 	remember time.Duration
 	// create makes the tables for both, if they are missing.
 	create bool
+	// atomic reports a statement that escapes its transaction.
+	atomic bool
 	// inOrder keeps the columns of a result in the order of the statement.
 	inOrder bool
 }
@@ -51,7 +58,9 @@ type ProducerConfig struct {
 	connectionConfig
 	WriterConfig
 	statement string
-	groups    bool
+	// plainTarget is the result of dialect.plainTarget.
+	plainTarget string
+	groups      bool
 	// byPosition is set by key-form: position.
 	byPosition bool
 }
@@ -63,15 +72,14 @@ type ServiceConfig struct {
 	statement string
 	// field is where the result goes in the content; "" replaces the content.
 	field string
-	// one: the result is a row, not a list of rows.
-	one bool
+	keeps keeping
 }
 
 // ConsumerConfig is what a consumer is made from.
 type ConsumerConfig struct {
 	connectionConfig
 	table, key, where, mark, order string
-	remove, groups                 bool
+	remove, groups, trackMarks     bool
 	poll                           time.Duration
 	prefetch                       int
 	// fillsGroups lets a poll read more rows than the default of prefetch.
@@ -85,6 +93,7 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 		Env: env, url: options.String("url"),
 		connections: options.Int("connections"),
 		timeout:     options.Duration("timeout"),
+		strict:      options.Bool("strict"), timesStated: options.Has("times"), problems: problem.For(env),
 		style: style{
 			binaryAsText: options.String("binary") == "text", localTimes: options.String("times") == "local",
 			goSpecials: options.String("special-values") == "go",
@@ -117,12 +126,14 @@ func readWriter(options *component.Config, env component.Env) WriterConfig {
 		fenced:   options.Bool("fence"),
 		remember: options.Duration("remember"),
 		create:   options.Bool("create-tables"),
+		atomic:   options.Bool("atomic"),
 	}
 }
 
 func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
 	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env), groups: options.Bool("groups")}
-	c.statement, c.byPosition = readStatement(options, c.dialect), options.String("key-form") == "position"
+	c.statement, c.byPosition = readStatement(options, c.dialect, false), options.String("key-form") == "position"
+	c.plainTarget = c.dialect.plainTarget(c.statement, options.Strings("values"))
 	c.updates().record(&c.connectionConfig, c.statement)
 	return c
 }
@@ -131,16 +142,21 @@ func readServiceConfig(options *component.Config, env component.Env) ServiceConf
 	c := ServiceConfig{
 		connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env),
 		field: options.String("field"),
-		one:   options.String("result") == "row",
+		keeps: keepAllRows,
+	}
+	if options.String("result") == "row" {
+		if c.keeps = keepFirstRow; c.strict {
+			c.keeps = keepOnlyRow
+		}
 	}
 	c.inOrder = options.String("key-order") == "statement"
-	c.statement = readStatement(options, c.dialect)
+	c.statement = readStatement(options, c.dialect, true)
 	c.updates().record(&c.connectionConfig, c.statement)
 	return c
 }
 
 // name is a table or a column, with its schema, and in quotes if the file has them.
-var name = regexp.MustCompile("^(?:[\\pL_][\\pL\\d_$]*|\"[^\"]+\"|`[^`]+`)(?:\\.(?:[\\pL_][\\pL\\d_$]*|\"[^\"]+\"|`[^`]+`))*$")
+var name = regexp.MustCompile(`^` + identifier + `(?:\.` + identifier + `)*$`)
 
 func readConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
 	c := ConsumerConfig{
@@ -153,6 +169,7 @@ func readConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		compare:  options.Strings("compare"),
 		groups:   options.Bool("groups"),
 
+		trackMarks:  options.Bool("track-marks"),
 		fillsGroups: options.Bool("groups") && !options.Has("prefetch"),
 	}
 	if c.order = c.key; options.Has("order") {
@@ -166,10 +183,12 @@ func readConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	return c
 }
 
-func readStatement(options *component.Config, d *dialect) string {
+func readStatement(options *component.Config, d *dialect, wantsResult bool) string {
 	statement, values := options.String("statement"), len(options.Strings("values"))
 	if strings.Contains(statement, "${!") {
 		options.Errorf("statement", "message content must not be part of a statement: put %s there, and an expression into values", d.placeholder(1))
+	} else if d.isSeveral(statement) && (d != &postgres || wantsResult || values > 0) { // else the simple protocol runs them
+		options.Errorf("statement", "the server takes only one statement at a time: %s", d.joinStatements)
 	} else if wants := d.placeholders(statement); statement != "" && wants != values {
 		options.Errorf("values", "the statement has %d placeholders (%s), and here are %d values", wants, d.placeholder(1), values)
 	}

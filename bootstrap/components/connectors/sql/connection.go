@@ -19,6 +19,8 @@ import (
 
 const (
 	connectTimeout = 5 * time.Second
+	// hostTimeout replaces it for each of several servers.
+	hostTimeout = 2 * time.Second
 	// silence is how long the server waits for the next statement of a transaction. Without a limit, the locks of a master that is frozen
 	// or cut off would block the next master.
 	silence = 5 * time.Second
@@ -162,7 +164,10 @@ func (c *connection) unconnected() error {
 	return c.away
 }
 
-func (c *connection) close() error { return c.pool.Close() }
+func (c *connection) close() error {
+	c.problems.Clear(codeServerSettings)
+	return c.pool.Close()
+}
 
 // connector opens sessions for the pool of database/sql.
 type connector func(context.Context) (session, error)

@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,12 +44,24 @@ func (c *Consumer) Open(ctx context.Context) error {
 		namer: namer{path: c.config.Path, log: c.config.Logger, host: component.HostFrom(ctx)},
 		rows:  map[string]*rowState{}, settled: map[string]bool{}, scanned: make(chan struct{}),
 	}
-	if len(c.config.compare) == 0 && c.config.updates().has(&c.config.connectionConfig, c.config.table) {
-		c.open.namer.byKey = true
-		c.config.Logger.Warn("the workflow updates its own table, so only the key identifies a row, and a new row under a reused key can be "+
-			"marked without being sent: list columns that never change in compare", "component", c.config.Path, "table", c.config.table)
+	if c.open.namer.byKey = c.byKey(); c.config.remove || !strings.Contains(strings.ReplaceAll(strings.ToLower(c.config.mark), "now()", ""), "(") {
+		c.open.source.table = c.config.table
 	}
 	return nil
+}
+
+// byKey returns namer.byKey. The other components of the workflow must have been built.
+func (c *Consumer) byKey() bool {
+	return len(c.config.compare) == 0 && c.config.updates().has(&c.config.connectionConfig, c.config.table)
+}
+
+// Survey implements component.Surveyor.
+func (c *Consumer) Survey() []component.Finding {
+	if !c.byKey() {
+		return nil
+	}
+	return []component.Finding{{Option: "compare", Warning: !c.config.strict, Message: "the workflow updates its own table, so a change that others make to " +
+		"a row in flight would be marked without being sent; list the columns that the workflow does not change"}}
 }
 
 func (c *Consumer) poller() *poller {
@@ -127,6 +140,7 @@ func (c *Consumer) Close(context.Context) error {
 	if p == nil {
 		return nil
 	}
+	p.problems.Clear(codePassedOver)
 	return p.close()
 }
 

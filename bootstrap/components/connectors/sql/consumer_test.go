@@ -131,6 +131,8 @@ func TestLookup(t *testing.T) {
 			{"", `{"customer":9}`, `[]`, ""},
 			{"result: row\nfield: who", `{"customer":7}`, `{"customer":7,"who":{"id":8,"name":"Bob"}}`, ""},
 			{"result: row", `{"customer":9}`, "", "returned no rows"},
+			{"result: row\nstrict: true", `{"customer":6}`, "", "several rows"},
+			{"result: row\nstrict: true", `{"customer":7}`, `{"id":8,"name":"Bob"}`, ""},
 			{"field: who", `7`, "", "no JSON object"},
 		} {
 			lookup := bridgetest.Build(t, serviceType, env, "url: "+s.url, "statement: select id, name from customers where id > "+mark+" order by id", "values: ['this.customer.or(0)']", test.options).Service()

@@ -12,6 +12,8 @@ import (
 type dialect struct {
 	// dialer checks the URL, and does not connect.
 	dialer func(c connectionConfig) (dialFunc, error)
+	// mask replaces the strings and comments of a statement with blanks.
+	mask func(statement string) string
 	// placeholder is the i-th of a statement, from 1; placeholders counts them.
 	placeholder  func(i int) string
 	placeholders func(statement string) int
@@ -31,8 +33,19 @@ type dialect struct {
 	unlessKnown string
 	// keep stores the result of a statement with its id; forget deletes old ids.
 	keep, forget string
-	// withoutRollback returns a table that cannot roll back, from the databases that a statement may use. It may be empty.
+	// touch is a value for the column at that makes the server write the row.
+	touch string
+	// markTable creates understudy_marked. replaceToken ends an insert into it, and forgetTokens deletes old rows.
+	markTable                  []string
+	replaceToken, forgetTokens string
+	// withoutRollback returns the engine of a table, given by mysqlNames, if that cannot roll back. It may be empty.
 	withoutRollback string
+	// passive returns a row if a table is tableFacts.passive, with 1 for plainColumns.
+	passive func(ctx context.Context, l *link, table string) ([][]string, error)
+	// pipelines says that the sessions are of the type that newPipeline needs.
+	pipelines bool
+	// joinStatements is the advice for a text with several statements.
+	joinStatements string
 	// mayCommit reports whether a statement may end the transaction that it runs in.
 	mayCommit func(statement string) bool
 }
@@ -58,12 +71,12 @@ const queueLock = "1970500725, hashtext(f.tableoid::text || ' ' || f.adapter)"
 
 var postgres = dialect{
 	dialer: postgresDialer,
-	mayCommit: func(statement string) bool {
-		return commits.MatchString(postgresTexts.ReplaceAllString(statement, " "))
-	},
-	placeholder: func(i int) string { return "$" + strconv.Itoa(i) },
+	mask:   maskPostgres, passive: postgresPassive, pipelines: true,
+	joinStatements: "join them, as in with a as (insert ...) update ..., or call a procedure",
+	mayCommit:      func(statement string) bool { return commits.MatchString(maskPostgres(statement)) },
+	placeholder:    func(i int) string { return "$" + strconv.Itoa(i) },
 	placeholders: func(statement string) (most int) {
-		for _, match := range numbered.FindAllStringSubmatch(postgresTexts.ReplaceAllString(statement, " "), -1) {
+		for _, match := range numbered.FindAllStringSubmatch(maskPostgres(statement), -1) {
 			n, _ := strconv.Atoi(match[1])
 			most = max(most, n)
 		}
@@ -90,16 +103,26 @@ var postgres = dialect{
 	keep:        "update understudy_done set result = $1 where id = $2",
 	forget: "delete from understudy_done where id in (select id from understudy_done where at < now() - make_interval(secs => $1) limit " +
 		strconv.Itoa(forgetAtOnce) + ")",
+	touch: "now()",
+	markTable: []string{
+		"create table if not exists understudy_marked (id char(64) primary key, at timestamptz not null default now(), token text not null)",
+		"create index if not exists understudy_marked_at on understudy_marked (at)",
+	},
+	replaceToken: " on conflict (id) do update set token = excluded.token, at = now()",
+	forgetTokens: "delete from understudy_marked where id in (select id from understudy_marked where at < now() - " + markLifetime + " limit " +
+		strconv.Itoa(forgetAtOnce) + " for update skip locked)",
 }
 
 var mysqlDialect = dialect{
-	dialer:       mysqlDialer,
-	mayCommit:    func(statement string) bool { return !changesRows.MatchString(maskMySQL(statement)) },
-	placeholder:  func(int) string { return "?" },
-	placeholders: func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
-	idle:         silence / 2,
-	readOnly:     "select 1 from dual where concat(@@global.read_only) not in ('0', 'OFF')",
-	forUpdate:    " for update",
+	dialer: mysqlDialer,
+	mask:   maskMySQL, passive: mysqlPassive,
+	joinStatements: "put them into a procedure and call that, or on MariaDB between begin not atomic and end",
+	mayCommit:      func(statement string) bool { return !changesRows.MatchString(maskMySQL(statement)) },
+	placeholder:    func(int) string { return "?" },
+	placeholders:   func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
+	idle:           silence / 2,
+	readOnly:       "select 1 from dual where concat(@@global.read_only) not in ('0', 'OFF')",
+	forUpdate:      " for update",
 	tables: []string{
 		"create table if not exists understudy_fence (adapter varchar(255) character set utf8mb4 collate utf8mb4_bin primary key, " +
 			"number bigint not null, node varchar(255) character set utf8mb4 collate utf8mb4_bin not null) engine=InnoDB",
@@ -113,9 +136,15 @@ var mysqlDialect = dialect{
 	unlessKnown: " on duplicate key update id = id",
 	keep:        "update understudy_done set result = ? where id = ?",
 	forget:      "delete from understudy_done where at < current_timestamp - interval ? second limit " + strconv.Itoa(forgetAtOnce),
-	withoutRollback: "select table_name from information_schema.tables join information_schema.engines using (engine) where transactions = 'NO' " +
-		"and table_schema not in ('mysql', 'information_schema') " +
-		"and (table_schema = database() or instr(cast(lower(replace(?, '`', '')) as binary), cast(lower(concat(table_schema, '.')) as binary)) > 0) limit 1",
+	touch:       "if(at = current_timestamp, at - interval 1 second, current_timestamp)",
+	markTable: []string{
+		"create table if not exists understudy_marked (id char(64) character set ascii collate ascii_bin primary key, " +
+			"at timestamp not null default current_timestamp, token varchar(32) character set ascii not null, index (at)) engine=InnoDB",
+	},
+	replaceToken: " on duplicate key update token = values(token), at = current_timestamp",
+	forgetTokens: "delete from understudy_marked where at < current_timestamp - " + markLifetime + " limit " + strconv.Itoa(forgetAtOnce),
+	withoutRollback: "select engine from information_schema.tables join information_schema.engines using (engine) " +
+		"where transactions = 'NO' and table_schema = coalesce(nullif(?, ''), database()) and table_name = ?",
 }
 
 // list returns n placeholders with a separator between them.
@@ -131,6 +160,4 @@ var (
 	commits     = regexp.MustCompile(`(?i)(^|;)\s*(commit|end|rollback|abort)\b`)
 	changesRows = regexp.MustCompile(`(?i)^\s*(insert|replace|update|delete|with)\b`)
 	numbered    = regexp.MustCompile(`\$(\d+)`)
-	// postgresTexts matches what is in quotes or in a comment.
-	postgresTexts = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"|--[^\n]*|(?s:/\*.*?\*/)`)
 )

@@ -38,14 +38,21 @@ func (d *doneTable) prepare(ctx context.Context, l *link) error {
 		if !d.create {
 			return fmt.Errorf("understudy_fence or understudy_done is missing: create it, or set create-tables: true: %w", err)
 		}
-		for _, table := range d.dialect.tables {
-			// PostgreSQL reports a duplicate if another session creates the table at the same time.
-			if _, err := l.exec(ctx, table); err != nil && !slices.Contains([]string{"23505", "42P07", "42710"}, sqlState(err)) {
-				return fmt.Errorf("create the tables for fencing and repeats (%s): %w", table, err)
-			}
+		if err := createTables(ctx, l, d.dialect.tables); err != nil {
+			return fmt.Errorf("create the tables for fencing and repeats: %w", err)
 		}
 	}
 	d.ready.Store(true)
+	return nil
+}
+
+func createTables(ctx context.Context, l *link, statements []string) error {
+	for _, statement := range statements {
+		// PostgreSQL reports a duplicate if another session creates the table at the same time.
+		if _, err := l.exec(ctx, statement); err != nil && !slices.Contains([]string{"23505", "42P07", "42710"}, sqlState(err)) {
+			return fmt.Errorf("%s: %w", statement, err)
+		}
+	}
 	return nil
 }
 
@@ -65,12 +72,41 @@ func keysOf(parts []*part) (keys []any) {
 // add inserts the keys of the parts. It returns errKnown if one of them is there.
 func (d *doneTable) add(ctx context.Context, l *link, parts []*part) error {
 	for keys := range slices.Chunk(keysOf(parts), keysAtOnce) {
-		added, err := l.exec(ctx, "insert into understudy_done (id) values ("+d.dialect.list(len(keys), "), (")+")"+d.dialect.unlessKnown, keys...)
+		added, err := l.exec(ctx, insertKeys(d.dialect, len(keys))+d.dialect.unlessKnown, keys...)
 		if err != nil {
 			return err
 		}
 		if added != int64(len(keys)) {
 			return errKnown
+		}
+	}
+	return nil
+}
+
+func insertKeys(d *dialect, n int) string {
+	return "insert into understudy_done (id) values (" + d.list(n, "), (") + ")"
+}
+
+// confirm returns when the parts are as durable as a confirmed commit. A key can be visible before that, for example if its commit was
+// cancelled while it waited for a synchronous replica. The log is written and replicated in order, so a later commit confirms it.
+func (d *doneTable) confirm(ctx context.Context, l *link, parts []*part) error {
+	for keys := range slices.Chunk(keysOf(parts), keysAtOnce) {
+		found, err := l.exec(ctx, "update understudy_done set at = "+d.dialect.touch+" where id in ("+d.dialect.list(len(keys), ", ")+")", keys...)
+		if err != nil {
+			return fmt.Errorf("confirm the commit: %w", err)
+		}
+		if found != int64(len(keys)) {
+			return errors.New("the server has lost a commit that was not confirmed yet")
+		}
+	}
+	return nil
+}
+
+// remove deletes the keys of the parts.
+func (d *doneTable) remove(ctx context.Context, l *link, parts []*part) error {
+	for keys := range slices.Chunk(keysOf(parts), keysAtOnce) {
+		if _, err := l.exec(ctx, "delete from understudy_done where id in ("+d.dialect.list(len(keys), ", ")+")", keys...); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"strings"
@@ -140,5 +141,52 @@ func TestNextMasterEndsStalledTransaction(t *testing.T) {
 		if err := <-stalled; err == nil {
 			t.Error("the old master has committed")
 		}
+	})
+}
+
+// A commit that was cancelled while it waited for a synchronous replica is visible, but does not prove that the message is delivered.
+func TestUnreplicatedCommitIsNoProof(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		if !s.isPostgres() {
+			return // semi-synchronous replication needs a second server
+		}
+		newOutbox(query)
+		p := producer(t, "url: "+s.url, "statement: insert into outbox (id) values (1)", "timeout: 1m")
+		require := func(replicas string) {
+			query("alter system set synchronous_standby_names = '" + replicas + "'")
+			query("select pg_reload_conf()")
+			eventually(t, "the setting applies", func() bool { return query("show synchronous_standby_names") == replicas })
+			query("checkpoint") // the checkpointer publishes it
+		}
+		require("missing")
+		defer require("")
+		result := make(chan error, 1)
+		go func() { result <- p.Produce(t.Context(), batch("m", "", "")) }()
+		for _, waiting := range []string{"commit", "update understudy_done%"} {
+			eventually(t, "the producer waits for the replica", func() bool {
+				if len(result) > 0 {
+					t.Fatalf("without a replica: %v", <-result)
+				}
+				return query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep' and query like '"+waiting+"'") != ""
+			})
+		}
+		require("")
+		if must(t, <-result); query("select count(*) from outbox") != "1" {
+			t.Error("the row is not there once")
+		}
+	})
+}
+
+// A silent server, which uses up the whole timeout, is tried last from then on.
+func TestSilentServerInTheList(t *testing.T) {
+	each(t, func(t *testing.T, s *server, _ func(string) string) {
+		if !s.isPostgres() {
+			return // its URL has one server
+		}
+		silent, err := net.Listen("tcp", "127.0.0.1:0")
+		must(t, err)
+		defer func() { must(t, silent.Close()) }()
+		find := lookup(t, "url: "+strings.Replace(s.url, "@", "@"+silent.Addr().String()+",", 1), "statement: select 1 as n", "timeout: 500ms")
+		eventually(t, "the second server answers", func() bool { return process(t, find, "")[0] == `[{"n":1}]` })
 	})
 }

@@ -1,7 +1,9 @@
 package sql
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,103 +17,159 @@ type member struct {
 	result error
 }
 
-// groupWriter decides which messages share a transaction. It is safe for concurrent use.
-type groupWriter struct {
-	*writer
-	// commits is set if the statement may commit, as a procedure of MySQL can. That would record the keys of unwritten messages.
-	commits bool
-
-	mu sync.Mutex // guards the following
-	// size is the most messages in a transaction. It stays small for a slow statement, whose locks are held until the commit.
-	size int
-	// alone is set while each message needs its own transaction. That is decided again at review.
-	alone  bool
-	review time.Time
+func partsOf(members []*member) (parts []*part) {
+	for _, m := range members {
+		parts = append(parts, m.parts...)
+	}
+	return parts
 }
 
-const reviewEvery = time.Minute
+func setResults(members []*member, result error) {
+	for _, m := range members {
+		m.result = result
+	}
+}
 
-func newGroupWriter(w *writer) *groupWriter {
-	return &groupWriter{writer: w, commits: w.dialect.mayCommit(w.statement), size: firstBatch}
+// groupWriter gives the messages of a group the results that they would have one by one. They share a transaction only if the statement
+// and the catalog prove that this makes no difference. It is safe for concurrent use.
+type groupWriter struct {
+	*writer
+	// target has a table if the statement is a plain insert.
+	target catalog
+	// pipelined says that several transactions can be sent together.
+	pipelined bool
+
+	mu sync.Mutex // guards the following
+	// size is the most messages that are sent together. It stays small for a slow statement, because they share the timeout.
+	size int
+	// conflict is when a shared transaction was last in a deadlock.
+	conflict time.Time
+}
+
+// conflictPause is how long no transaction is shared after a deadlock.
+const conflictPause = time.Minute
+
+func newGroupWriter(w *writer, plainTarget string) *groupWriter {
+	d := w.dialect
+	return &groupWriter{
+		writer: w, target: catalog{table: plainTarget}, size: 1,
+		pipelined: d.pipelines && !w.atomicity.mayCommit && !d.isSeveral(w.statement),
+	}
 }
 
 // writeGroup sets the results of the messages that it attempts.
 func (g *groupWriter) writeGroup(ctx context.Context, members []*member) {
-	for start := time.Now(); len(members) > 0; {
-		n := g.share(ctx, len(members))
+	for start, more := time.Now(), true; more && len(members) > 0 && time.Since(start) < component.GroupTime; {
+		g.mu.Lock()
+		next, calm := members[:min(g.size, len(members))], time.Since(g.conflict) > conflictPause
+		g.mu.Unlock()
+		shares := len(next) > 1 && calm && g.target.facts(ctx, g.connection).plainColumns
 		began := time.Now()
-		if !g.isolate(ctx, members[:n]) {
-			return
+		if shares {
+			more = g.share(ctx, next)
+		} else {
+			next = g.nextPipeline(next)
+			more = g.separate(ctx, next)
 		}
-		if g.resize(n, time.Since(began)); time.Since(start) > component.GroupTime {
-			return
-		}
-		members = members[n:]
+		g.resize(len(next), time.Since(began))
+		members = members[len(next):]
 	}
 }
 
-// isolate writes messages in one transaction, and each half separately if the server refuses that: an error at the commit does not
-// show which message has caused it. It reports whether later messages may follow.
-func (g *groupWriter) isolate(ctx context.Context, members []*member) bool {
-	var parts []*part
-	for _, m := range members {
-		parts = append(parts, m.parts...)
-	}
+// share writes messages in one transaction, and each half separately if the server refuses that. It reports whether later messages may follow.
+func (g *groupWriter) share(ctx context.Context, members []*member) bool {
 	shared := len(members) > 1
-	err := g.write(ctx, parts, members[0].term, shared)
+	err := g.write(ctx, partsOf(members), members[0].term, shared)
 	if shared && isConflict(err) {
-		g.setAlone(true, "error", err)
+		g.Logger.Info("each message gets its own transaction for now", "component", g.Path, "error", err)
+		g.mu.Lock()
+		g.conflict = time.Now()
+		g.mu.Unlock()
 	}
 	if half := len(members) / 2; shared && (failsAgain(err) || isRefusal(err) || isConflict(err)) {
-		return g.isolate(ctx, members[:half]) && g.isolate(ctx, members[half:])
+		return g.share(ctx, members[:half]) && g.share(ctx, members[half:])
 	}
-	for _, m := range members {
-		m.result = err
-	}
+	setResults(members, err)
 	return err == nil || failsAgain(err)
 }
 
-// share returns how many of the waiting messages go into the next transaction.
-func (g *groupWriter) share(ctx context.Context, waiting int) int {
-	if waiting == 1 || g.commits {
-		return 1
-	}
-	g.mu.Lock()
-	size, alone, due := g.size, g.alone, time.Now().After(g.review)
-	g.mu.Unlock()
-	if due {
-		var tables [][]string // such a table would keep the rows before a refused one, and get them again
-		if query := g.dialect.withoutRollback; query != "" && g.use(ctx, func(l *link) (err error) {
-			tables, err = l.query(ctx, query, literal(g.statement))
-			return err
-		}) != nil {
-			return 1
+// nextPipeline returns the first messages that fit into one round trip, and at least one. Only its keys make a pipeline safe to repeat.
+func (g *groupWriter) nextPipeline(members []*member) []*member {
+	parts, bytes := 0, 0
+	for i, m := range members {
+		for _, p := range m.parts {
+			if parts, bytes = parts+1, bytes+sizeOfAll(p.values); !g.pipelined || p.key == "" || parts > maxBatch || bytes > maxBatchBytes {
+				return members[:max(i, 1)]
+			}
 		}
-		alone = len(tables) > 0
-		g.setAlone(alone, "table-without-transactions", tables)
 	}
-	if alone {
-		return 1
-	}
-	return min(size, waiting)
+	return members
 }
 
-func (g *groupWriter) setAlone(alone bool, reason ...any) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if alone && !g.alone {
-		g.Logger.With(reason...).Info("each message gets its own transaction for now", "component", g.Path)
+// separate writes each message in its own transaction, and reports whether later messages may follow. None may follow a refusal until the
+// node has recorded that: after a crash, a debit would otherwise be tried again behind the credit that covers it.
+func (g *groupWriter) separate(ctx context.Context, members []*member) bool {
+	if first := members[0]; len(members) == 1 {
+		first.result = g.write(ctx, first.parts, first.term, false)
+		return first.result == nil
 	}
-	g.alone, g.review = alone, time.Now().Add(reviewEvery)
+	var written int
+	var refusal error
+	err := g.repeat(ctx, false, func() error {
+		written = 0
+		refusal = g.use(ctx, func(l *link) (err error) {
+			written, err = g.pipeline(ctx, l, members)
+			return err
+		})
+		if refusal != nil && !failsAgain(refusal) && !isRefusal(refusal) {
+			return refusal
+		}
+		return g.use(ctx, func(l *link) error { return g.done.confirm(ctx, l, partsOf(members[:written])) })
+	})
+	if err != nil {
+		setResults(members, err)
+		return false
+	}
+	if setResults(members[:written], nil); refusal != nil {
+		members[written].result = refusal
+	}
+	return refusal == nil
+}
+
+// pipeline writes the messages that the database lacks, and returns how many it has then. They are not durable until doneTable.confirm.
+func (g *groupWriter) pipeline(ctx context.Context, l *link, members []*member) (int, error) {
+	admitted, err := g.admit(ctx, l, partsOf(members), members[0].term)
+	if err == nil {
+		err = g.done.recall(ctx, l, partsOf(members))
+	}
+	if err != nil {
+		return 0, err
+	}
+	limited, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	line := newPipeline(l, g.statement, g.fence.adapter, admitted)
+	var invalid error
+	added := slices.IndexFunc(members, func(m *member) bool {
+		invalid = line.add(limited, missing(m.parts), len(m.parts) > 1)
+		return invalid != nil
+	})
+	if added == 0 || invalid != nil && !isContent(invalid) {
+		return 0, invalid
+	}
+	written, err := line.run(limited)
+	return written, cmp.Or(err, invalid)
 }
 
 // resize adapts size to the time that n messages have taken.
 func (g *groupWriter) resize(n int, took time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if took > component.GroupTime {
+	switch aim := min(component.GroupTime, g.timeout/4); {
+	case took >= g.timeout:
+		g.size = 1
+	case took > aim:
 		g.size = max(n/2, 1)
-	} else if took < component.GroupTime/2 {
+	case took < aim/2:
 		g.size = max(g.size, 2*n)
 	}
 }

@@ -1,9 +1,13 @@
 package sql_test
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -55,15 +59,129 @@ func TestGroupWithARefusal(t *testing.T) {
 	})
 }
 
-func TestGroupSharesATransaction(t *testing.T) {
+// booking is a way to write the values account and amount. The table booked shows what has happened.
+type booking struct {
+	name, columns, statement string
+	schema                   []string
+	// shares says that messages may share a transaction.
+	shares bool
+}
+
+const (
+	insertBooked  = "insert into shop.booked (account, amount) values ($1, $2)"
+	createCovered = `create or replace function covered() returns trigger language plpgsql as $$ begin
+		if (select sum(amount) from shop.booked where account = new.account) < 0 then raise 'overdrawn'; end if; return null; end $$`
+)
+
+func (s *server) bookings() []booking {
+	both := []booking{
+		{name: "plain", columns: ", note varchar(9) default 'x', check (amount <> 0), unique (account, amount)", shares: true},
+		{name: "parent", columns: ", unique (account), foreign key (amount) references shop.booked (account)", schema: []string{"insert into shop.booked (account) values (1)"}},
+	}
+	if !s.isPostgres() {
+		return append(both,
+			booking{name: "trigger", schema: []string{`create trigger shop.covered after insert on shop.booked for each row
+				if (select sum(amount) from shop.booked where account = new.account) < 0 then signal sqlstate '45000'; end if`}},
+			booking{name: "MyISAM", columns: ", unique (account, amount)", schema: []string{"alter table shop.booked engine = MyISAM"}},
+			booking{name: "procedure", columns: ", check (amount <> 0)", statement: "call book($1, $2)", schema: []string{
+				"create or replace procedure book(a int, n int) begin start transaction; insert into shop.booked (account, amount) values (a, n); commit; end",
+			}})
+	}
+	return append(both,
+		booking{name: "default", columns: ", at timestamptz unique default now()"},
+		booking{name: "keyword", columns: ", at timestamptz unique default current_timestamp"},
+		booking{name: "domain", schema: []string{
+			"drop domain if exists stamp", "create domain stamp as timestamptz default now()", "alter table shop.booked add at stamp",
+		}},
+		booking{name: "deferred", schema: []string{
+			createCovered, "create constraint trigger covered after insert on shop.booked initially deferred for each row execute function covered()",
+		}},
+		booking{name: "upsert", columns: ", at timestamptz, unique (account)", statement: "insert into shop.booked (account, amount, at) values ($1, $2, now()) " +
+			"on conflict (account) do update set amount = excluded.amount, at = excluded.at where excluded.at > booked.at"},
+		booking{name: "procedure", statement: "call book($1, $2)", schema: []string{`create or replace procedure book(a int, n int) language plpgsql as $$ begin
+			create temporary table if not exists prepared (account int, amount int) on commit delete rows;
+			insert into prepared values (a, n); insert into shop.booked (account, amount) select * from prepared; end $$`}})
+}
+
+// The same messages leave the same rows in the same order, and the same ones are refused, with and without groups. A crash is a group whose
+// results are lost from some message on, and that is repeated in the next term.
+func TestGroupsChangeNothing(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
-		query("drop table if exists grouped")
-		query("create table grouped (n bigint)")
-		// In MySQL, the keys of all messages of a transaction are there before its first row.
-		value := map[bool]string{true: "txid_current()", false: "(select count(*) from understudy_done)"}[s.isPostgres()]
-		produceGroup(t, producer(t, "url: "+s.url, s.statement("insert into grouped values ("+value+")")), "shared", "1", "2", "3")
-		if got := query("select count(*), count(distinct n) from grouped"); got != "3|1" {
-			t.Errorf("rows and transactions: %s", got)
+		query("create schema if not exists shop")
+		for seed, b := range s.bookings() {
+			run := func(largest int) string {
+				query("drop table if exists shop.booked, understudy_fence, understudy_done")
+				query("create table shop.booked (id serial primary key, account int, amount int" + b.columns + ")")
+				for _, statement := range b.schema {
+					query(statement)
+				}
+				p := producer(t, "url: "+s.url, s.statement(cmp.Or(b.statement, insertBooked)), "values: [this.0, this.1]", "timeout: 1m")
+				refused := bookRandomly(t, p, rand.New(rand.NewPCG(uint64(seed), 0)), largest)
+				return fmt.Sprint(refused, strings.Fields(query("select account, amount from shop.booked order by id")))
+			}
+			if single, grouped := run(1), run(16); single != grouped {
+				t.Errorf("%s:\none by one: %s\nin groups:  %s", b.name, single, grouped)
+			}
+			if s.isPostgres() {
+				if got := query("select count(distinct xmin::text) < count(*) from shop.booked"); got != strconv.FormatBool(b.shares) {
+					t.Errorf("%s: shared transactions: %s", b.name, got)
+				}
+			}
+		}
+	})
+}
+
+func bookRandomly(t *testing.T, p ports.Producer, random *rand.Rand, largest int) (refused []int) {
+	t.Helper()
+	contents := make([]string, 40)
+	for i := range contents {
+		contents[i] = fmt.Sprintf("[%d,%d]", random.IntN(8), random.IntN(9)-3)
+	}
+	for done, term := 0, 1; done < len(contents); {
+		var writes []ports.Write
+		for i := range min(1+random.IntN(largest), len(contents)-done) {
+			writes = append(writes, ports.Write{Context: t.Context(), Batch: batch(fmt.Sprint("m", done+i), fmt.Sprint(term, ":a"), contents[done+i])})
+		}
+		results := bridge.ForwardGroup(t.Context(), p, ports.Group{Writes: writes}, len(writes))
+		if largest > 1 && random.IntN(2) == 0 {
+			results, term = results[:random.IntN(len(results))], term+1
+		}
+		for _, err := range results {
+			if errors.Is(err, component.ErrNotAttempted) {
+				break
+			}
+			if component.IsContent(err) {
+				refused, err = append(refused, done), nil
+			}
+			must(t, err)
+			done++
+		}
+	}
+	return refused
+}
+
+// Plain inserts take few round trips. On PostgreSQL all statements do, also through a pooler, and an older term writes none.
+func TestGroupsSaveRoundTrips(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		const n = 600
+		address, columns := strings.Replace(s.url, "root@", "app@", 1), []string{""}
+		if s.isPostgres() {
+			address, columns = pooler(t, s), append(columns, ", at timestamptz default now()")
+		} else { // without the privilege TRIGGER
+			s.ask(t, "create or replace user app@'127.0.0.1'; grant select, insert, update, delete, create on mysql.* to app@'127.0.0.1'")
+		}
+		for _, column := range columns {
+			query("drop table if exists grouped, understudy_fence")
+			query("create table grouped (n int" + column + ")")
+			link := newRelay(t, address)
+			p := producer(t, "url: "+link.url, s.statement("insert into grouped (n) values ($1)"), "values: this.id")
+			produceGroup(t, p, "m"+column, numberedParts(n)...)
+			query("update understudy_fence set number = 8")
+			late := []ports.Write{{Context: t.Context(), Batch: batch("a", "7:a", "{}")}, {Context: t.Context(), Batch: batch("b", "7:a", "{}")}}
+			err := bridge.ForwardGroup(t.Context(), p, ports.Group{Writes: late}, len(late))[0]
+			if rows := query("select count(*) from grouped"); rows != strconv.Itoa(n) || link.roundTrips.Load() > n || !errors.Is(err, component.ErrFenced) {
+				t.Errorf("%q: %s rows in %d round trips, then %v", column, rows, link.roundTrips.Load(), err)
+			}
 		}
 	})
 }

@@ -37,6 +37,64 @@ func TestReusedKey(t *testing.T) {
 	})
 }
 
+// A row that returns to earlier values is a new message, whose id is the same on the next master.
+func TestRowReturnsToEarlierValues(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		newOutbox(query)
+		query("insert into outbox (id) values (1)")
+		ids := map[string]bool{}
+		for _, item := range []string{"held", "released", "held", "held"} {
+			query("update outbox set done_at = null, item = '" + item + "'")
+			options := []string{"url: " + s.url, "table: outbox", "track-marks: true"}
+			crashed, d := receive(t, consumer(t.Context(), t, options...)), receive(t, consumer(t.Context(), t, options...))
+			if ids[d.MessageID] || d.MessageID != crashed.MessageID || d.Fault != nil {
+				t.Errorf("%s: %s, then %s with %v, after %v", item, crashed.MessageID, d.MessageID, d.Fault, ids)
+			}
+			ids[d.MessageID] = true
+			must(t, d.Settle(t.Context(), nil))
+		}
+	})
+}
+
+// finishedIDs is the history of a cluster with nothing in flight.
+type finishedIDs map[string]bool
+
+func (finishedIDs) Awaits(string) bool      { return false }
+func (finishedIDs) Undelivered(string) bool { return false }
+
+func (f finishedIDs) Finished(_ context.Context, id string) (bool, error) { return f[id], nil }
+
+func TestUntrackedRowThatReturnsFails(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		newOutbox(query)
+		finished := finishedIDs{}
+		c := consumer(ports.WithCall(t.Context(), func(c *ports.Call) { c.History = finished }), t, "url: "+s.url, "table: outbox", "when-done: delete")
+		for i := range 3 {
+			query("insert into outbox (id) values (1)")
+			d := receive(t, c)
+			if finished[d.MessageID] || component.IsContent(d.Fault) != (i > 0) {
+				t.Errorf("offer %d: %s, %v", i, d.MessageID, d.Fault)
+			}
+			finished[d.MessageID] = true
+			must(t, d.Settle(t.Context(), nil))
+		}
+	})
+}
+
+// A mark without effect must not make the row a new message at each poll.
+func TestMarkThatLeavesTheRowPending(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		newOutbox(query)
+		query("insert into outbox (id) values (1)")
+		options := []string{"url: " + s.url, "table: outbox", "track-marks: true", "mark: item = 'sent'"}
+		d := receive(t, consumer(t.Context(), t, options...))
+		err := d.Settle(t.Context(), nil)
+		if again := receive(t, consumer(t.Context(), t, options...)); !strings.Contains(fmt.Sprint(err), "still matches") || again.MessageID != d.MessageID {
+			t.Errorf("%v; %s, then %s", err, d.MessageID, again.MessageID)
+		}
+	})
+}
+
 // A row that takes the place of one in flight is not marked or deleted with it.
 func TestRowChangesInFlight(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
@@ -47,6 +105,8 @@ func TestRowChangesInFlight(t *testing.T) {
 			{"when-done: delete", "update outbox set item = 'new'", true},
 			{"when-done: mark", "update outbox set item = null", true},
 			{"when-done: mark", "update outbox set reference = 'filled in'", false},
+			{"strict: true", "update outbox set reference = 'filled in'", true},
+			{"strict: true", "alter table outbox add later int default 1", false},
 			{"compare: [ID]", "update outbox set item = 'new'", false},
 			{"when-done: mark", "insert into outbox (id, item, done_at) values (1, 'earlier', '2020-01-01')", false},
 		} {

@@ -16,6 +16,8 @@ type link struct {
 	session       session
 	timeout       time.Duration
 	inTransaction bool
+	// unmatched is session.unmatched for the last runAll.
+	unmatched []int
 }
 
 // The size of a batch, in executions of a statement and in bytes of their values.
@@ -39,17 +41,25 @@ func (l *link) transact(ctx context.Context, mode txMode, work func() error) err
 			l.inTransaction = false
 			return nil
 		}
-		err = asContent(fmt.Errorf("commit: %w", err)) // deferred constraints and triggers
+		err = atCommit(err)
 	}
+	l.rollback(ctx)
+	return err
+}
+
+// atCommit describes the failure of a commit, which runs deferred constraints and triggers.
+func atCommit(err error) error { return asContent(fmt.Errorf("commit: %w", err)) }
+
+func (l *link) rollback(ctx context.Context) {
 	if !l.session.broken() {
 		_, failure := l.exec(ctx, "rollback")
 		l.inTransaction = failure != nil
 	}
-	return err
 }
 
 // runAll executes a statement for each list of values, in batches. With an error it returns the index of the list that failed.
 func (l *link) runAll(ctx context.Context, text string, values [][]any, visit visitor) (done int, err error) {
+	l.unmatched = nil
 	var shifted visitor
 	if visit != nil {
 		shifted = func(i int, columns []column, cells [][]byte) error { return visit(done+i, columns, cells) }
@@ -57,6 +67,9 @@ func (l *link) runAll(ctx context.Context, text string, values [][]any, visit vi
 	for size := firstBatch; done < len(values); {
 		began := time.Now()
 		n, err := l.run(ctx, text, nextBatch(values[done:], size), shifted)
+		for _, i := range l.session.unmatched() {
+			l.unmatched = append(l.unmatched, done+i)
+		}
 		if done += n; err != nil {
 			return done, err
 		}
@@ -75,10 +88,7 @@ func nextBatch(values [][]any, size int) [][]any {
 	values = values[:min(size, len(values))]
 	bytes := 0
 	for i, list := range values {
-		for _, value := range list {
-			bytes += sizeOf(value)
-		}
-		if i > 0 && bytes > maxBatchBytes {
+		if bytes += sizeOfAll(list); i > 0 && bytes > maxBatchBytes {
 			return values[:i]
 		}
 	}

@@ -54,6 +54,7 @@ func mysqlDialer(c connectionConfig) (dialFunc, error) {
 		}
 		s.mariaDB = strings.Contains(server[0][0], "MariaDB")
 		s.blocks, s.zones = s.mariaDB, newZones(server[0][1:], config.Params["time_zone"] != "")
+		s.assumesUTC = c.zoneDoubt(s.zones.names[zoneServer] == s.zones.names[zoneUTC] || utcZone.MatchString(s.zones.current), "add time_zone=SYSTEM to the url")
 		return s, nil
 	}, nil
 }
@@ -132,6 +133,9 @@ type mysqlSession struct {
 	zones                     mysqlZones
 	style                     style
 	rowsAffected              int64
+	noRows                    []int
+	// assumesUTC is the result of zoneDoubt.
+	assumesUTC func()
 	// prepared are statements on the server, and statements are those that were analysed, both by their text.
 	prepared   map[string]mysqlStmt
 	statements map[string]*mysqlStatement
@@ -141,6 +145,11 @@ type mysqlSession struct {
 const maxPrepared = 24
 
 func (s *mysqlSession) begin(ctx context.Context, mode txMode) error {
+	if mode == txSnapshot {
+		if _, err := s.conn.ExecContext(ctx, "set transaction isolation level repeatable read", nil); err != nil {
+			return s.classify(err)
+		}
+	}
 	text := "start transaction"
 	if s.readOnly = mode == txReadOnly; s.readOnly {
 		text += " read only"
@@ -151,6 +160,9 @@ func (s *mysqlSession) begin(ctx context.Context, mode txMode) error {
 
 func (s *mysqlSession) run(ctx context.Context, text string, values [][]any, visit visitor) (int, error) {
 	statement := s.analyse(text)
+	if s.noRows = nil; statement.counted {
+		visit = nil // the driver reports the number of rows only then
+	}
 	done, err := s.runInZone(ctx, statement, values, visit)
 	if errors.Is(err, errNeedsOffset) {
 		statement.hasTimestamp = true
@@ -170,6 +182,7 @@ func (s *mysqlSession) runInZone(ctx context.Context, statement *mysqlStatement,
 		if err := s.count(s.conn.ExecContext(ctx, statement.text, nil)); err != nil {
 			return 0, err
 		}
+		s.noteUnmatched(statement, 0)
 		return 1, nil
 	}
 	var arguments []driver.NamedValue
@@ -214,6 +227,8 @@ func (s *mysqlSession) runBatch(ctx context.Context, statement *mysqlStatement, 
 	}
 	err = s.execute(ctx, prepared, arguments, visit, func(result int) int { return result })
 	switch {
+	case err == nil && statement.counted && !isInternal(ctx):
+		return n, s.readUnmatched(ctx)
 	case err == nil:
 		return n, nil
 	case s.broken():
@@ -247,8 +262,28 @@ func (s *mysqlSession) runEach(ctx context.Context, statement *mysqlStatement, n
 		}); err != nil {
 			return i, err
 		}
+		s.noteUnmatched(statement, i)
 	}
 	return n, nil
+}
+
+func (s *mysqlSession) noteUnmatched(statement *mysqlStatement, i int) {
+	if statement.counted && s.rowsAffected == 0 {
+		s.noRows = append(s.noRows, i)
+	}
+}
+
+// readUnmatched is noteUnmatched for the executions of a compound statement.
+func (s *mysqlSession) readUnmatched(ctx context.Context) error {
+	rows, err := s.query(ctx, "select "+changesVariable)
+	for _, row := range rows {
+		for i, digit := range row[0] {
+			if digit == '0' {
+				s.noRows = append(s.noRows, i)
+			}
+		}
+	}
+	return err
 }
 
 func (s *mysqlSession) prepare(ctx context.Context, text string) (mysqlStmt, error) {
@@ -352,6 +387,7 @@ func (s *mysqlSession) query(ctx context.Context, text string) (found [][]string
 	return found, err
 }
 
-func (s *mysqlSession) changed() int64 { return s.rowsAffected }
-func (s *mysqlSession) broken() bool   { return !s.conn.IsValid() }
-func (s *mysqlSession) close() error   { return s.conn.Close() }
+func (s *mysqlSession) changed() int64   { return s.rowsAffected }
+func (s *mysqlSession) unmatched() []int { return s.noRows }
+func (s *mysqlSession) broken() bool     { return !s.conn.IsValid() }
+func (s *mysqlSession) close() error     { return s.conn.Close() }

@@ -20,6 +20,8 @@ type mysqlStatement struct {
 	oneResult bool
 	// noResult says that it returns no result set. hasTimestamp is set once a result has had a TIMESTAMP.
 	noResult, hasTimestamp bool
+	// counted is set for an update or a delete without a result set.
+	counted bool
 	// rowStart and rowEnd are the offsets of the parentheses after VALUES, if repeating them is the same as repeating the statement.
 	rowStart, rowEnd int
 	// table is the only table of an insert or update, or "".
@@ -38,6 +40,8 @@ type target struct {
 const (
 	// rowVariable has the index of the execution that a compound statement has reached.
 	rowVariable = "@understudy_row"
+	// changesVariable has a digit for each execution of a counted statement: 0 if it has changed no row.
+	changesVariable = "@understudy_changes"
 	// maxRepeats limits the memory that the server needs for a prepared batch.
 	maxRepeats      = 128
 	maxPlaceholders = 1<<16 - 1
@@ -73,6 +77,7 @@ func analyseMySQL(text string) *mysqlStatement {
 	masked := maskMySQL(text)
 	s := &mysqlStatement{text: text, placeholders: strings.Count(masked, "?"), oneResult: mysqlVerb.MatchString(masked)}
 	s.targets = make([]target, s.placeholders)
+	s.counted = searches.MatchString(masked) && !strings.Contains(strings.ToLower(masked), "returning")
 	write := mysqlWrite.FindStringSubmatch(masked)
 	if write == nil {
 		return s
@@ -140,8 +145,14 @@ func (s *mysqlStatement) batch(n int, blocks bool) string {
 	}
 	var block strings.Builder
 	block.WriteString("begin not atomic ")
+	if s.counted {
+		block.WriteString("set " + changesVariable + " = ''; ")
+	}
 	for i := range n {
 		fmt.Fprintf(&block, "set %s = %d; %s\n; ", rowVariable, i, strings.TrimRight(s.text, "; \t\r\n"))
+		if s.counted {
+			fmt.Fprintf(&block, "set %s = concat(%[1]s, row_count() > 0); ", changesVariable)
+		}
 	}
 	return block.String() + "end"
 }

@@ -32,15 +32,18 @@ var connectionOptions = []component.Option{
 	{Name: "binary", Type: component.TypeString, Default: "bytes", Choices: []string{"bytes", "text"},
 		Doc: "`text` reads a binary or `BIT` column as text if it is UTF-8, and lets PostgreSQL interpret escapes in a string for `bytea`."},
 	{Name: "times", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "local"},
-		Doc: "`local` reads `timestamptz` in the node's zone, and leaves the offset of a text for a column without a zone to the server."},
+		Doc: "`local` reads `timestamptz` in the node's zone, and leaves the offset of a text for a column without a zone to the server. Set it if the server does not [use UTC](#time-zones)."},
 	{Name: "special-values", Type: component.TypeString, Default: "sql", Choices: []string{"sql", "go"},
 		Doc: "`go` reads an infinite float as `+Inf` or `-Inf`, the zero date as `0001-01-01`, and a `DECIMAL` that `ZEROFILL` pads as text. " +
 			"It writes a large float to a text column of PostgreSQL as `1e+06`."},
+	{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "`true` at compatibility level 0.5, as this page describes it. " +
+		"`false` keeps the [earlier results](../reference/compatibility.md#level-05)."},
 }
 
 var writerOptions = []component.Option{
 	{Name: "remember", Type: component.TypeDuration, Default: "168h", Min: "1m", Doc: "How long the id of a written message is kept. A later repeat writes again."},
 	{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "Refuse writes of older terms."},
+	{Name: "atomic", Type: component.TypeBool, Default: "true", Doc: "Report in health if the statement ends its transaction, or writes to a table that cannot roll back."},
 	{Name: "create-tables", Type: component.TypeBool, Default: "true", Doc: "Create the two tables for ids and terms if they are missing, in the schema that the user " +
 		"writes to. For a user without that privilege, run [tables.sql](tables.sql)."},
 }
@@ -54,12 +57,14 @@ var consumerSpec = component.Spec{
 		{Name: "key", Type: component.TypeString, Default: "id", Doc: "A column that is unique and not null."},
 		{Name: "compare", Type: component.TypeStrings, Doc: "The columns that distinguish two rows with the [same key](#reused-keys); by default all."},
 		{Name: "where", Type: component.TypeString, Default: "done_at is null", Doc: "The rows to take."},
-		{Name: "mark", Type: component.TypeString, Default: "done_at = current_timestamp", Doc: "What is set when a row is done. The row must not match `where` afterwards."},
+		{Name: "mark", Type: component.TypeString, Default: "done_at = current_timestamp", Doc: "What is set when a row is done. It must take the row out of `where`."},
 		{Name: "when-done", Type: component.TypeString, Default: "mark", Choices: []string{"mark", "delete"}, Doc: "What happens to a row whose message is done."},
+		{Name: "track-marks", Type: component.TypeBool, Default: "false",
+			Doc: "Record each mark in the table `understudy_marked`, so that a row can be [sent again](#reused-keys). `true` at compatibility level 0.5."},
 		{Name: "order", Type: component.TypeString, Doc: "The order of the rows; by default the key."},
 		{Name: "poll", Type: component.TypeDuration, Default: "1s", Min: "10ms", Doc: "How long to wait when there is nothing to do."},
 		{Name: "prefetch", Type: component.TypeInt, Default: "100", Min: "1", Max: maxNumber, Doc: "How many rows are read at a time; fewer once they have 8 MiB. With `groups`, the default grows to fill a group."},
-		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Let the workflow have up to 1,024 rows in flight, and mark those of a group in one transaction. `true` at compatibility level 0.4."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Let the workflow have up to 1,024 rows in flight, and mark those of a group together. `true` at compatibility level 0.4."},
 	}),
 }
 
@@ -70,7 +75,7 @@ var serviceSpec = component.Spec{
 	Options: slices.Concat(connectionOptions, []component.Option{
 		{Name: "statement", Type: component.TypeString, Required: true, Example: "select name from customers where id = $1", Doc: "A query, or a statement that writes."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder."},
-		{Name: "result", Type: component.TypeString, Default: "rows", Choices: []string{"rows", "row"}, Doc: "With `row` the result is the first row, as an object, and a message without one fails."},
+		{Name: "result", Type: component.TypeString, Default: "rows", Choices: []string{"rows", "row"}, Doc: "With `row` the result is one row, as an object, and a message with none or several fails."},
 		{Name: "key-order", Type: component.TypeString, Default: "sorted", Choices: []string{"sorted", "statement"},
 			Doc: "`statement` writes the keys in the order of the columns. `field`, and a mapping that parses the result, sort them again."},
 		{Name: "field", Type: component.TypeString, Doc: "The field of the message that gets the result. Without it the result replaces the message."},
@@ -84,10 +89,10 @@ var producerSpec = component.Spec{
 	KeyMetadata:    metaKey,
 	Options: slices.Concat(connectionOptions, []component.Option{
 		{Name: "statement", Type: component.TypeString, Required: true, Example: "insert into orders (id, content) values ($1, $2)",
-			Doc: "Any statement that changes rows. It runs once for each part."},
+			Doc: "One statement that changes rows. It runs once for each part."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` identifies the part."},
 		{Name: "key-form", Type: component.TypeString, Default: "position", Choices: []string{"position", "unique"},
 			Doc: "`sql_key` is the message id with the number of the part, or its idempotency key, which survives edits and deployments. `unique` at compatibility level 0.4."},
-		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write a group of messages in one transaction. `true` at compatibility level 0.4."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write several messages in one round trip. `true` at compatibility level 0.4."},
 	}, writerOptions),
 }

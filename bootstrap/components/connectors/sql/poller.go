@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -20,6 +22,11 @@ type poller struct {
 	config *ConsumerConfig
 	namer  namer
 	done   component.Deferred[*row]
+	// source has the table, unless mark calls a function or has a query.
+	source catalog
+	// marks is nil if marks are not tracked. It is set before the first delivery, and then prepared is.
+	marks    *markTable
+	prepared bool
 
 	// Only the receiving goroutine uses these. next are rows that were read and not yet delivered. all is set if the last poll read all
 	// remaining rows, and wasAll if any poll has. want is how many rows the next poll reads.
@@ -28,13 +35,15 @@ type poller struct {
 	want        int
 	rescan      sync.Once
 	scanned     chan struct{}
+	// hasHuge is set while PostgreSQL has a pending row that is too large to be received at all.
+	hasHuge bool
 
 	mu sync.Mutex
 	// rows are the rows that were read and are not marked yet, by their keys. Guarded by mu, as the following.
 	rows map[string]*rowState
 	// settled are the keys that were settled during the current poll, whose result may still have their rows.
 	settled map[string]bool
-	// unreadable is why the last poll failed.
+	// unreadable is why the last poll failed. Only the receiving goroutine sets it.
 	unreadable error
 }
 
@@ -45,6 +54,10 @@ type row struct {
 	parameter any
 	content   []byte
 	identity  identity
+	// nulls are the columns that count as changed if they get a value.
+	nulls []string
+	// token is that of markTable, or "".
+	token string
 	// inherited says that the row may have been in the table before this consumer was opened.
 	inherited bool
 }
@@ -82,7 +95,6 @@ func (p *poller) poll(ctx context.Context) error {
 	clear(p.settled)
 	limit := p.want + len(p.rows)
 	p.mu.Unlock()
-	query := fmt.Sprintf("select * from %s where %s order by %s limit %d", p.config.table, p.config.where, p.config.order, limit)
 	seen, count, size := map[string]bool{}, 0, 0
 	visit := func(_ int, columns []column, cells [][]byte) error {
 		if cells == nil {
@@ -98,14 +110,19 @@ func (p *poller) poll(ctx context.Context) error {
 		}
 		return err
 	}
-	err := p.use(ctx, func(l *link) error {
-		return l.transact(ctx, txWrite, func() error {
-			_, err := l.run(ctx, query, [][]any{nil}, visit)
-			return err
-		})
-	})
+	err := p.use(ctx, func(l *link) error { return p.read(ctx, l, limit, visit) })
+	if _, tooLarge := errors.AsType[*budget.LimitError](err); tooLarge {
+		p.hasHuge = true
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer p.reportLocked()
+	if err != nil { // they may lack their tokens
+		for _, r := range p.next {
+			p.rows[r.key].busy = false
+		}
+		p.next = nil
+	}
 	if ctx.Err() == nil {
 		p.unreadable = err
 	}
@@ -122,9 +139,71 @@ func (p *poller) poll(ctx context.Context) error {
 		most = max(most, component.ReadAheadFrom(ctx).Messages)
 	}
 	if p.want = min(2*p.want, most); size >= maxReadAhead {
-		p.want = len(p.next)
+		p.want = max(1, len(p.next))
 	}
 	return err
+}
+
+// read visits the first pending rows, and gives those in next their tokens.
+func (p *poller) read(ctx context.Context, l *link, limit int, visit visitor) error {
+	if err := p.prepare(ctx, l); err != nil {
+		return err
+	}
+	c, where := p.config, p.config.where
+	return l.transact(ctx, txSnapshot, func() error {
+		if p.hasHuge {
+			huge := fmt.Sprintf("octet_length(row(%s.*)::text) > %d", c.table, 2*budget.CurrentLimits().Size)
+			found, err := l.query(ctx, fmt.Sprintf("select 1 from %s where (%s) and %s limit 1", c.table, where, huge))
+			if err != nil {
+				return err
+			}
+			p.hasHuge, where = len(found) > 0, "("+where+") and not "+huge
+		}
+		_, err := l.run(ctx, fmt.Sprintf("select * from %s where %s order by %s limit %d", c.table, where, c.order, limit), [][]any{nil}, visit)
+		if err != nil || p.marks == nil {
+			return err
+		}
+		return p.marks.read(ctx, l, p.next)
+	})
+}
+
+// prepare opens and maintains understudy_marked. The consumer also works for an account that cannot have that table.
+func (p *poller) prepare(ctx context.Context, l *link) (err error) {
+	if p.config.trackMarks && !p.prepared {
+		if p.marks, err = openMarkTable(ctx, l, p.config); isRefusal(err) {
+			p.Logger.Warn("understudy_marked is not available, so a row that returns to earlier values is not sent automatically: "+
+				"create the table with tables.sql of the manual, or set track-marks: false", "component", p.Path, "error", err)
+		} else if err != nil {
+			return err
+		}
+		p.prepared, p.namer.tracked = true, p.marks != nil
+	}
+	if p.marks == nil {
+		return nil
+	}
+	if isKind(p.unreadable, kindOther) { // a restore may have removed the table
+		_, err = openMarkTable(ctx, l, p.config)
+		return err
+	}
+	return p.marks.purge(ctx, l)
+}
+
+const codePassedOver = "passed-over"
+
+// reportLocked shows in health whether rows stay in the table. It names no key, because health needs no login.
+func (p *poller) reportLocked() {
+	stuck := p.hasHuge
+	for _, state := range p.rows {
+		stuck = stuck || state.problem != nil && (state.failures > 1 || state.changed || failsAgain(state.problem))
+	}
+	if !stuck {
+		p.problems.Clear(codePassedOver)
+		return
+	}
+	p.problems.Set(problem.Problem{
+		Code: codePassedOver, Text: "leaves rows in the table " + p.config.table + " that are too large, or cannot be read or marked",
+		Remedy: "The log has the cause. Correct the rows or exclude them with where; for large rows, raise memory.max.result.size.",
+	})
 }
 
 // keyOf returns a row that has only its key.
@@ -180,6 +259,11 @@ func (p *poller) take(r *row, columns []column, cells [][]byte) int {
 		return 0
 	}
 	r.identity, state.busy = identityOf(fields, columns, p.config.compare), true
+	for name, value := range fields {
+		if p.strict && string(value) == "null" {
+			r.nulls = append(r.nulls, name)
+		}
+	}
 	p.next = append(p.next, r)
 	return len(r.content)
 }
@@ -206,8 +290,19 @@ func (p *poller) settle(ctx context.Context, r *row, failure error) error {
 	return p.release(r, failure, nil)
 }
 
-// acknowledge marks rows in one transaction. If one of them may have made that fail, it marks each half separately.
+// acknowledge marks rows in one transaction, if no trigger can observe that. If one of them may have made it fail, it marks each half
+// separately.
 func (p *poller) acknowledge(ctx context.Context, rows []*row) (first error) {
+	if len(rows) > 1 && !p.source.facts(ctx, p.connection).passive {
+		for i, r := range rows {
+			if away := p.unconnected(); away != nil && i > 0 {
+				first = cmp.Or(first, p.release(r, nil, away))
+			} else {
+				first = cmp.Or(first, p.acknowledge(ctx, []*row{r}))
+			}
+		}
+		return first
+	}
 	connected := false
 	err := p.use(ctx, func(l *link) error {
 		connected = true
@@ -246,67 +341,6 @@ func (p *poller) release(r *row, failure, unmarked error) error {
 		delete(p.rows, r.key)
 	}
 	return unmarked
-}
-
-// matches counts the rows with one key, and those of them that are pending because they match where. changed counts those that differ
-// from the delivered row.
-type matches struct{ rows, pending struct{ all, changed int } }
-
-// reread compares rows with the table.
-func (p *poller) reread(ctx context.Context, l *link, rows []*row, byKey string) ([]matches, error) {
-	c, found, keys := p.config, make([]matches, len(rows)), make([][]any, len(rows))
-	for i, r := range rows {
-		keys[i] = []any{r.parameter}
-	}
-	query := fmt.Sprintf("select *, case when %s then 1 else 0 end from %s where %s%s", c.where, c.table, byKey, p.dialect.forUpdate)
-	_, err := l.runAll(ctx, query, keys, func(i int, columns []column, cells [][]byte) error {
-		if cells == nil {
-			return nil
-		}
-		m, last, changed := &found[i], len(cells)-1, 0
-		if fields, err := readObject(columns[:last], cells, style{}); !p.namer.byKey &&
-			(err != nil || !rows[i].identity.within(identityOf(fields, columns, c.compare))) {
-			changed = 1
-		}
-		m.rows.all, m.rows.changed = m.rows.all+1, m.rows.changed+changed
-		if string(cells[last]) == "1" {
-			m.pending.all, m.pending.changed = m.pending.all+1, m.pending.changed+changed
-		}
-		return nil
-	})
-	return found, err
-}
-
-// mark marks or deletes rows, unless another row has taken the place of one.
-func (p *poller) mark(ctx context.Context, l *link, rows []*row) error {
-	c := p.config
-	byKey := c.key + " = " + p.dialect.placeholder(1)
-	found, err := p.reread(ctx, l, rows, byKey)
-	if err != nil {
-		return err
-	}
-	var unique, reused [][]any
-	for i, m := range found {
-		switch {
-		case m.pending.all > 1:
-			return fmt.Errorf("%d rows have this key: want a column that is unique as key", m.pending.all)
-		case m.pending.changed > 0:
-			return errChanged
-		case m.rows.all == 0, m.pending.all == 0 && c.remove && m.rows.changed > 0:
-		case m.rows.all > 1:
-			reused = append(reused, []any{rows[i].parameter})
-		default:
-			unique = append(unique, []any{rows[i].parameter})
-		}
-	}
-	text := fmt.Sprintf("update %s set %s where %s", c.table, c.mark, byKey)
-	if c.remove {
-		text = fmt.Sprintf("delete from %s where %s", c.table, byKey)
-	}
-	if _, err = l.runAll(internal(ctx), text, unique, nil); err == nil {
-		_, err = l.runAll(internal(ctx), text+" and ("+c.where+")", reused, nil)
-	}
-	return err
 }
 
 // problem returns why the consumer does not work, or not for every row; nil if it does.

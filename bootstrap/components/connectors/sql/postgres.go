@@ -1,13 +1,16 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,9 +24,6 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 	if err != nil {
 		return nil, errors.New("it cannot be read: want postgres://user:password@host:5432/database") // the error may have the password
 	}
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = connectTimeout
-	}
 	if config.RuntimeParams["application_name"] == "" {
 		config.RuntimeParams["application_name"] = "understudy " + c.Path
 	}
@@ -31,6 +31,11 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 	several := slices.ContainsFunc(config.Fallbacks, func(other *pgconn.FallbackConfig) bool {
 		return other.Host != config.Host || other.Port != config.Port
 	})
+	connect, patience := pgconn.ConnectConfig, connectTimeout
+	if several && !strings.Contains(c.url, "prefer-standby") { // for that, the driver has to compare the servers
+		connect, patience = new(hostOrder).connect, hostTimeout
+	}
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, patience)
 	return func(ctx context.Context, writes bool) (session, error) {
 		own := config.Config.Copy()
 		if c.tls != nil {
@@ -42,13 +47,18 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 		if writes && several && own.ValidateConnect == nil {
 			own.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 		}
-		conn, err := pgconn.ConnectConfig(ctx, own)
+		s := &postgresSession{style: c.style, types: map[uint32]*postgresType{}}
+		own.OnNotice = s.notice
+		conn, err := connect(ctx, own)
 		if err != nil {
 			return nil, postgresError(err)
 		}
-		return &postgresSession{conn: conn, style: c.style, types: map[uint32]*postgresType{}}, nil
+		s.conn, s.assumesUTC = conn, c.zoneDoubt(utcZone.MatchString(conn.ParameterStatus("TimeZone")), "cast them to timestamptz in the statement or in a view")
+		return s, nil
 	}, nil
 }
+
+var utcZone = regexp.MustCompile(`(?i)^(?:Etc/)?(?:UTC|UCT|GMT|Universal|Zulu|<\+00>)?[-+0:]*$`)
 
 // encrypted returns the other servers that a URL names, each with a TLS configuration that verifies its own name.
 func encrypted(config *pgx.ConnConfig, files *tls.Config) (others []*pgconn.FallbackConfig) {
@@ -67,26 +77,45 @@ func encrypted(config *pgx.ConnConfig, files *tls.Config) (others []*pgconn.Fall
 	return others
 }
 
-// postgresSession sends batches as pipelines. It leaves no state on the server between transactions, neither settings nor named statements,
+// postgresSession sends batches as pipelines. It relies on no state of the server between transactions, neither settings nor named statements,
 // so it works through a pooler in transaction mode.
 type postgresSession struct {
 	conn         *pgconn.PgConn
 	style        style
 	rowsAffected int64
+	noRows       []int
+	// assumesUTC is the result of zoneDoubt.
+	assumesUTC func()
+	// unreplicated is set if the server has stopped waiting for its replicas during the current request.
+	unreplicated bool
 	// described is the statement of this transaction whose parameter types are in parameters.
 	described  string
 	parameters []uint32
 	types      map[uint32]*postgresType
 }
 
-// postgresSettings fix the text format of values, whatever the server's configuration is.
-var postgresSettings = fmt.Sprintf("; set local datestyle = iso; set local intervalstyle = postgres; set local extra_float_digits = 3; "+
-	"set local bytea_output = hex; set local idle_in_transaction_session_timeout = %d", silence.Milliseconds())
+// postgresSettings formats the name and value of each setting of a transaction. They fix the text format of values, whatever the server's
+// configuration is.
+func postgresSettings(format string) (text string) {
+	for _, setting := range [][2]string{
+		{"datestyle", "iso"}, {"intervalstyle", "postgres"}, {"extra_float_digits", "3"}, {"bytea_output", "hex"},
+		{"idle_in_transaction_session_timeout", strconv.FormatInt(silence.Milliseconds(), 10)},
+	} {
+		text += fmt.Sprintf(format, setting[0], setting[1])
+	}
+	return text
+}
 
 func (s *postgresSession) begin(ctx context.Context, mode txMode) error {
 	s.described = ""
-	text := [...]string{txWrite: "begin", txReadOnly: "begin read only", txRepeatable: "begin isolation level repeatable read"}[mode]
-	return postgresError(s.conn.Exec(ctx, text+postgresSettings).Close())
+	const repeatable = "begin isolation level repeatable read"
+	text := [...]string{txWrite: "begin", txReadOnly: "begin read only", txRepeatable: repeatable, txSnapshot: repeatable}[mode]
+	return postgresError(s.conn.Exec(ctx, text+postgresSettings("; set local %s = %s")).Close())
+}
+
+// notice detects a commit that was cancelled while it waited for a synchronous replica. The server reports that as a success with a warning.
+func (s *postgresSession) notice(_ *pgconn.PgConn, notice *pgconn.Notice) {
+	s.unreplicated = s.unreplicated || notice.Routine == "SyncRepWaitForLSN"
 }
 
 func (s *postgresSession) run(ctx context.Context, text string, values [][]any, visit visitor) (int, error) {
@@ -116,12 +145,13 @@ func (s *postgresSession) run(ctx context.Context, text string, values [][]any, 
 
 // read returns how many statements have succeeded.
 func (s *postgresSession) read(ctx context.Context, results *pgconn.MultiResultReader, visit visitor) (done int, err error) {
+	s.noRows, s.unreplicated = nil, false
 	var columns []column
 	for results.NextResult() {
 		result := results.ResultReader()
 		if fields := result.FieldDescriptions(); visit != nil && len(fields) > 0 {
 			if columns == nil { // they are the same for the whole batch
-				columns = postgresColumns(fields)
+				columns = s.columns(fields)
 			}
 			err = visit(done, columns, nil)
 			for err == nil && result.NextRow() {
@@ -136,10 +166,19 @@ func (s *postgresSession) read(ctx context.Context, results *pgconn.MultiResultR
 		if err != nil {
 			break // results has it, too
 		}
-		s.rowsAffected = tag.RowsAffected()
+		if s.rowsAffected = tag.RowsAffected(); isUnmatched(tag) {
+			s.noRows = append(s.noRows, done)
+		}
 		done++
 	}
-	return done, postgresError(results.Close())
+	if err = results.Close(); err == nil && s.unreplicated {
+		return 0, errors.New("the server stopped waiting for its synchronous replica")
+	}
+	return done, postgresError(err)
+}
+
+func isUnmatched(tag pgconn.CommandTag) bool {
+	return slices.Contains([]string{"UPDATE 0", "DELETE 0", "MERGE 0"}, tag.String())
 }
 
 // abandon ends the session without reading the rest of a result, which may be endless.
@@ -149,8 +188,9 @@ func (s *postgresSession) abandon(ctx context.Context, results *pgconn.MultiResu
 	_ = s.conn.Close(ctx)
 }
 
-func (s *postgresSession) changed() int64 { return s.rowsAffected }
-func (s *postgresSession) broken() bool   { return s.conn.IsClosed() }
+func (s *postgresSession) changed() int64   { return s.rowsAffected }
+func (s *postgresSession) unmatched() []int { return s.noRows }
+func (s *postgresSession) broken() bool     { return s.conn.IsClosed() }
 
 func (s *postgresSession) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -15,12 +15,15 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-func postgresColumns(fields []pgconn.FieldDescription) []column {
+func (s *postgresSession) columns(fields []pgconn.FieldDescription) []column {
 	columns := make([]column, len(fields))
 	for i, field := range fields {
 		columns[i] = column{name: field.Name, form: postgresForm(field.DataTypeOID), parameter: func(cell []byte) any { return literal(cell) }}
 		if field.DataTypeOID == pgtype.Float4OID || field.DataTypeOID == pgtype.Float8OID {
 			columns[i].special = infinity
+		}
+		if field.DataTypeOID == pgtype.TimestampOID {
+			columns[i].form = columns[i].form.noting(s.assumesUTC)
 		}
 	}
 	return columns
@@ -99,10 +102,14 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 		typ := &postgresType{}
 		_, isFloat := value.(float64)
 		goFloat := isFloat && s.style.goSpecials
-		if dependsOnType(value) || goFloat {
+		doubtful := s.assumesUTC != nil && isInstant(value)
+		if dependsOnType(value) || goFloat || doubtful {
 			if typ, err = s.parameterType(ctx, text, i); err != nil {
 				return nil, nil, err
 			}
+		}
+		if doubtful && typ.oid == pgtype.TimestampOID {
+			s.assumesUTC()
 		}
 		if data, is := value.([]byte); is && typ.oid == pgtype.ByteaOID {
 			encoded[i], formats[i] = data, pgtype.BinaryFormatCode

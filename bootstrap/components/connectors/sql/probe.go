@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 )
 
 // TestConnection logs in, and checks that the server accepts writes and that the consumer's query is valid. It reads no row.
@@ -27,6 +29,7 @@ func (s *Service) TestConnection(ctx context.Context) error {
 
 // probe runs work on a new session.
 func probe(ctx context.Context, config connectionConfig, writes bool, work func(*link) error) error {
+	config.problems = problem.Reporter{} // they belong to the instance that is open
 	c, err := newConnection(config, writes)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Producer writes the messages of a group in one transaction. It is safe for concurrent use.
+// Producer writes each message once. It is safe for concurrent use.
 type Producer struct {
 	config ProducerConfig
 
@@ -42,12 +42,12 @@ func (p *Producer) Open(ctx context.Context) error {
 	}
 	w := newWriter(ctx, connected, p.config.WriterConfig, p.config.statement, keepNothing)
 	if connected.unconnected() == nil {
-		if err := w.use(ctx, func(l *link) error { return w.done.prepare(ctx, l) }); isRefusal(err) {
+		if err := w.use(ctx, func(l *link) error { return w.prepare(ctx, l) }); isRefusal(err) {
 			w.end()
 			return errors.Join(fmt.Errorf("%s: open: %w", p.config.Path, err), connected.close())
 		}
 	}
-	p.open = newGroupWriter(w)
+	p.open = newGroupWriter(w, p.config.plainTarget)
 	return nil
 }
 
@@ -86,9 +86,7 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 			continue
 		}
 		for j, written := range group[i].Parts {
-			if written.Answer = "committed"; m.parts[j].known {
-				written.Answer = "committed before"
-			}
+			written.Answer = m.parts[j].answer()
 		}
 	}
 	return results

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -15,7 +16,7 @@ import (
 )
 
 // A key is used again after a restore, a failover to a standby that lagged, or a restart of a sequence. So the id of a message is the key
-// and a digest of the row. Versions up to 0.2.0 use the key alone, the short id.
+// and a digest of the row, followed by the token of markTable if the key was marked before. Versions up to 0.2.0 use the key alone, the short id.
 
 // identity has a digest of each column that is compared and not NULL, so adding a column to the table does not change it.
 type identity map[string][sha256.Size]byte
@@ -51,8 +52,13 @@ func (id identity) digest() string {
 	return hex.EncodeToString(all.Sum(nil)[:8])
 }
 
-// within reports whether later has every value of id. A workflow may fill in columns of its own row, such as the receiver's reference.
-func (id identity) within(later identity) bool {
+// within reports whether later has every value of id, and none for the columns in stillNull.
+func (id identity) within(later identity, stillNull []string) bool {
+	for _, name := range stillNull {
+		if _, filled := later[name]; filled {
+			return false
+		}
+	}
 	for name, sum := range id {
 		if later[name] != sum {
 			return false
@@ -80,12 +86,14 @@ var (
 		"retry this message to send the new content too. If such changes are normal, list the columns that identify a row in compare")
 	errMaybeSent = errors.New("a row with this key was sent before the upgrade from version 0.2.0, which does not record the content: " +
 		"retry this message if it is another row, and drop it if it is the same")
+	errSentBefore = errors.New("a row with this key and these values was sent and marked before: retry this message to send it again. " +
+		"With track-marks: true and the table understudy_marked, such a row is sent automatically")
 )
 
 // naming is how a row was delivered.
 type naming struct {
-	id, digest string
-	fault      error
+	id, digest, token string
+	fault             error
 	// short says that id is the short id.
 	short bool
 	// changed says that the table had another row under the key when the message was done. reused says that the engine has refused the short
@@ -100,13 +108,36 @@ type namer struct {
 	host component.Host
 	// byKey says that the workflow updates its rows, and no columns are known to stay the same. A row that has changed is the same row then.
 	byKey bool
+	// tracked says that rows have the tokens of markTable.
+	tracked bool
 }
 
 // name returns the naming of a row. before is that of the last delivery of its key, if the key has not been marked since.
 func (n *namer) name(ctx context.Context, r *row, before naming) (naming, error) {
-	named := naming{digest: r.identity.digest()}
+	if before.token != r.token { // the mark was committed, although it seemed to fail
+		before = naming{}
+	}
+	named, err := n.choose(ctx, r, before)
+	// A row that was there at the takeover may be finished and not yet marked. Any other has been offered again.
+	if err != nil || n.tracked || r.inherited || before.id != "" && !before.changed && !before.reused || named.id == before.id {
+		return named, err
+	}
+	sent, err := n.host.Finished(ctx, named.id)
+	if err != nil {
+		return named, fmt.Errorf("ask the mirror whether the row was sent before: %w", err)
+	}
+	if sent {
+		named.id, named.fault = named.id+"-"+newToken(), cmp.Or(named.fault, errSentBefore)
+	}
+	return named, nil
+}
+
+func (n *namer) choose(ctx context.Context, r *row, before naming) (naming, error) {
+	named := naming{digest: r.identity.digest(), token: r.token}
 	short := n.path + "@" + component.ShortID(r.key)
-	named.id = short + "-" + named.digest
+	if named.id = short + "-" + named.digest; r.token != "" {
+		short, named.id = short+"-"+r.token, named.id+"-"+r.token
+	}
 	// An earlier master may have begun or finished only a row that was in the table when this one took over.
 	inherited := r.inherited && before.id == ""
 	current := n.host.Format() >= component.FormatRows && !n.byKey

@@ -103,8 +103,7 @@ func readObject(columns []column, cells [][]byte, style style) (object, error) {
 // results collects what a statement returns for the parts of a message.
 type results struct {
 	parts []*part
-	// first says that only the first row of each part is needed.
-	first bool
+	keeps keeping
 	// inOrder says that the keys have the order of the columns, and are not sorted.
 	inOrder bool
 	style   style
@@ -119,7 +118,10 @@ func (r *results) visit(i int, columns []column, cells [][]byte) error {
 		return nil
 	}
 	isFirst := len(p.rows) == len("[]")
-	if p.err != nil || r.first && !isFirst {
+	if r.keeps == keepOnlyRow && !isFirst {
+		p.err = contentFault("the query returned several rows, but result: row requires one; to choose among them, add order by and limit 1")
+	}
+	if p.err != nil || r.keeps == keepFirstRow && !isFirst {
 		return nil //nolint:nilerr // the part keeps its failure
 	}
 	row, err := readObject(columns, cells, r.style)

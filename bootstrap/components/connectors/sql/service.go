@@ -61,8 +61,8 @@ func (s *Service) Process(ctx context.Context, messages []*component.Message) ([
 		return nil, fmt.Errorf("%s: %w", s.config.Path, classified(err))
 	}
 	for i, p := range parts {
-		if p.known {
-			messages[i].Answer = "committed before"
+		if p.known || p.unmatched {
+			messages[i].Answer = p.answer()
 		}
 		if p.err == nil {
 			p.err = s.fill(messages[i], p.rows)
@@ -111,12 +111,8 @@ func (s *Service) beginToWrite(ctx context.Context) *writer {
 	defer s.mu.Unlock()
 	if s.writer == nil {
 		s.Logger.Info("the statement writes: each message runs it once", "component", s.config.Path)
-		keeps := keepAllRows
-		if s.config.one {
-			keeps = keepFirstRow
-		}
 		s.writes.Store(true)
-		s.writer = newWriter(ctx, s.connection, s.config.WriterConfig, s.config.statement, keeps)
+		s.writer = newWriter(ctx, s.connection, s.config.WriterConfig, s.config.statement, s.config.keeps)
 	}
 	return s.writer
 }
@@ -124,7 +120,7 @@ func (s *Service) beginToWrite(ctx context.Context) *writer {
 // lookUp runs the statement in read-only transactions, and leaves its result or failure in each part. It returns an error if the statement
 // writes, or the results are too large.
 func (s *Service) lookUp(ctx context.Context, parts []*part) error {
-	found := results{first: s.config.one, inOrder: s.config.inOrder, style: s.config.style}
+	found := results{keeps: s.config.keeps, inOrder: s.config.inOrder, style: s.config.style}
 	values := valuesOf(parts)
 	for retried := false; len(parts) > 0; {
 		done := 0
@@ -162,7 +158,7 @@ func (s *Service) fill(part *component.Message, rows []byte) error {
 	if len(rows) == 0 || string(rows) == "null" { // version 0.2.0 stores null
 		return nil
 	}
-	if s.config.one {
+	if s.config.keeps != keepAllRows {
 		var found []json.RawMessage
 		if err := json.Unmarshal(rows, &found); err != nil {
 			return err

@@ -14,6 +14,8 @@ type session interface {
 	run(ctx context.Context, text string, values [][]any, visit visitor) (done int, err error)
 	// changed is the number of rows that the last run has changed, if that had one list of values and no visitor.
 	changed() int64
+	// unmatched has the indexes of the lists for which the last run was an update or a delete that changed no row.
+	unmatched() []int
 	// broken reports whether the session cannot be used any more.
 	broken() bool
 	close() error
@@ -28,6 +30,8 @@ const (
 	// txRepeatable reads rows and then updates them without overwriting a concurrent change. MySQL locks the rows at the read
 	// (dialect.forUpdate). PostgreSQL uses repeatable read, so the update fails if another transaction has changed the row.
 	txRepeatable
+	// txSnapshot lets all its queries see the same commits.
+	txSnapshot
 )
 
 // visitor receives the result for the i-th list of values: one call without cells if the result has columns, then one call for each row. A

@@ -3,8 +3,11 @@ package sql
 import (
 	"bytes"
 	"encoding/json"
+	"sync"
 	"time"
 	"unicode/utf8"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 )
 
 // style has the options binary, times and special-values. The zero value is their default.
@@ -55,4 +58,31 @@ func zeroFilled(cell []byte) (string, bool) { return string(cell), !json.Valid(c
 func zeroDate(layout string) special {
 	text := time.Time{}.Format(layout)
 	return func(cell []byte) (string, bool) { return text, !bytes.ContainsAny(cell, "123456789") }
+}
+
+const codeServerSettings = "server-settings"
+
+// zoneDoubt returns the function that a session calls when it takes a column without a zone for UTC. It is nil if the server uses UTC, or
+// the file states the choice. forLocal is the advice for columns that hold local time.
+func (c *connectionConfig) zoneDoubt(serverUsesUTC bool, forLocal string) func() {
+	if serverUsesUTC || c.timesStated {
+		return nil
+	}
+	return sync.OnceFunc(func() {
+		c.problems.Set(problem.Problem{
+			Code: codeServerSettings, Text: "takes a column without a time zone for UTC, but the database server uses another zone",
+			Remedy: "If such columns hold UTC, set times: utc. If they hold local time, " + forLocal + ".",
+		})
+	})
+}
+
+// noting returns a form that also calls note, unless that is nil.
+func (f form) noting(note func()) form {
+	if note == nil {
+		return f
+	}
+	return func(cell []byte) (any, error) {
+		note()
+		return f(cell)
+	}
 }

@@ -62,6 +62,13 @@ func asJSON(value any) (jsonValue, error) {
 	return jsonValue{text: string(text)}, err
 }
 
+func sizeOfAll(values []any) (bytes int) {
+	for _, value := range values {
+		bytes += sizeOf(value)
+	}
+	return bytes
+}
+
 // sizeOf returns about how many bytes a value takes in a request.
 func sizeOf(value any) int {
 	const overhead = 16
@@ -81,6 +88,16 @@ func sizeOf(value any) int {
 }
 
 var zonedTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?(?:[Zz]|([+-]\d\d)(?::?(\d\d))?)$`)
+
+// isInstant reports whether a value is a time with a zone.
+func isInstant(value any) (is bool) {
+	if text, isText := value.(string); isText {
+		_, is = parseZoned(text)
+		return is
+	}
+	_, is = value.(time.Time)
+	return is
+}
 
 // parseZoned parses a date and time of ISO 8601 that has Z or an offset.
 func parseZoned(text string) (at time.Time, ok bool) {

@@ -23,9 +23,10 @@ type writer struct {
 	WriterConfig
 	statement string
 	// keeps says which result of the statement is needed, and is stored for a repeat.
-	keeps keeping
-	fence fence
-	done  doneTable
+	keeps     keeping
+	fence     fence
+	done      doneTable
+	atomicity *atomicity
 
 	forgetting sync.WaitGroup
 	stop       context.CancelFunc
@@ -36,6 +37,8 @@ type keeping int
 const (
 	keepNothing keeping = iota
 	keepFirstRow
+	// keepOnlyRow fails a part for which there is a second row.
+	keepOnlyRow
 	keepAllRows
 )
 
@@ -48,9 +51,34 @@ type part struct {
 	values []any
 	// known says that an earlier transaction has written the part.
 	known bool
+	// unmatched says that the statement is an update or a delete, and has changed no row.
+	unmatched bool
 	// rows are what the statement has returned, as a JSON list; nil if it returns no columns. err is why the part has no result.
 	rows []byte
 	err  error
+}
+
+// answer is what the history shows for a part that was written.
+func (p *part) answer() string {
+	switch {
+	case p.known:
+		return "committed before"
+	case p.unmatched:
+		return "committed, but no row was changed"
+	}
+	return "committed"
+}
+
+// blame classifies the failure of the statement for this part. numbered says that the error names the part.
+func (p *part) blame(err error, numbered bool) error {
+	if err = asContent(err); numbered && (p.number > 1 || failsAgain(err) || isRefusal(err)) {
+		return fmt.Errorf("part %d: %w", p.number, err)
+	}
+	return err
+}
+
+func missing(parts []*part) []*part {
+	return slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.known })
 }
 
 func valuesOf(parts []*part) [][]any {
@@ -73,6 +101,8 @@ func newWriter(ctx context.Context, connected *connection, config WriterConfig, 
 		connection: connected, WriterConfig: config, statement: statement, keeps: keeps,
 		fence: fence{dialect: connected.dialect, adapter: literal(connected.adapterID())},
 		done:  doneTable{dialect: connected.dialect, create: config.create},
+
+		atomicity: newAtomicity(connected, statement, config.atomic),
 	}
 	ctx, w.stop = context.WithCancel(context.WithoutCancel(ctx)) // until it is closed
 	w.forgetting.Go(func() { w.forget(ctx) })
@@ -83,17 +113,24 @@ func newWriter(ctx context.Context, connected *connection, config WriterConfig, 
 func (w *writer) end() {
 	w.stop()
 	w.forgetting.Wait()
+	w.problems.Clear(codeNotAtomic)
 }
 
-// write repeats the transaction until it is committed, or the timeout has passed. A repeat does no harm: understudy_done has the parts that
-// were written. shared says that they belong to several messages, which are not repeated together after a conflict.
+// write commits parts in one transaction. shared says that they belong to several messages, which are not repeated together after a conflict.
 func (w *writer) write(ctx context.Context, parts []*part, term string, shared bool) error {
+	return w.repeat(ctx, shared, func() error {
+		return w.use(ctx, func(l *link) error { return w.writeOnce(ctx, l, parts, term) })
+	})
+}
+
+// repeat makes attempts until one succeeds, or the timeout has passed. A repeat does no harm: understudy_done has the parts that were written.
+func (w *writer) repeat(ctx context.Context, shared bool, attempt func() error) error {
 	patience, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	pauses := backoff.NewExponentialBackOff()
 	pauses.InitialInterval, pauses.MaxInterval = 10*time.Millisecond, time.Second
 	for {
-		err := w.use(ctx, func(l *link) error { return w.writeOnce(ctx, l, parts, term) })
+		err := attempt()
 		if errors.Is(err, errMoved) {
 			w.fence.leave()
 		}
@@ -113,18 +150,28 @@ func (w *writer) write(ctx context.Context, parts []*part, term string, shared b
 	}
 }
 
-// writeOnce writes the parts that the database does not have. It first assumes that it has none, which saves a round trip.
-func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term string) error {
+// prepare checks the tables.
+func (w *writer) prepare(ctx context.Context, l *link) error {
 	if err := w.done.prepare(ctx, l); err != nil {
 		return err
 	}
-	if err := w.done.adoptFormer(ctx, l, parts); err != nil {
-		return err
+	return w.atomicity.checkEngine(ctx, l, w.dialect.withoutRollback)
+}
+
+// admit does what has to precede the transactions of parts.
+func (w *writer) admit(ctx context.Context, l *link, parts []*part, term string) (admission, error) {
+	if err := w.prepare(ctx, l); err != nil {
+		return admission{}, err
 	}
-	if !w.fenced {
-		term = "" // as for a node without an election
+	if err := w.done.adoptFormer(ctx, l, parts); err != nil || !w.fenced {
+		return admission{}, err
 	}
-	admitted, err := w.fence.enter(ctx, l, term)
+	return w.fence.enter(ctx, l, term)
+}
+
+// writeOnce writes the parts that the database does not have. It first assumes that it has none, which saves a round trip.
+func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term string) error {
+	admitted, err := w.admit(ctx, l, parts, term)
 	if err != nil {
 		return err
 	}
@@ -135,39 +182,62 @@ func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term str
 	if err := w.done.recall(ctx, l, parts); err != nil {
 		return err
 	}
-	missing := slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.known })
-	w.Logger.Info("message was written before, the database has it", "component", w.Path, "parts", len(parts)-len(missing))
-	if len(missing) == 0 {
-		return nil
+	rest := missing(parts)
+	w.Logger.Info("message was written before, the database has it", "component", w.Path, "parts", len(parts)-len(rest))
+	if len(rest) == 0 {
+		return w.done.confirm(ctx, l, parts)
 	}
-	return w.transact(ctx, l, missing, admitted, true)
+	return w.transact(ctx, l, rest, admitted, true)
 }
 
 // transact writes parts in one transaction. It returns errKnown if the database has one of them. numbered says that an error names its part.
 func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted admission, numbered bool) error {
+	var unwritten []*part
+	err := w.fencedTransaction(ctx, l, admitted, func() error {
+		if err := w.done.add(ctx, l, parts); err != nil {
+			return err
+		}
+		return w.atomicity.watch(ctx, l, func() error {
+			failed, err := w.execute(ctx, l, parts)
+			if err == nil {
+				return nil
+			}
+			unwritten = parts[min(failed, len(parts)-1):]
+			return unwritten[0].blame(err, numbered)
+		})
+	})
+	if w.atomicity.mayCommit && unwritten != nil && sqlState(err) != "" {
+		// The statement may have committed the keys before it failed, and the next attempt would take them as proof.
+		if failure := w.fencedTransaction(ctx, l, admitted, func() error { return w.done.remove(ctx, l, unwritten) }); failure != nil {
+			w.Logger.Warn("if the failed statement has ended its transaction, a retry will skip it", "component", w.Path, "error", failure)
+		}
+	}
+	return err
+}
+
+func (w *writer) fencedTransaction(ctx context.Context, l *link, admitted admission, work func() error) error {
 	return l.transact(ctx, txWrite, func() error {
 		if err := w.fence.hold(ctx, l, admitted); err != nil {
 			return err
 		}
-		if err := w.done.add(ctx, l, parts); err != nil {
-			return err
-		}
-		failed, err := w.execute(ctx, l, parts)
-		if err = asContent(err); err != nil && numbered && (failed > 0 || failsAgain(err) || isRefusal(err)) {
-			return fmt.Errorf("part %d: %w", parts[min(failed, len(parts)-1)].number, err)
-		}
-		return err
+		return work()
 	})
 }
 
 // execute runs the statement for each part, and stores the results. With an error it returns the index of the part.
 func (w *writer) execute(ctx context.Context, l *link, parts []*part) (int, error) {
-	if w.keeps == keepNothing {
-		return l.runAll(ctx, w.statement, valuesOf(parts), nil)
+	var visit visitor
+	if w.keeps != keepNothing {
+		visit = (&results{parts: parts, keeps: w.keeps, inOrder: w.inOrder, style: w.style}).visit
 	}
-	found := results{parts: parts, first: w.keeps == keepFirstRow, inOrder: w.inOrder, style: w.style}
-	if failed, err := l.runAll(ctx, w.statement, valuesOf(parts), found.visit); err != nil {
+	if failed, err := l.runAll(ctx, w.statement, valuesOf(parts), visit); err != nil {
 		return failed, err
+	}
+	for i, p := range parts {
+		_, p.unmatched = slices.BinarySearch(l.unmatched, i)
+	}
+	if visit == nil {
+		return 0, nil
 	}
 	if failed := slices.IndexFunc(parts, func(p *part) bool { return p.err != nil }); failed >= 0 {
 		return failed, parts[failed].err
