@@ -15,7 +15,7 @@ adapter:
               filter: "*.csv"
               records: csv
           producer:
-            kafka: {brokers: "${KAFKA_BROKERS}", topic: orders-in, key: '${! this.id }'}
+            kafka: {brokers: "${KAFKA_BROKERS}", topic: orders-in, key: '${! this.id }', readers-checked: true}
           on-error: store
         # Every node transforms and delivers rows.
         - id: deliver

@@ -40,6 +40,8 @@ type topicInfo struct {
 	// leaders has the broker of each partition.
 	leaders    []int32
 	operations int32
+	// replicas is the fewest that a partition has, and brokers the number of running brokers.
+	replicas, brokers int
 }
 
 func (t topicInfo) partitions() []int32 {
@@ -92,7 +94,9 @@ func (a admin) describe(ctx context.Context, name string) (topicInfo, error) {
 	if response.ClusterID != nil {
 		info.cluster = *response.ClusterID
 	}
+	info.replicas, info.brokers = len(topic.Partitions[0].Replicas), len(response.Brokers)
 	for _, p := range topic.Partitions {
+		info.replicas = min(info.replicas, len(p.Replicas))
 		if p.Partition >= 0 && int(p.Partition) < len(info.leaders) {
 			info.leaders[p.Partition] = p.Leader
 		}
@@ -114,14 +118,16 @@ func (a admin) topicNames(ctx context.Context) (all []string, _ error) {
 	return all, nil
 }
 
-// reach checks the connection, and ensures the topic unless it is computed.
-func (a admin) reach(ctx context.Context, spec topicSpec) (err error) {
-	if spec.computed() {
-		_, err = ask[*kmsg.MetadataResponse](ctx, a.timeout, a, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-	} else {
-		_, err = a.ensure(ctx, spec)
+// reach checks the connection, and ensures the topic. For a computed one, the result has only brokers.
+func (a admin) reach(ctx context.Context, spec topicSpec) (topicInfo, error) {
+	if !spec.computed() {
+		return a.ensure(ctx, spec)
 	}
-	return err
+	response, err := ask[*kmsg.MetadataResponse](ctx, a.timeout, a, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	if err != nil {
+		return topicInfo{}, err
+	}
+	return topicInfo{brokers: len(response.Brokers)}, nil
 }
 
 // ensure describes a topic, and creates it first if that is wanted.

@@ -59,6 +59,11 @@ func (s *session) assign(ctx context.Context, member string, ids []int32) (posit
 	if err != nil {
 		return nil, err
 	}
+	saved, err := s.syncOffsets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.reconcile(ids, commits, saved)
 	bounds := map[place]map[int32]int64{}
 	for _, at := range []place{logStart, logEnd, stableEnd} {
 		if bounds[at], err = s.admin.offsets(ctx, s.topic, at, ids...); err != nil {
@@ -143,6 +148,9 @@ func (s *session) release(ctx context.Context, chosen func(*partition) bool) {
 	if err := s.commit(ctx, chosen); err != nil {
 		s.log.Info("the last offsets were not committed, so some messages will be redelivered", "error", err)
 	}
+	last, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	s.saveOffsets(last)
 	s.drop(chosen)
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/opening"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -39,6 +40,7 @@ type connection struct {
 	topic            topicSpec
 	log              *slog.Logger
 	scope            *component.Scope
+	problems         problem.Reporter
 
 	mu      sync.Mutex
 	problem error
@@ -57,7 +59,7 @@ func newConnection(config *component.Config, env component.Env, topic string) *c
 	c := &connection{
 		brokers: readBrokers(config), timeout: config.Duration("connect-timeout"), refresh: config.Duration("refresh"), scope: env.Adapter,
 		topic: topicSpec{name: topic, create: config.Bool("create-topic"), partitions: config.Int("partitions"), replicas: config.Int("replicas")},
-		log:   env.Logger.With("component", env.Path, "topic", topic),
+		log:   env.Logger.With("component", env.Path, "topic", topic), problems: problem.For(env),
 	}
 	c.options = c.clientOptions(config)
 	if err := checkTopicName(topic); err != nil && !c.topic.computed() {
@@ -186,7 +188,7 @@ func (c *connection) open(ctx context.Context) (admin, error) {
 	a := admin{client: made, timeout: c.timeout}
 	soon, done := opening.Attempt(ctx, c.scope, strings.Join(c.brokers, ","), openPatience)
 	defer done()
-	if err = a.reach(soon, c.topic); isRefusal(err) {
+	if _, err = a.reach(soon, c.topic); isRefusal(err) {
 		a.close()
 		return admin{}, c.explain(err)
 	}
@@ -203,7 +205,8 @@ func (c *connection) test(ctx context.Context, operation kmsg.ACLOperation) erro
 	defer made.close()
 	a := admin{client: made, timeout: c.timeout}
 	if c.topic.computed() {
-		return c.explain(a.reach(ctx, c.topic))
+		_, err := a.reach(ctx, c.topic)
+		return c.explain(err)
 	}
 	topic, err := a.describe(ctx, c.topic.name)
 	switch {

@@ -26,8 +26,8 @@ type consumer struct {
 		topic   [16]byte
 		offsets map[int32]int64
 	}
-	first *firstTopics
-	links *links
+	memory *memory
+	links  *links
 	// ready wakes Receive.
 	ready signal
 
@@ -80,12 +80,12 @@ func (s signal) send() {
 	}
 }
 
-func newConsumer(config *component.Config, env component.Env, topic string, ready signal, first *firstTopics) *consumer {
+func newConsumer(config *component.Config, env component.Env, topic string, ready signal, shared *memory) *consumer {
 	c := &consumer{
 		connection: newConnection(config, env, topic), group: config.String("group"), allNodes: env.AllNodes,
 		ordered: config.String("order") == "partition", skipRemoved: config.String("if-removed") == "skip",
 		retryDelay: config.Duration("retry-delay"), sessionTimeout: config.Duration("session-timeout"),
-		startsAtEnd: config.String("start") == "latest", links: linksOf(env), ready: ready, first: first,
+		startsAtEnd: config.String("start") == "latest", links: linksOf(env), ready: ready, memory: shared,
 	}
 	if len(c.group) > 255 {
 		config.Errorf("group", "is longer than 255 bytes")

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -195,4 +197,40 @@ func testReplacedWhileStopped(t *testing.T, b *broker) {
 	in.replace()
 	in.put(0, "new")
 	n.consumer(in, in.direct()+", start: latest").done("new")
+}
+
+// testLostOffsets: the mirror's offsets replace those that the broker has lost, and a reset shows in health.
+func testLostOffsets(t *testing.T, b *broker) {
+	in, n := b.newTopic(t, 1), newNode(t, false)
+	for _, start := range []string{"earliest", "latest", "earliest"} {
+		value := fmt.Sprint(in.ends()[0])
+		in.put(0, value)
+		c := n.consumer(in, in.direct()+", start: "+start)
+		c.done(value)
+		c.close()
+		must(t, kerr.ErrorForCode(request[*kmsg.DeleteGroupsResponse](in, &kmsg.DeleteGroupsRequest{Groups: []string{in.name}}).Groups[0].ErrorCode))
+	}
+	board := problem.Board(n.env.Process)
+	before := board.Reasons()
+	described := request[*kmsg.MetadataResponse](in, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &in.name}}})
+	request[*kmsg.OffsetCommitResponse](in, &kmsg.OffsetCommitRequest{Group: in.name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: in.name, TopicID: described.Topics[0].TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}},
+	}})
+	if n.consumer(in, in.direct()).done("1", "2"); len(before) != 0 || len(board.Reasons()) != 1 {
+		t.Errorf("health before the reset: %v, and after it: %v", before, board.Reasons())
+	}
+}
+
+func testEventTime(t *testing.T, b *broker) {
+	out, n := b.newTopic(t, 1), newNode(t, false)
+	p, at := n.producer(out, 1, out.direct()+", keep-times: true"), time.Now().UTC().Add(-time.Hour).Format(time.RFC3339)
+	parts := p.parts("relayed", "future")
+	parts[0].Metadata["kafka_timestamp"], parts[1].Metadata["kafka_timestamp"] = at, "2200-01-01T00:00:00Z"
+	must(t, p.try(parts[0]))
+	if got := out.read()[0].Timestamp.UTC().Format(time.RFC3339); got != at {
+		t.Errorf("the record has the time %s, want %s", got, at)
+	}
+	if err := p.try(parts[1]); !component.IsContent(err) {
+		t.Errorf("a time that the topic refuses: %v", err)
+	}
 }

@@ -60,7 +60,7 @@ func TestBroker(t *testing.T) {
 
 		"held record": testHeldRecord, "transactional source": testTransactionalSource, "compacted source": testCompactedSource,
 		"replaced source": testReplacedSource, "added partitions": testAddedPartitions, "removed records": testRemovedRecords,
-		"busy group": testBusyGroup, "large backlog": testLargeBacklog,
+		"lost offsets": testLostOffsets, "event time": testEventTime, "busy group": testBusyGroup, "large backlog": testLargeBacklog,
 
 		"marks on all nodes": testMarksOnAllNodes, "transactional crash": testTransactionalCrash, "transactional lost answer": testTransactionalLostAnswer,
 		"backlog on all nodes": testBacklogOnAllNodes,
@@ -346,7 +346,7 @@ func (h *stateHost) SaveState(_ context.Context, state string) error {
 func newNode(t *testing.T, allNodes bool) *node {
 	n := &node{t: t}
 	n.env = component.Env{
-		Path: "test/channel/workflow/step", StateDir: t.TempDir(), AllNodes: allNodes, Adapter: &component.Scope{},
+		Path: "test/channel/workflow/step", StateDir: t.TempDir(), AllNodes: allNodes, Adapter: &component.Scope{}, Process: &component.Scope{},
 		Logger: slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	t.Cleanup(func() {

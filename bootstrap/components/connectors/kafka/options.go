@@ -7,10 +7,12 @@
 //	consumer.go                 one topic; it runs one session after another
 //	session.go, assignment.go   one client: fetching, and gaining and losing partitions
 //	partition.go, commit.go     the fetched records of a partition, and the commits of its progress
+//	memory.go                   the copy of the offsets in the mirror
 //	producer.go                 the component; it gathers concurrent calls
 //	writer.go, transaction.go   what goes into a transaction, and the transaction itself
 //	statetopic.go, hanging.go   reading the markers, and ending a transaction that blocks them
 //	ownership.go                which state topics belong to a producer
+//	replication.go              how many replicas they need
 //	link.go                     on all nodes: the consumer's progress in the producer's transaction
 package kafka
 
@@ -29,7 +31,7 @@ var commonOptions = []component.Option{
 	{Name: "brokers", Type: component.TypeStrings, Required: true, Example: "127.0.0.1:9092", Doc: "`host:port` of some brokers; a list, or several with commas."},
 	{Name: "create-topic", Type: component.TypeBool, Default: "false", Doc: "Create the topic if it is missing."},
 	{Name: "partitions", Type: component.TypeInt, Min: "1", Max: "10000", Doc: "The partitions of a created topic; by default the broker's `num.partitions`."},
-	{Name: "replicas", Type: component.TypeInt, Min: "1", Max: "100", Doc: "The replicas of a created topic; by default the broker's `default.replication.factor`."},
+	{Name: "replicas", Type: component.TypeInt, Min: "1", Max: "100", Doc: "The replicas of a created topic; by default the broker's `default.replication.factor`. A state topic gets as many as its producer's topic has."},
 	{Name: "user", Type: component.TypeString, Doc: "A SASL login by name and `password`."},
 	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
 	{Name: "sasl", Type: component.TypeString, Default: "scram-sha-512", Choices: []string{"plain", "scram-sha-256", "scram-sha-512", "oauthbearer"}, Doc: "The mechanism of the login."},
@@ -52,7 +54,7 @@ var consumerSpec = component.Spec{
 	QualifiedIDs: true,
 	Options: slices.Concat(commonOptions, []component.Option{
 		{Name: "topic", Type: component.TypeStrings, Required: true, Example: "orders", Doc: "The topic, or a list. Each must exist, unless `create-topic` is set."},
-		{Name: "group", Type: component.TypeString, Required: true, Example: "orders", Doc: "The consumer group. Give each workflow its own."},
+		{Name: "group", Type: component.TypeString, Required: true, Example: "orders", Doc: "The consumer group."},
 		{Name: "start", Type: component.TypeString, Default: "earliest", Choices: []string{"earliest", "latest"},
 			Doc: "Where a group begins that has no offsets for the topic. A partition that is added later is always read from its beginning."},
 		{Name: "order", Type: component.TypeString, Default: "partition", Choices: []string{"partition", "none"},
@@ -73,9 +75,11 @@ var producerSpec = component.Spec{
 		{Name: "topic", Type: component.TypeTemplate, NotNull: true, Required: true, Example: "orders", Doc: "The topic, which may contain `${! ... }`. It must exist, unless `create-topic` is set."},
 		{Name: "key", Type: component.TypeTemplate, NotNull: true, Doc: "The key of the record, which may contain `${! ... }`; by default the metadata `kafka_key`, or none."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. The consumer's own metadata, and names that begin with `Understudy-`, never do."},
+		{Name: "keep-times", Type: component.TypeBool, Default: "false", Doc: "Give a record the time in the metadata `kafka_timestamp`, from which retention then counts. `true` at compatibility level 0.5."},
+		{Name: "readers-checked", Type: component.TypeBool, Default: "true", Doc: "States that the topic's readers use `read_committed`, or tolerate duplicates. `false` at compatibility level 0.5, which gives a warning."},
 		{Name: "compression", Type: component.TypeString, Default: "none", Choices: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Doc: "The compression of record batches."},
 		{Name: "transactional-id", Type: component.TypeString, Doc: "The transactional id, which is also the name of the state topic; by default `understudy.`, the path of the " +
-			"component and a digest. No other producer may use it."},
+			"component and a digest."},
 		{Name: "duplicate-window", Type: component.TypeInt, Default: "100000", Min: "1000", Max: "1000000", Doc: "How many of the latest records are recognised if they are repeated."},
 		{Name: "if-hanging", Type: component.TypeString, Default: "stop", Choices: []string{"stop", "repeat"}, Doc: "What happens to a [hanging transaction](#hanging-transactions) whose outcome is unknown."},
 		{Name: "linger", Type: component.TypeDuration, Default: "3ms", Max: "1s", Doc: "How long a single message waits for those of other workers, to share their transaction."},

@@ -28,8 +28,8 @@ import (
 // in a common transaction.
 type producer struct {
 	*connection
-	format                  recordFormat
-	allNodes, repeatHanging bool
+	format                                  recordFormat
+	allNodes, repeatHanging, readersChecked bool
 	// name is the same on all nodes, and transactionalID is that of this node, unless another cluster owns it.
 	name, transactionalID  string
 	path, compression      string
@@ -115,6 +115,7 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 	if err := checkTopicName(p.transactionalID); err != nil {
 		config.Errorf("transactional-id", "%v", err)
 	}
+	p.readersChecked, p.format.keepsTime = config.Bool("readers-checked"), config.Bool("keep-times")
 	p.format.topic, p.format.stateTopic = p.topic, p.transactionalID
 	if p.allNodes {
 		for _, option := range []string{"duplicate-window", "if-hanging"} {
@@ -143,6 +144,15 @@ func (p *producer) Restrict(declared component.Capabilities) component.Capabilit
 	return declared
 }
 
+// Survey implements component.Surveyor.
+func (p *producer) Survey() []component.Finding {
+	if p.readersChecked {
+		return nil
+	}
+	return []component.Finding{{Option: "topic", Warning: true, Message: "with Kafka's default settings, readers see the records of aborted transactions, " +
+		"which are duplicates; give them isolation.level=read_committed, and then set readers-checked: true"}}
+}
+
 // TestConnection implements component.ConnectionTester.
 func (p *producer) TestConnection(ctx context.Context) error {
 	return p.test(ctx, kmsg.ACLOperationWrite)
@@ -159,6 +169,7 @@ func (p *producer) Open(ctx context.Context) error {
 	p.running = start(ctx, func(ctx context.Context, _ <-chan struct{}) {
 		w := &writer{producer: p, admin: a, host: component.HostFrom(ctx)}
 		defer a.close()
+		defer p.problems.Clear(codeServerSettings)
 		defer w.disconnect()
 		w.run(ctx)
 	})
@@ -300,7 +311,7 @@ func (w *writer) run(ctx context.Context) {
 			}
 			w.serve(ctx)
 		case <-time.After(idle):
-			if err := w.admin.reach(ctx, w.topic); ctx.Err() == nil {
+			if err := w.checkTopics(ctx); ctx.Err() == nil {
 				w.report(err)
 			}
 		case <-ctx.Done():

@@ -18,10 +18,11 @@ import (
 const (
 	metaKey       = "kafka_key"
 	metaTombstone = "kafka_tombstone"
+	metaTimestamp = "kafka_timestamp"
 )
 
 var names = metadata.Names{Escape: "kafka_escaped_", Own: func(key string) bool {
-	return slices.Contains([]string{metaKey, metaTombstone, "kafka_topic", "kafka_partition", "kafka_offset", "kafka_timestamp"}, key)
+	return slices.Contains([]string{metaKey, metaTombstone, "kafka_topic", "kafka_partition", "kafka_offset", metaTimestamp}, key)
 }}
 
 // messageID returns the same id on every node. The digest makes it differ for a record that has the same offset in a topic that was
@@ -49,7 +50,7 @@ func messageOf(r *kgo.Record) *component.Message {
 		m.Content, m.Metadata[metaTombstone] = []byte{}, true
 	}
 	m.Metadata["kafka_topic"], m.Metadata["kafka_partition"], m.Metadata["kafka_offset"] = r.Topic, int64(r.Partition), r.Offset
-	m.Metadata["kafka_timestamp"] = r.Timestamp.UTC().Format(time.RFC3339Nano)
+	m.Metadata[metaTimestamp] = r.Timestamp.UTC().Format(time.RFC3339Nano)
 	return m
 }
 
@@ -58,8 +59,9 @@ type recordFormat struct {
 	topic      topicSpec
 	stateTopic string
 	// hasKey is set if the option key is.
-	hasKey   bool
-	patterns []string
+	hasKey    bool
+	keepsTime bool
+	patterns  []string
 }
 
 func (f recordFormat) record(part *component.Message) (kgo.Record, error) {
@@ -76,6 +78,15 @@ func (f recordFormat) record(part *component.Message) (kgo.Record, error) {
 			return r, component.Content(err)
 		}
 		r.Key = append([]byte{}, key...)
+	}
+	if f.keepsTime && part.Metadata[metaTimestamp] != nil {
+		at, err := time.Parse(time.RFC3339Nano, part.Meta(metaTimestamp))
+		if err != nil {
+			return r, component.Content(fmt.Errorf("%s is %.40q: want a time in RFC 3339", metaTimestamp, part.Meta(metaTimestamp)))
+		}
+		if at.UnixMilli() > 0 { // else the source had none
+			r.Timestamp = at
+		}
 	}
 	if len(r.Value) == 0 {
 		if r.Value = []byte{}; part.Meta(metaTombstone) == "true" {

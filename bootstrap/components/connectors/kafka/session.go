@@ -100,12 +100,16 @@ func (s *session) connect(ctx context.Context) (err error) {
 		return err
 	}
 	if s.startsAtEnd {
-		replaced, err := s.first.replaced(ctx, s.host, s.group, s.topic)
+		replaced, err := s.topicReplaced(ctx)
+		if err != nil {
+			return err
+		}
+		saved, err := s.syncOffsets(ctx)
 		if err != nil {
 			return err
 		}
 		commits, err := s.admin.committed(ctx, s.group, s.topic, s.topic.partitions())
-		if err == nil && len(commits) == 0 && !replaced {
+		if err == nil && len(commits)+len(saved) == 0 && !replaced {
 			s.starts.topic = s.topic.id
 			s.starts.offsets, err = s.admin.offsets(ctx, s.topic, stableEnd)
 		}
@@ -246,7 +250,7 @@ func (s *session) watch(ctx context.Context) error {
 			s.client.AddConsumePartitions(offsets)
 			known = len(topic.leaders)
 		}
-		if !wait.Sleep(ctx, s.refresh) {
+		if s.saveOffsets(ctx); !wait.Sleep(ctx, s.refresh) {
 			return ctx.Err()
 		}
 		now, err := s.admin.describe(ctx, topic.name)

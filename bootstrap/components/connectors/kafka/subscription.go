@@ -2,8 +2,6 @@ package kafka
 
 import (
 	"context"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
@@ -23,7 +21,7 @@ type subscription struct {
 }
 
 func newSubscription(config *component.Config, env component.Env) (*subscription, error) {
-	s, first, topics := &subscription{ready: newSignal()}, &firstTopics{}, config.Strings("topic")
+	s, shared, topics := &subscription{ready: newSignal()}, &memory{}, config.Strings("topic")
 	if len(topics) == 0 {
 		topics = []string{""} // so that the errors of the other options are reported too
 	}
@@ -31,7 +29,7 @@ func newSubscription(config *component.Config, env component.Env) (*subscription
 		if slices.Contains(topics[:i], topic) {
 			config.Errorf("topic", "%s is listed twice", topic)
 		}
-		s.consumers = append(s.consumers, newConsumer(config, env, topic, s.ready, first))
+		s.consumers = append(s.consumers, newConsumer(config, env, topic, s.ready, shared))
 	}
 	return s, nil
 }
@@ -107,29 +105,4 @@ func (s *subscription) Backlog() (total component.Backlog, measured bool) {
 		}
 	}
 	return total, measured
-}
-
-// firstTopics keeps, in the mirror, the id that each topic had when the group first read it. The broker deletes a group's offsets with
-// their topic, so start: latest could not otherwise distinguish a replaced topic from a new group.
-type firstTopics struct{ mu sync.Mutex }
-
-// replaced reports whether the group has read an earlier topic of this name.
-func (f *firstTopics) replaced(ctx context.Context, host component.Host, group string, topic topicInfo) (bool, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	text, err := host.LoadState(ctx)
-	if err != nil {
-		return false, err
-	}
-	var ids map[string]string
-	if json.Unmarshal([]byte(text), &ids) != nil || ids == nil { // there is none, or the workflow had another type of consumer
-		ids = map[string]string{}
-	}
-	key, id := digest(group, topic.cluster+"/"+topic.name), hex.EncodeToString(topic.id[:8])
-	if first, known := ids[key]; known {
-		return first != id, nil
-	}
-	ids[key] = id
-	state, _ := json.Marshal(ids) // strings always encode
-	return false, host.SaveState(ctx, string(state))
 }

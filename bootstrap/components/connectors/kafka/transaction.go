@@ -128,7 +128,8 @@ func (t *transactor) fill(ctx context.Context, records []*kgo.Record, offsets *o
 }
 
 func refusesContent(err error) bool {
-	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord)
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord) ||
+		errors.Is(err, kerr.InvalidTimestamp)
 }
 
 // busyPause is the pause after CONCURRENT_TRANSACTIONS, which the broker answers while it completes the previous transaction.

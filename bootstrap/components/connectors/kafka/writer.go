@@ -54,6 +54,8 @@ type writer struct {
 	transactor *transactor
 	ledger     *ledger.Ledger
 	cluster    string
+	// replicas is the number for a new state topic.
+	replicas int
 	// former has the results of formerLedgers, once a possible duplicate has needed them.
 	former []*ledger.Ledger
 	// warned is set once a warning has been logged that a source is in another cluster.
@@ -73,10 +75,14 @@ func (w *writer) connect(ctx context.Context, term component.Term, owner string)
 	// This may outlast the calls that wait. If it ended with them, a slow broker would make it begin again for ever.
 	ctx, cancel := context.WithTimeout(ctx, connectRequests*w.timeout)
 	defer cancel()
-	if err := w.admin.reach(ctx, w.topic); err != nil {
+	topic, err := w.admin.reach(ctx, w.topic)
+	if err != nil {
 		return err
 	}
+	// No topic can be created with more replicas than there are running brokers.
+	w.replicas = cmp.Or(w.topic.replicas, min(stateReplicas(topic, 0), topic.brokers))
 	if w.allNodes {
+		w.reportReplicas(topic, topicInfo{})
 		w.transactor, err = w.newTransactor(ctx, w.transactionalID)
 		return err
 	}
@@ -84,6 +90,7 @@ func (w *writer) connect(ctx context.Context, term component.Term, owner string)
 	if err != nil {
 		return err
 	}
+	w.reportReplicas(topic, state.topic)
 	if before.Refuses(term) {
 		return component.Fenced(before.Term())
 	}
