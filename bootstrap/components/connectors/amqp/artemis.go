@@ -64,7 +64,7 @@ func (m *artemisManager) call(ctx context.Context, result any, operation string,
 	if response.ApplicationProperties["_AMQ_OperationSucceeded"] != true || json.Unmarshal([]byte(text), &results) != nil || len(results) != 1 {
 		return fmt.Errorf("%w: %s: %.300s", errNoManagement, operation, text)
 	}
-	if json.Unmarshal(results[0], &text) == nil {
+	if _, wantsText := result.(*string); !wantsText && json.Unmarshal(results[0], &text) == nil {
 		results[0] = []byte(text)
 	}
 	if err := json.Unmarshal(results[0], result); err != nil {
@@ -159,6 +159,25 @@ func (m *artemisManager) check(ctx context.Context, d destination) error {
 		return errNotFound
 	}
 	return err
+}
+
+// checkBindings returns errUnsubscribed if an address has neither a queue nor a divert. The broker adds the bindings of wildcards only with
+// the first message, so a queue also counts if the text before its wildcard matches.
+func (m *artemisManager) checkBindings(ctx context.Context, d destination) error {
+	address, _, _ := strings.Cut(d.name, "::")
+	var bindings string
+	if err := m.call(ctx, &bindings, "listBindingsForAddress", address); err != nil || bindings != "" {
+		return err
+	}
+	for _, wildcard := range []string{"#", "*"} {
+		rows, err := m.list(ctx, "listQueues", "address", "CONTAINS", wildcard)
+		if err != nil || slices.ContainsFunc(rows, func(row artemisRow) bool {
+			return strings.HasPrefix(address+".", row.Address[:strings.IndexAny(row.Address+"#", "#*")])
+		}) {
+			return err
+		}
+	}
+	return errUnsubscribed
 }
 
 // rememberedIDs returns how many ids the duplicate detection of an address keeps across a restart.

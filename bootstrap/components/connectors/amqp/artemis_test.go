@@ -49,7 +49,7 @@ func TestArtemis(t *testing.T) {
 			"owners":      testSubscriptionOwners,
 			"undecodable": testUndecodable, "refusals": testRefusals, "connection test": testConnectionTest, "full": testFull, "blocked": testBlocked,
 			"large": testLarge, "all nodes": testAllNodes, "restrictions": testRestrictions, "lost requester": testLostRequester, "deleted queue": testDeletedQueue,
-			"computed queue": testComputedQueue,
+			"computed queue": testComputedQueue, "unsubscribed": testUnsubscribed, "unmanaged subscription": testUnmanagedSubscription, "times": testKeptTimes,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -458,5 +458,42 @@ func testRestart(t *testing.T, b broker) {
 	must(t, produce(t, p, keyed("1", "one"), keyed("2", "two")))
 	if got := expect(t, c, "one", "two")[0]; got.ID != held.ID {
 		t.Errorf("the id has changed from %s to %s", held.ID, got.ID)
+	}
+}
+
+func testUnsubscribed(t *testing.T, b broker) {
+	for _, suffix := range []string{".eu", ".#", ".*"} {
+		topic := unique("events")
+		p := b.producer(t, "topic: %s.eu, if-unsubscribed: retry", topic)
+		wantError(t, produce(t, p, keyed("1", "one")), component.ClassTemporary, "no subscription")
+		c := b.consumer(t, "topic: '%s%s', subscription: %[1]s-work", topic, suffix)
+		must(t, produce(t, p, keyed("1", "one")))
+		expect(t, c, "one")
+	}
+}
+
+// testUnmanagedSubscription: without the permission to count its messages, a subscription is never changed.
+func testUnmanagedSubscription(t *testing.T, b broker) {
+	topic := unique("events")
+	b = b.as(testserver.AMQPUser, b.Address)
+	b.host = &mirrorHost{}
+	options := fmt.Sprintf("topic: %s, subscription: %[1]s-work", topic)
+	must(t, b.consumer(t, "%s", options).Close(within(t)))
+	must(t, produce(t, b.producer(t, "topic: %s, if-unsubscribed: retry", topic), keyed("1", "one")))
+	changed := b.build(t, component.KindConsumer, "%s, selector: a = 1", options)
+	wantError(t, changed.Open(component.WithHost(within(t), b.host)), component.ClassTemporary, "would delete its messages")
+	expect(t, b.consumer(t, "%s", options), "one")
+}
+
+func testKeptTimes(t *testing.T, b broker) {
+	const past, future = "2020-01-01T00:00:00Z", "2200-01-01T00:00:00Z"
+	queue, part := unique("relayed"), keyed("1", "one")
+	p := b.producer(t, "queue: %s, keep-times: true", queue)
+	part.Metadata[metaTimestamp], part.Metadata[metaExpiration] = past, past
+	wantError(t, produce(t, p, part), component.ClassContent, "expired")
+	part.Metadata[metaExpiration] = future
+	must(t, produce(t, p, part))
+	if got := expect(t, b.consumer(t, "queue: %s", queue), "one")[0].Parts[0]; got.Meta(metaTimestamp) != past || got.Meta(metaExpiration) != future {
+		t.Errorf("%v", got.Metadata)
 	}
 }

@@ -98,6 +98,8 @@ type connection struct {
 
 	// inspected has, as keys, the computed destinations whose settings on Artemis are suitable.
 	inspected sync.Map
+	// subscribed has, by destination, the time until which a topic is assumed to have a subscription.
+	subscribed sync.Map
 
 	closing sync.Once
 }

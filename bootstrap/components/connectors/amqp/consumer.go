@@ -129,6 +129,8 @@ func (r *reader) connect(ctx context.Context) (*connection, error) {
 	}
 	if conn.product == artemis {
 		err = r.prepareArtemis(ctx, conn.endpoint, containerID)
+	} else {
+		err = r.refuseChange()
 	}
 	if err == nil && conn.product == artemis && r.owner != "" && !r.owned.Load() {
 		r.log.Warn("the subscription does not have its owner's name, so any other consumer with this name takes a share of its messages; "+
@@ -140,11 +142,27 @@ func (r *reader) connect(ctx context.Context) (*connection, error) {
 	if err == nil {
 		err = r.attach(ctx, conn)
 	}
+	if now := r.describeSubscription(); err == nil && r.subscription != "" && now != r.ids.lastSubscription() {
+		err = r.ids.save(ctx, func(s *state) { s.Subscription = now })
+	}
 	if err != nil {
 		conn.close(ctx)
 		return nil, fmt.Errorf("consume from %s at %s: %w", r.destination, conn.address, err)
 	}
 	return conn, nil
+}
+
+func (c *consumer) describeSubscription() subscription {
+	return subscription{Name: c.subscription, Topic: c.destination.name, Selector: c.selector}
+}
+
+// refuseChange protects a subscription whose messages cannot be counted. Brokers delete it if its topic or selector changes.
+func (r *reader) refuseChange() error {
+	if last := r.ids.lastSubscription(); r.subscription != "" && last.Name == r.subscription && last != r.describeSubscription() {
+		return refusedError{fmt.Errorf("the subscription %q has the topic %q and the selector %q, and changing them would delete its messages; "+
+			"consume them, choose another name, and delete the old subscription on the broker", last.Name, last.Topic, last.Selector)}
+	}
+	return nil
 }
 
 // chooseSubscription adds the owner to the name, unless that would abandon an existing subscription with its messages.
@@ -206,6 +224,9 @@ func (r *reader) prepareArtemis(ctx context.Context, at endpoint, containerID st
 	}
 	if err != nil && r.connections == 1 && !r.allNodes && ctx.Err() == nil {
 		r.log.Info("cannot close the connection of a frozen master, so it keeps its messages until the broker's amqpIdleTimeout", "error", err)
+	}
+	if !checked {
+		return r.refuseChange()
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -39,10 +40,10 @@ type encoder struct {
 	patterns                  []string
 	fieldTypes, propertyTypes types
 	// set has the options of headerOptions that the adapter file sets.
-	set            map[string]bool
-	ttl            time.Duration
-	traces         bool
-	durable, reply bool
+	set                map[string]bool
+	ttl                time.Duration
+	traces, keepsTimes bool
+	durable, reply     bool
 }
 
 func readEncoder(options *component.Config, env component.Env) encoder {
@@ -50,6 +51,7 @@ func readEncoder(options *component.Config, env component.Env) encoder {
 		path: env.Path, body: options.String("body"), patterns: options.Strings("metadata"), set: map[string]bool{},
 		fieldTypes: readTypes(options, "field-types"), propertyTypes: readTypes(options, "property-types"),
 		ttl: options.Duration("ttl"), durable: options.Bool("durable"), reply: options.Bool("reply"), traces: options.Bool("trace-context"),
+		keepsTimes: options.Bool("keep-times"),
 	}
 	for _, option := range headerOptions {
 		e.set[option] = options.Has(option)
@@ -103,7 +105,31 @@ func (e *encoder) encode(part *component.Message, format component.Format) (mess
 		message.Properties.AbsoluteExpiryTime = new(now.Add(e.ttl))
 	}
 	replyTo, err = e.setHeaders(message, part)
-	return message, replyTo, errors.Join(err, e.setProperties(message, part), e.setBody(message, part))
+	return message, replyTo, errors.Join(err, e.keepTimes(message, part, now), e.setProperties(message, part), e.setBody(message, part))
+}
+
+// keepTimes passes on the timestamp of a consumed message and, without the option ttl, its expiration.
+func (e *encoder) keepTimes(message *amqp.Message, part *component.Message, now time.Time) error {
+	for _, key := range []string{metaTimestamp, metaExpiration} {
+		text, _ := e.header(part, key) // only an option can fail
+		if !e.keepsTimes || text == "" || key == metaExpiration && e.ttl > 0 {
+			continue
+		}
+		switch at, err := time.Parse(time.RFC3339Nano, text); {
+		case err != nil:
+			return fmt.Errorf("%s is %.40q: want a time in RFC 3339", key, text)
+		case key == metaTimestamp:
+			message.Properties.CreationTime = &at
+		case at.Sub(now) < time.Millisecond:
+			return fmt.Errorf("the message expired at %s, so the broker would discard it; to send it anyway, remove the metadata %s or set ttl", text, key)
+		default:
+			message.Properties.AbsoluteExpiryTime = &at
+			if left := at.Sub(now); left.Milliseconds() <= math.MaxUint32 { // RabbitMQ reads only this field
+				message.Header.TTL = left
+			}
+		}
+	}
+	return nil
 }
 
 // messageID is the same for each attempt. Older formats include the path, which a deployment may change.

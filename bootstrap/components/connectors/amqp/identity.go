@@ -37,6 +37,15 @@ type state struct {
 	Consumers []string `json:"consumers,omitempty"`
 	// Blocks has the blocks that may contain unsettled ids.
 	Blocks []string `json:"blocks,omitempty"`
+	// Subscription is the one that was attached last.
+	Subscription subscription `json:"subscription,omitzero"`
+}
+
+// subscription describes a durable subscription.
+type subscription struct {
+	Name     string `json:"name"`
+	Topic    string `json:"topic"`
+	Selector string `json:"selector"`
 }
 
 // identities names messages without a message id. It is safe for concurrent use.
@@ -50,6 +59,9 @@ type identities struct {
 	consumers []string
 	// current is the block of new ids. Only take uses it.
 	current *block
+
+	saving sync.Mutex // guards saved
+	saved  state
 
 	mu sync.Mutex // guards the following
 	// blocks has the blocks that are in use.
@@ -84,19 +96,31 @@ func loadIdentities(ctx context.Context, host component.Host, prefix string) (*i
 	for i, name := range saved.Blocks {
 		ids.blocks[name] = &block{name: name, returned: now, changed: now.Add(time.Duration(i - len(saved.Blocks)))}
 	}
-	return ids, ids.save(ctx, saved.Blocks)
+	ids.saved = saved
+	return ids, ids.save(ctx, func(s *state) { s.Consumers = ids.consumers })
 }
 
 func newest[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }
 
-func (ids *identities) save(ctx context.Context, blocks []string) error {
-	text, err := json.Marshal(state{Consumers: ids.consumers, Blocks: blocks})
+func (ids *identities) lastSubscription() subscription {
+	ids.saving.Lock()
+	defer ids.saving.Unlock()
+	return ids.saved.Subscription
+}
+
+func (ids *identities) save(ctx context.Context, change func(*state)) error {
+	ids.saving.Lock()
+	defer ids.saving.Unlock()
+	next := ids.saved
+	change(&next)
+	text, err := json.Marshal(next)
 	if err == nil {
 		err = ids.host.SaveState(ctx, string(text))
 	}
 	if err != nil {
 		return fmt.Errorf("save the state of the consumer: %w", err)
 	}
+	ids.saved = next
 	return nil
 }
 
@@ -111,7 +135,7 @@ func (ids *identities) take(ctx context.Context, digest string) (string, error) 
 	}
 	if ids.current == nil || ids.current.used == blockSize {
 		next := &block{name: rand.Text()[:16], changed: time.Now()}
-		if err := ids.save(ctx, append(ids.prune(), next.name)); err != nil {
+		if err := ids.save(ctx, func(s *state) { s.Blocks = append(ids.prune(), next.name) }); err != nil {
 			return "", err
 		}
 		ids.current = next

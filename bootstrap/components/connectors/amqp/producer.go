@@ -32,6 +32,8 @@ type producer struct {
 	encoder          encoder
 	sendTimeout      time.Duration
 	removeDuplicates bool
+	// needsSubscriber is set for a topic with if-unsubscribed: retry.
+	needsSubscriber bool
 	// template is the name of the destination if that has expressions.
 	template string
 	// textAsData and failRejected apply to RabbitMQ.
@@ -53,6 +55,7 @@ func newProducer(options *component.Config, env component.Env) (*producer, error
 		options.Errorf("queue", "set exactly one of queue, topic and reply: true")
 	}
 	p.textAsData, p.failRejected = options.String("rabbitmq-text") == "data", options.String("if-exchange-rejects") == "fail"
+	p.needsSubscriber = p.destination.kind == kindTopic && options.String("if-unsubscribed") == "retry"
 	if strings.Contains(p.destination.name, "${!") {
 		p.template, p.destination.name = p.destination.name, ""
 	}
@@ -88,7 +91,12 @@ func (*producer) ForgetsKeys() bool { return true }
 func (p *producer) TestConnection(ctx context.Context) error { return p.testConnection(ctx) }
 
 // Survey implements component.Surveyor.
-func (p *producer) Survey() []component.Finding { return p.survey(producerSettings) }
+func (p *producer) Survey() []component.Finding {
+	if p.destination.kind == kindTopic {
+		return p.survey(producerSettings + ". A topic needs a durable subscription before its first message, or Artemis and ActiveMQ Classic can discard that")
+	}
+	return p.survey(producerSettings)
+}
 
 func (p *producer) connect(ctx context.Context) (*connection, error) {
 	conn, err := p.dial(ctx, newContainerID())
@@ -229,6 +237,9 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 
 	conn, err := p.keeper.Load().await(stoppable)
 	if err != nil {
+		return nil, notSent(stoppable, err)
+	}
+	if err := p.checkSubscribed(stoppable, conn, run[0].to); err != nil {
 		return nil, notSent(stoppable, err)
 	}
 	if err := host.Leads(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -87,4 +88,31 @@ func (p *producer) inspectForPart(ctx context.Context, conn *connection, to dest
 	}
 	conn.inspected.Store(to, nil)
 	return nil
+}
+
+// subscribedFor is how long a topic is assumed to keep its subscriptions.
+const subscribedFor = 5 * time.Second
+
+var errUnsubscribed = errors.New("it has no subscription, so the broker would discard the message; create one, or set if-unsubscribed: discard")
+
+// checkSubscribed fails for a topic of Artemis that routes nowhere. A computed one fails its message, which would block all later ones.
+func (p *producer) checkSubscribed(ctx context.Context, conn *connection, to destination) error {
+	if !p.needsSubscriber || conn.product != artemis {
+		return nil
+	}
+	stored, _ := conn.subscribed.Load(to)
+	if until, known := stored.(time.Time); known && time.Now().Before(until) {
+		return nil
+	}
+	err := p.manageArtemis(ctx, conn.endpoint, func(ctx context.Context, m *artemisManager) error { return m.checkBindings(ctx, to) })
+	switch {
+	case err == nil:
+		conn.subscribed.Store(to, time.Now().Add(subscribedFor))
+	case errors.Is(err, errNoManagement): // the broker logs each refusal
+		conn.subscribed.Store(to, time.Now().Add(time.Hour))
+		return nil
+	case errors.Is(err, errUnsubscribed) && p.template != "":
+		return component.Content(err)
+	}
+	return err
 }
