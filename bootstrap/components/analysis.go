@@ -116,6 +116,11 @@ func (a *analyzer) instance(s *steptree.Step) (_ *bridge.Instance, faults []erro
 	if err == nil {
 		built.Key = s.Key
 	}
+	if err == nil && s.Type == typeSQL && s.Kind != profiler.KindConsumer {
+		if between, fromCSV := a.csvOrigin(s); fromCSV {
+			built.ReadColumns("values", between, built.Config.Bool("strict"))
+		}
+	}
 	return built, append(faults, optionFaults(a.source(s.File), fmt.Sprintf("%s %s", s.Kind, s.Type), err, s.Node.Line)...)
 }
 

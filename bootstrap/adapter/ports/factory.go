@@ -37,6 +37,8 @@ type Spec struct {
 	AllNodes bool
 	// MayStream is set for a consumer whose workflow does not need the content of a message; see Traits.Streams.
 	MayStream bool
+	// Previous is the step before a service or the producer of a workflow, and nil for any other.
+	Previous *Spec
 }
 
 // Repeats is what a workflow states about deliveries with the same message-id. It is empty if the workflow states nothing.

@@ -4,6 +4,7 @@ package spec
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"slices"
 	"time"
 
@@ -219,6 +220,11 @@ func Check(cfg *Config, factory ports.Factory) error {
 		return errors.Join(faults...)
 	}
 	faults = append(checkStreams(cfg, factory), checkResponses(cfg, factory)...)
+	if whole, is := factory.(interface {
+		CheckTogether(iter.Seq[ports.Spec]) []error
+	}); is {
+		faults = append(faults, whole.CheckTogether(cfg.Specs)...)
+	}
 	for _, spec := range cfg.ForAllNodes().outerHandlers() {
 		found, err := checkSpec(factory, spec)
 		faults = append(append(faults, found...), err)

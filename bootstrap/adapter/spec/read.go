@@ -127,6 +127,11 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	if restoreFile(); v["benthos"] == nil {
 		r.compatibility.applyToOwn(place, &w)
 	}
+	w.Producer.Previous = new(w.Consumer)
+	for i := range w.Services {
+		w.Services[i].Previous = w.Producer.Previous
+		w.Producer.Previous = new(w.Services[i].Spec)
+	}
 	w.OnError = r.onError(v, path, place)
 	for _, s := range w.OnError.Steps() {
 		r.unique(steps, s.ID, nil, v["on-error"], path+".on-error", "step")
