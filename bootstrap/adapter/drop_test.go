@@ -63,12 +63,7 @@ func TestDropIdle(t *testing.T) {
 		if log := w.logged(); strings.Count(log, "a message in flight was dropped") != 3 || !strings.Contains(log, `by=somebody why="it is wrong"`) {
 			t.Error(log)
 		}
-		// A message that waits for a worker is dropped when a worker takes it; until then it is pending.
-		short, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if d, err := a.Drop(short, "2", adapter.DropOrder{}); err != nil || !d.Pending {
-			t.Errorf("%+v, %v", d, err)
-		}
+		dropped("2", adapter.DropOrder{}) // it waits for a worker
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := a.StopWorkflows(ctx, "w"); err != nil {
@@ -93,10 +88,10 @@ func TestDropQueued(t *testing.T) {
 		w.factory.services = map[string]serviceFunc{"slow": stile.pass}
 		a := w.start(t, workflowText("services: [{id: slow, do: x}]"), entry("1", cluster.EntryReceived, "", "1"), entry("2", cluster.EntryReceived, "", "2"))
 		<-stile.arrived
-		time.AfterFunc(time.Second, func() { close(stile.open) })
 		if d, err := a.Drop(within(t, time.Minute), "2", adapter.DropOrder{}); err != nil || d.Pending || !w.done["2"] {
 			t.Errorf("%+v, %v", d, err)
 		}
+		close(stile.open)
 		synctest.Wait()
 		if !w.done["1"] || w.has("process slow 2") {
 			t.Error(w.calls())

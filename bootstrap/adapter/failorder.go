@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -20,7 +21,7 @@ const (
 	redeliveryPause = 10 * time.Millisecond
 )
 
-// Fail moves a message that a worker has to the failed-message store, with reason as its error. If a receiver has some of its parts, each
+// Fail moves a message of a running workflow to the failed-message store, with reason as its error. If a receiver has some of its parts, each
 // of the others becomes a failed message; stored counts them. The order stays in effect when ctx ends.
 func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err error) {
 	notMoved := func(why error) error { return fmt.Errorf("message %s %w: %w", id, ErrNotMoved, why) }
@@ -39,6 +40,9 @@ func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err 
 		reason += "; its last error: " + last
 	}
 	order := r.Table.OrderFail(id, reason)
+	if order == nil {
+		order = a.failAwaited(ctx, f, reason)
+	}
 	if order == nil {
 		return 0, notMoved(fmt.Errorf("no worker has it, so it blocks nothing: %s", f.Activity))
 	}
@@ -60,4 +64,17 @@ func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err 
 		}
 	}
 	return 0, notMoved(errors.New("it has just finished, or returned to its source"))
+}
+
+// failAwaited returns nil unless the message waits for the source of a running workflow.
+func (a *Adapter) failAwaited(ctx context.Context, f Flight, reason string) *inflight.FailOrder {
+	r, err := a.lockRun(ctx)
+	if err != nil {
+		return nil
+	}
+	defer a.unlock()
+	if l := r.loops.get(f.Workflow); l != nil {
+		return l.FailAwaited(f.MessageID, reason) //nolint:contextcheck // the order stays in effect when ctx ends
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package adapter_test
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -76,4 +79,66 @@ func TestFailWithAFullStore(t *testing.T) {
 		}
 		stop(t, a)
 	})
+}
+
+// The first message waits for an hour. The orders for those behind it are in the mirror when they return.
+func TestOrdersForQueuedMessages(t *testing.T) {
+	for _, origin := range []string{"delivered", "replayed", "replayed in a window", "awaited"} {
+		t.Run(origin, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				ids, settings := []string{"a", "failed", "dropped", "kept", "z"}, []string{slowRetries, "acknowledge: early"}
+				var inFlight []ports.Entry
+				for _, id := range ids {
+					inFlight = append(inFlight, entry(id, cluster.EntryReceived, "", id))
+				}
+				switch origin {
+				case "delivered":
+					inFlight, settings = nil, append(settings, "window: 8")
+					w.source().put(ids...)
+				case "replayed in a window":
+					settings = append(settings, "window: 8")
+				case "awaited":
+					w.source().redelivers, settings = true, settings[:1]
+					w.source().put(ids...)
+				}
+				w.plan("produce files/w/producer a as a", &component.PartErrors{Failed: map[int]error{0: errors.New("409")}})
+				w.plan("store put kept", errDisk)
+				a := w.startGrouping(t, eager{mirror{w}}, inFlight, settings...)
+				synctest.Wait()
+				if _, err := a.Fail(within(t, time.Second), "failed", "by order"); err != nil || w.failed.items["failed"].PossibleDuplicate {
+					t.Errorf("fail: %v, %+v", err, w.failed.items)
+				}
+				if dropped, err := a.Drop(within(t, time.Second), "dropped", adapter.DropOrder{Force: true}); err != nil || dropped.Pending {
+					t.Errorf("drop: %+v, %v", dropped, err)
+				}
+				if _, err := a.Fail(within(t, time.Second), "kept", "by order"); !errors.Is(err, errDisk) {
+					t.Errorf("fail with a full store: %v", err)
+				}
+				if !w.has("mirror held failed") || !w.has("mirror done dropped") {
+					t.Error(w.calls())
+				}
+				time.Sleep(2 * time.Hour)
+				var produced []string
+				for _, call := range w.calls() {
+					if strings.HasPrefix(call, "produce ") {
+						produced = append(produced, strings.Fields(call)[2])
+					}
+				}
+				if !slices.Equal(produced, []string{"a", "a", "kept", "z"}) {
+					t.Error(w.calls())
+				}
+				stop(t, a)
+			})
+		})
+	}
+}
+
+// eager is a mirror that commits groups at once.
+type eager struct{ mirror }
+
+func (eager) Pipelines() bool { return true }
+
+func (m eager) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
+	results := applyEach(ctx, m, m.Receive, ops)
+	return func(context.Context) []ports.CommitResult { return results }
 }

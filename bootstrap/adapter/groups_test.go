@@ -28,9 +28,12 @@ type appender struct{ ports.Producer }
 
 func (appender) Grouping() ports.Grouping { return ports.Appends }
 
-func (p appender) ProduceGroup(ctx context.Context, g ports.Group) (results []error) {
-	for _, write := range g.Writes {
-		results = append(results, p.Produce(ctx, write.Batch))
+func (p appender) ProduceGroup(ctx context.Context, g ports.Group) []error {
+	results := slices.Repeat([]error{ports.ErrNotAttempted}, len(g.Writes))
+	for i, write := range g.Writes {
+		if results[i] = p.Produce(ctx, write.Batch); results[i] != nil {
+			break
+		}
 	}
 	return results
 }

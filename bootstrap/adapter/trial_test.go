@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -362,4 +363,24 @@ func (hungMirror) Receive(ctx context.Context, _ ports.Entry) (bool, error) {
 func (hungMirror) Release(ctx context.Context, _ string) error {
 	<-ctx.Done()
 	return context.Cause(ctx)
+}
+
+func TestComponentThatWaitsIsNotOnTrial(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		marks := func() int { return w.number(onTrial) - w.number(survived) }
+		var seen []int
+		w.shared, w.factory.services = true, map[string]serviceFunc{"call": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
+			ports.CallOf(ctx).Retrying(errors.New("503"), 2*time.Second)
+			for range 3 {
+				seen = append(seen, marks())
+				time.Sleep(time.Second)
+			}
+			return []ports.Batch{b}, nil
+		}}
+		a := w.start(t, workflowText("services: [{id: call, do: x}]"), taken(2, "a", cluster.EntryReceived, ""))
+		time.Sleep(time.Minute)
+		if stop(t, a); !slices.Equal(seen, []int{1, 0, 1}) || marks() != 0 {
+			t.Errorf("marks before, in and after the pause: %v; at the end: %d", seen, marks())
+		}
+	})
 }

@@ -265,7 +265,7 @@ func (b *broker) underFaults(t *testing.T, c *cluster.Cluster, freezes int) int 
 		if err := back(); err != nil {
 			t.Fatal(err)
 		}
-		releaseSuspects(t, settled(t, c)) // within the stream's duplicate window
+		settled(t, c)
 	}
 	for range brokerRestarts {
 		b.producing(t, "")
@@ -276,7 +276,6 @@ func (b *broker) underFaults(t *testing.T, c *cluster.Cluster, freezes int) int 
 	b.masterAlone(t)
 	cancel()
 	feeding.Wait()
-	releaseSuspects(t, settled(t, c))
 	b.acknowledged(t)
 	return sent
 }

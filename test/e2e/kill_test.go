@@ -7,12 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -52,7 +50,6 @@ func TestKillMaster(t *testing.T) {
 	}
 	cancel()
 	feeder.Wait()
-	releaseSuspects(t, settled(t, c))
 	drained(t, c)
 	stop(t, c)
 	result := intact(t, c, want)
@@ -117,17 +114,4 @@ func seedFor(t *testing.T) uint64 {
 	}
 	t.Logf("UNDERSTUDY_SEED=%d", seed)
 	return seed
-}
-
-// releaseSuspects releases the messages that are held as poison, as an operator would. Three faults in quick succession can cause such a
-// hold for a sound message.
-func releaseSuspects(t *testing.T, master *cluster.Node) {
-	t.Helper()
-	for _, m := range askJSON(t, master, &controlv1.ListInflightResponse{}, "inflight", "list").GetMessages() {
-		if m.GetState() == "held" && strings.HasSuffix(m.GetReason(), "it may be what ends them") {
-			t.Logf("releasing %s, held because %s", m.GetMessageId(), m.GetReason())
-			_, err := master.Command(within(t), "inflight", "release", m.GetMessageId())
-			check(t, err)
-		}
-	}
 }

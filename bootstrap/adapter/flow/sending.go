@@ -17,8 +17,10 @@ type sending struct {
 	cause   *Failure
 	// givenUp is set when the retries are used up after some parts were delivered. The remaining parts are split off with this failure.
 	givenUp *Failure
-	taken   func()
-	refused func(*Failure)
+	// attempted says that the last request has reached the producer.
+	attempted bool
+	taken     func()
+	refused   func(*Failure)
 }
 
 func (s *sending) isOnError() bool { return s.cause != nil }
@@ -144,12 +146,10 @@ func (s *sending) send(try int) {
 
 func (s *sending) sent(e Event, try int) {
 	s.close(Close{Span: SpanTrial})
-	s.cursor.sentHere = s.cursor.sentHere || e.Attempted
+	s.attempted, s.cursor.sentHere = e.Attempted, s.cursor.sentHere || e.Attempted
 	switch {
 	case e.interrupted():
-		if e.Attempted {
-			s.doubt()
-		}
+		s.doubt()
 		s.interrupt(e)
 	case e.Result == OK && s.onError.OnlyResponds && !s.hasResponse():
 		if s.onError.HasServices {
@@ -184,8 +184,10 @@ func (s *sending) sent(e Event, try int) {
 
 // doubt records a failed produce that may have arrived.
 func (s *sending) doubt() {
-	s.failures.inDoubt = true
-	s.expose(s.reach(s.isOnError()))
+	if s.attempted {
+		s.failures.inDoubt = true
+		s.expose(s.reach(s.isOnError()))
+	}
 }
 
 // sortParts handles a batch that the receiver has refused in part. Delivered parts are done, parts whose content is at fault are split

@@ -92,7 +92,7 @@ func IsHalfInserted(e *ports.Entry, mark string) bool {
 // PoisonReason ends the reason for which such a message is held.
 const PoisonReason = "it may be what ends them"
 
-// ProvisionalTrial begins the text of a mark that does not suffice to hold its message. The trials of a whole group take so long that a
+// ProvisionalTrial begins the text of a mark that does not suffice to hold its message. The trials of many messages take so long that a
 // crash with another cause can interrupt one. The next master repeats that trial with a final mark.
 const ProvisionalTrial = "in a group: "
 

@@ -98,6 +98,13 @@ func (c *Claim) Carry(owner Owner, interrupt func()) {
 	}
 }
 
+// OnOrder replaces the function that Carry was given. It is called under the table's lock, for later orders only.
+func (c *Claim) OnOrder(interrupt func()) {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	c.interrupt = interrupt
+}
+
 // Dropping returns the order to drop the message, or nil.
 func (c *Claim) Dropping() *Drop { return c.drop.Load() }
 

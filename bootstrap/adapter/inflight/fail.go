@@ -13,13 +13,14 @@ type FailOrder struct {
 }
 
 // OrderFail passes an order to the worker of a message, and returns the effective order, which may be an earlier one. It returns nil if no
-// worker has the message.
+// worker or queue has the message.
 func (t *Table) OrderFail(id, reason string) (order *FailOrder) {
 	t.editKnown(id, func(r *row) {
-		if c := r.claim; c != nil && c.interrupt != nil {
+		if c := r.claim; c != nil && (c.interrupt != nil || c.owner != nil) {
 			c.fail.CompareAndSwap(nil, &FailOrder{Reason: reason, Done: make(chan struct{})})
-			order = c.fail.Load()
-			c.interrupt()
+			if order = c.fail.Load(); c.interrupt != nil {
+				c.interrupt()
+			}
 		}
 	})
 	return order

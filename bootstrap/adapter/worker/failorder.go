@@ -27,13 +27,21 @@ func (t *task) failing() *inflight.FailOrder {
 	return nil
 }
 
+// endRefusedFail ends the order to fail the message, and returns true, if this request shows that the store has not taken it.
+func (t *task) endRefusedFail(request flow.Request) bool {
+	pause, is := request.(flow.Pause)
+	if order := t.failing(); order == nil || !is || pause.Kind == flow.BeforeRetry || !order.Applied {
+		return false
+	}
+	t.worker.renew()
+	t.whole().claim.RefuseFail(pause.Err, t.worker.cancel)
+	return true
+}
+
 // perform carries out a request, and returns its result.
 func (t *task) perform(request flow.Request) flow.Event {
-	if order := t.failing(); order != nil {
-		if pause, is := request.(flow.Pause); is && pause.Kind != flow.BeforeRetry && order.Applied { // the store has not taken it
-			t.worker.renew()
-			t.whole().claim.RefuseFail(pause.Err, t.worker.cancel)
-		} else if e, replaced := t.failAsOrdered(order, request, flow.Event{Result: flow.Halted}); replaced {
+	if order := t.failing(); order != nil && !t.endRefusedFail(request) {
+		if e, replaced := t.failAsOrdered(order, request, flow.Event{Result: flow.Halted}); replaced {
 			return e
 		}
 	}

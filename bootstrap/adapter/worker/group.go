@@ -40,6 +40,9 @@ func (w *worker) handleGroup(first *task) {
 	if len(tasks) > 0 && (!progress || !tasks[0].waitsForGroup()) {
 		alone, tasks = tasks[0], tasks[1:]
 	}
+	for _, t := range tasks {
+		t.enqueue()
+	}
 	if w.loop.Workflow.Config.Pool > 1 {
 		for _, t := range tasks {
 			w.loop.queue.ready <- t

@@ -36,6 +36,8 @@ type Loop struct {
 	resuming resumptions
 	// blocked is set when a workflow with a pool of one has left a message. To keep the order it leaves all later messages too.
 	blocked atomic.Bool
+	// begun counts the messages whose steps have begun.
+	begun atomic.Int64
 	// produceFailures counts the messages in a row that the producer has not taken. broken is why the workflow has to be restarted.
 	produceFailures atomic.Int64
 	broken          atomic.Pointer[error]

@@ -126,6 +126,7 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.RemoveStored:
 		t.removeStored()
 	case flow.AwaitStandby:
+		t.provisional = t.wasOutOfReach()
 		t.worker.awaitStandby(t.id)
 	case flow.ReportDrop:
 		t.reportDrop(e)
@@ -144,12 +145,13 @@ func (t *task) apply(effect flow.Effect) {
 func (t *task) beginSpan(e flow.Begin) {
 	switch e.Span {
 	case flow.SpanWork: // its time counts from when the worker took the task
+		t.loop.begun.Add(1)
 	case flow.SpanProduce:
 		t.producer, t.diverted = t.loop.Workflow.producer(e), t.diverted || e.OnError
 		t.progress.setStep(&t.producer.ID)
 		t.produceStart = t.watch.Start(&t.producer.Probe)
 	case flow.SpanTrial:
-		t.endTrial = t.worker.beginTrial(t.id, e.Step, t.producer, t.isTrialProvisional())
+		t.endTrial = t.worker.beginTrial(t, e.Step)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -34,8 +33,6 @@ type pipeline struct {
 	// entered leads to the first stage, queue.ready to the second and finishing to the last. Each has room for the whole window.
 	entered, finishing chan *task
 	admitter, finisher sync.WaitGroup
-	// suspects counts the messages that have begun a trial.
-	suspects atomic.Int64
 }
 
 // newPipeline returns nil if the workflow commits each message alone.
@@ -118,12 +115,21 @@ func (p *pipeline) takes(t *task) bool {
 
 // enter waits for a place and claims the id. It returns false if ctx or receiving ends first.
 func (p *pipeline) enter(ctx context.Context, t *task) bool {
-	if l := p.loop; l.Workflow.Config.Pool == 1 && (t.record != nil || l.term.Table.Get(t.id).Status == flow.Awaited) {
-		t.resumes = true
+	l := p.loop
+	resumes := l.Workflow.Config.Pool == 1 && (t.record != nil || l.term.Table.Get(t.id).Status == flow.Awaited)
+	if resumes {
 		l.resuming.active.Add(1)
 	}
-	if t.place = p.window.enter(ctx, t.size()); t.place == nil {
+	place := p.window.enter(ctx, t.size())
+	if place == nil {
 		return false
+	}
+	unfinished := t.dequeue()
+	if t.place, t.resumes = place, resumes; !unfinished {
+		if p.window.leave(t); resumes {
+			l.resuming.end()
+		}
+		return true
 	}
 	// The feeder waits for the claim. If a worker did, a later delivery of the same id could get it first, and wait behind that worker.
 	if t.claim == nil && !t.awaitClaim(nil) {
@@ -184,6 +190,7 @@ func (p *pipeline) passOn(tasks []*task) {
 	}
 	acks.flush()
 	for _, t := range tasks {
+		t.enqueue()
 		p.loop.queue.ready <- t
 	}
 }

@@ -46,17 +46,22 @@ type Retry struct {
 
 // replay hands messages to the workers one by one. If receiving ends first, it keeps the rest for the next start, and returns false.
 func (l *Loop) replay(replays []Replay, handOut func(context.Context, *task) bool) bool {
+	tasks := make([]*task, len(replays))
 	for i, r := range replays {
-		if l.receiving.Err() != nil || !handOut(l.receiving, l.replayTask(r)) {
-			for _, r := range replays[i:] {
-				l.term.Table.Put(inflight.Waiting{Record: r.Record, Status: flow.Leftover})
-				r.Claim.Release()
-			}
-			return false
-		}
-		replays[i] = Replay{} // frees the payload
+		tasks[i] = l.replayTask(r)
+		tasks[i].enqueue()
 	}
-	return true
+	clear(replays)
+	receiving := true
+	for i, t := range tasks {
+		if receiving = receiving && l.receiving.Err() == nil && handOut(l.receiving, t); !receiving && t.dequeue() {
+			l.term.Table.Put(inflight.Waiting{Record: *t.record, Status: flow.Leftover})
+			t.memory.Release()
+			t.claim.Release()
+		}
+		tasks[i] = nil // frees the payload
+	}
+	return receiving
 }
 
 // ReplayLater hands messages to the workers of a running loop, in the background.

@@ -43,14 +43,15 @@ type task struct {
 	returned bool
 	// resumes says that Loop.resuming counts it.
 	resumes bool
-	// suspectNumber is its number among the suspects of the pipeline, from 1; 0 before its first trial.
-	suspectNumber int
+	// provisional says that it is a suspect whose trials are a flow.ProvisionalTrial.
+	provisional bool
 
 	source   source
 	mirror   mirrorEntry
 	content  content
 	progress progress
 	spans
+	queued
 	// trail is nil unless the history records the message. original is Replay.Original.
 	trail    *trail
 	original string
@@ -134,7 +135,7 @@ func (t *task) awaitClaim(w *worker) bool {
 // size returns about how many bytes the message has now.
 func (t *task) size() (bytes int64) {
 	switch {
-	case t.content.batches != nil:
+	case !t.inQueue && t.content.batches != nil:
 		if bytes = int64(t.content.size()); bytes == 0 {
 			for _, b := range t.content.batches {
 				bytes += b.Size()

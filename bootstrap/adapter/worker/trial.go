@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // See flow.Policy.IsSuspect for what a trial is.
@@ -20,6 +21,8 @@ const (
 	// trialWait is how long a suspect waits for another node in sync, which would keep all other messages if this node crashed, and for the
 	// connection of a producer.
 	trialWait = 30 * time.Second
+	// trialPoll is how often a trial checks whether its component only waits.
+	trialPoll = 20 * time.Millisecond
 )
 
 // trials is the state of the trials in one term.
@@ -60,23 +63,16 @@ func (w *worker) awaitStandby(id string) {
 	}
 }
 
-// isTrialProvisional reports whether a suspect gets a flow.ProvisionalTrial. The first ones of a workflow do not: as many as it would have
-// had in flight without automatic groups.
-func (t *task) isTrialProvisional() bool {
-	if t.place == nil || t.record == nil || t.record.Retrial {
-		return false
-	}
-	p := t.loop.pipeline
-	if t.suspectNumber == 0 {
-		t.suspectNumber = int(p.suspects.Add(1))
-	}
-	return t.suspectNumber > p.window.smallest+1
+// wasOutOfReach reports whether a suspect gets a flow.ProvisionalTrial. A message that has crashed the last masters is among the first that
+// its workflow resumes, because they have finished those before it. A later one has more likely only waited, in a window or for its source.
+func (t *task) wasOutOfReach() bool {
+	w := t.loop.Workflow
+	return t.retry == nil && !t.record.Retrial && t.loop.begun.Load() > int64(max(w.Config.Window, w.Config.Pool+w.Gathers))
 }
 
 // beginTrial is called before a component works on a suspect, and before the gate is asked for that. Call end afterwards.
-// producer is nil for a service.
-func (w *worker) beginTrial(id, step string, producer *Producer, provisional bool) (end func()) {
-	l, trials := w.loop, &w.loop.term.trials
+func (w *worker) beginTrial(t *task, step string) (end func()) {
+	l, trials, id, producer := w.loop, &w.loop.term.trials, t.id, t.producer
 	// Without a connection the message cannot crash the node, and other suspects can have their trial. It may not need the missing one.
 	if producer != nil && w.acquireSlot(w.ctx, true) {
 		w.poll(func() bool { return producer.Unconnected() == nil })
@@ -94,23 +90,49 @@ func (w *worker) beginTrial(id, step string, producer *Producer, provisional boo
 		MessageID: ports.TrialPrefix + id, State: cluster.EntryReceived, Received: time.Now(),
 		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, flow.PoisonReason),
 	}}
-	if provisional {
+	if t.provisional {
 		mark.Payload = append([]byte(flow.ProvisionalTrial), mark.Payload...)
 	}
-	marked := false
-	// Without the mark the message continues like any other. If the mirror may not be written any more, the next check of the gate detects
-	// that.
-	_ = l.writer.Write(l.ctx, id, "on trial", func(ctx context.Context) error {
-		marked = true
-		_, err := l.term.Mirror.Receive(ctx, mark)
-		return err
+	unmark := l.markWhileWorking(mark, id, func() bool {
+		retry := t.progress.retry.Load()
+		return retry != nil && time.Until(retry.next) > 2*trialPoll || producer != nil && producer.Nested == nil && producer.Unconnected() != nil
 	})
 	return func() {
-		if marked { // before the next trial begins, or a crash in that one would be blamed on this message too
-			l.term.EndTrial(l.ctx, id)
-		}
+		unmark() // before the next trial begins, or a crash in that one would be blamed on this message too
 		timer.Stop()
 		leave()
+	}
+}
+
+// markWhileWorking commits the mark of a trial, and keeps it until end is called. It takes the mark out while the component only waits, for
+// its next attempt or for a connection: a crash then has another cause.
+func (l *Loop) markWhileWorking(mark ports.Entry, id string, waits func() bool) (end func()) {
+	marked := false
+	set := func(working bool) {
+		switch {
+		case working && !marked: // after an error the message continues like any other, and the next check of the gate detects a halt
+			_ = l.writer.Write(l.ctx, id, "on trial", func(ctx context.Context) error {
+				marked = true
+				_, err := l.term.Mirror.Receive(ctx, mark)
+				return err
+			})
+		case !working && marked:
+			l.term.EndTrial(l.ctx, id)
+			marked = false
+		}
+	}
+	set(true)
+	watching, cancel := context.WithCancel(l.ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for wait.Sleep(watching, trialPoll) {
+			set(!waits())
+		}
+	})
+	return func() {
+		cancel()
+		watcher.Wait()
+		set(false)
 	}
 }
 

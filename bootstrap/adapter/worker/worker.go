@@ -174,6 +174,18 @@ func (w *worker) handle(t *task) {
 
 // pickUp begins or continues the worker's part in a task. It returns false if the task has ended instead.
 func (w *worker) pickUp(t *task) bool {
+	if !t.dequeue() {
+		return false
+	}
+	if !w.attach(t) {
+		w.end(t)
+		return false
+	}
+	return true
+}
+
+// attach gives the worker a task. It returns false if the delivery has been refused instead.
+func (w *worker) attach(t *task) bool {
 	w.memory.Absorb(t.memory)
 	if t.worker == nil {
 		if t.delivery == nil {
@@ -184,7 +196,6 @@ func (w *worker) pickUp(t *task) bool {
 	if t.worker = w; t.claim == nil && !t.awaitClaim(w) {
 		t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), w.loop.stopping(), false))
 		t.run()
-		w.end(t)
 		return false
 	}
 	t.claim.Carry(t, w.cancel)
@@ -193,11 +204,7 @@ func (w *worker) pickUp(t *task) bool {
 		w.answered.Store(t.trail)
 	}
 	t.setScope()
-	if t.message == nil && !t.begin() {
-		w.end(t)
-		return false
-	}
-	return true
+	return t.message != nil || t.begin()
 }
 
 // putDown interrupts the worker's part in a task, which takes its memory along.
@@ -233,7 +240,7 @@ func (w *worker) forget(t *task) {
 	w.current.Store(nil)
 	w.answered.Store(nil)
 	w.scope.Set("", "")
-	if t.dropping() != nil || t.failing() != nil {
+	if t.isOrdered() {
 		w.cancel()
 		w.renew()
 	}

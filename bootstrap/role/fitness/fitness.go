@@ -11,7 +11,12 @@ import "encoding/json"
 type Report struct {
 	Probes Findings `json:"probes,omitzero"`
 	Copy   Copy     `json:"copy,omitzero"`
+	// Survived has the numbers of the last terms that this process has led and outlived, at most MaxSurvived.
+	Survived []uint64 `json:"survived,omitempty"`
 }
+
+// MaxSurvived bounds Report.Survived.
+const MaxSurvived = 8
 
 // Encode returns the report as the election carries it, which is empty if there is nothing to report.
 func (r *Report) Encode() string {

@@ -192,7 +192,8 @@ func TestLargestReportFits(t *testing.T) {
 	const most = 1<<64 - 1
 	keys := slices.Repeat([]uint32{1<<32 - 1}, 16)
 	report := fitness.Report{
-		Probes: fitness.Findings{Answers: most, Failed: keys, Slow: keys},
+		Survived: slices.Repeat([]uint64{most}, fitness.MaxSurvived),
+		Probes:   fitness.Findings{Answers: most, Failed: keys, Slow: keys},
 		Copy: fitness.Copy{Ready: true, Standby: true, Round: most, Record: fitness.Record{
 			Measured: true, On: most, Position: most, Latest: fitness.Timeline{ID: most, Parent: most, Base: most, End: most},
 		}},

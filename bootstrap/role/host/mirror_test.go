@@ -41,14 +41,15 @@ func TestTakeoversAreCounted(t *testing.T) {
 		{MessageID: "between", WorkflowID: "w", Position: at(5)}, {MessageID: "now", WorkflowID: "w", Position: at(7)},
 	}
 	for name, test := range map[string]struct {
-		inOrder string
-		want    map[string]int
+		inOrder, reported string
+		want              map[string]int
 	}{
-		"all have died":         {"", map[string]int{"m1": 4, "last": 1, "before": 2, "between": 1, "now": 0}}, // m1 is older than all of them
-		"the last was in order": {"6:b", map[string]int{"m1": 3, "last": 0, "before": 1, "between": 0, "now": 0}},
-		"others were in order":  {"2:b\n4:b", map[string]int{"m1": 2, "last": 1, "before": 1, "between": 1, "now": 0}},
-		"it is another node's":  {"4:c\n6:a", map[string]int{"m1": 4, "last": 1, "before": 2, "between": 1, "now": 0}},
-		"each of them was so":   {"1:b\n2:b\n4:b\n6:b", map[string]int{"m1": 0, "last": 0, "before": 0, "between": 0, "now": 0}},
+		"all have died":         {"", "", map[string]int{"m1": 4, "last": 1, "before": 2, "between": 1, "now": 0}}, // m1 is older than all of them
+		"the last was in order": {"6:b", "", map[string]int{"m1": 3, "last": 0, "before": 1, "between": 0, "now": 0}},
+		"others were in order":  {"2:b\n4:b", "", map[string]int{"m1": 2, "last": 1, "before": 1, "between": 1, "now": 0}},
+		"it is another node's":  {"4:c\n6:a", "", map[string]int{"m1": 4, "last": 1, "before": 2, "between": 1, "now": 0}},
+		"the node was cut off":  {"", `{"survived":[2,4]}`, map[string]int{"m1": 2, "last": 1, "before": 1, "between": 1, "now": 0}},
+		"each of them was so":   {"1:b\n2:b\n4:b\n6:b", "", map[string]int{"m1": 0, "last": 0, "before": 0, "between": 0, "now": 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -56,6 +57,7 @@ func TestTakeoversAreCounted(t *testing.T) {
 				for _, number := range []uint64{1, 2, 4, 6} {
 					s.mirror.ended = append(s.mirror.ended, at(number).Term)
 				}
+				s.failover.know(contract.ElectionPeer{NodeID: "b", Fitness: test.reported})
 				s.mirror.more = append(slices.Clone(messages), contract.Entry{MessageID: ports.SurvivedMark, Payload: []byte(test.inOrder)})
 				synctest.Wait()
 				s.failover.promote(term7)

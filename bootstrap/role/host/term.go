@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -113,6 +114,11 @@ func (m *masterTerm) seal(ctx context.Context, run *ports.Run) (takenFrom string
 	}
 	m.mirror.reportGap(term, before.gap(lead))
 	taken := entries(lead.Entries, lead.Ended)
+	if slices.ContainsFunc(taken, func(e ports.Entry) bool {
+		return e.Takeovers > 1 && e.State != contract.EntryHeld && !ports.IsMark(e.MessageID)
+	}) {
+		taken = entries(lead.Entries, m.withoutSurvived(ctx, lead.Ended))
+	}
 	run.Backlog = m.backlog(lead) //nolint:contextcheck // it lasts as long as the term
 	if messages := backlogSize(run.Backlog); messages+len(taken) > 0 || lead.TakenFrom != "" {
 		for i := range taken {
@@ -166,7 +172,10 @@ func (m *masterTerm) standDown(ctx context.Context, d departure) error {
 	m.gate.ShutTerm(m.term, d.reason)
 	m.showing.Wait() // queue the role hooks of this term before resigning
 	<-m.released
-	m.election.set(func(h *health) { h.idle = true })
+	m.election.set(func(h *health) {
+		survived := h.fitness.Survived
+		h.idle, h.fitness.Survived = true, slices.Concat(survived[max(0, len(survived)+1-fitness.MaxSurvived):], []uint64{m.term.Number})
+	})
 	ctx, cancel := context.WithTimeout(background, shutdownTimeout)
 	defer cancel()
 	m.election.reportLaterTerm(ctx, m.term)
@@ -210,6 +219,18 @@ func (m *masterTerm) noteSurvival(ctx context.Context) {
 	if err := ports.WriteMark(ctx, m.sealed, ports.SurvivedMark, strings.Join(terms, "\n")); err != nil {
 		m.log.Debug("the mirror has not recorded that this node survived the remaining messages", "error", err)
 	}
+}
+
+// withoutSurvived leaves out the terms whose masters report that they have outlived them. A master that was cut off or frozen cannot
+// record that in the mirror.
+func (m *masterTerm) withoutSurvived(ctx context.Context, ended []contract.Term) []contract.Term {
+	m.election.mu.Lock()
+	survived := map[string][]uint64{m.term.Node: m.election.health.fitness.Survived}
+	m.election.mu.Unlock()
+	for _, peer := range (successors{m.opt, m.election, m.mirror}).reports(ctx) {
+		survived[peer.Node] = peer.Survived
+	}
+	return slices.DeleteFunc(slices.Clone(ended), func(t contract.Term) bool { return slices.Contains(survived[t.Node], t.Number) })
 }
 
 // followAgain makes the mirror follow the next master. A hung mirror delays the takeover by at most shutdownTimeout.

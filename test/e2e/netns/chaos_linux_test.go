@@ -157,9 +157,6 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		properties["failover.fitness"] = "true"
 	}
 	adapter := chaosAdapter(dir, c.parts) + c.grouped.workflows()
-	if testing.Short() { // Beside other jobs, a message can be in flight through three faults, and would then be held as their cause.
-		adapter = strings.NewReplacer("  consumer:", "  max-takeovers: 0\n          consumer:", ", consumer:", ", max-takeovers: 0, consumer:").Replace(adapter)
-	}
 	s := layOutWith(t, cluster.Options{Dir: dir, Nodes: 3, Properties: properties, Adapter: adapter, Journal: "journal.log"})
 	if kind.fromInit {
 		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", strconv.Itoa(members)} })
@@ -294,7 +291,7 @@ func (c *chaos) drain() bool {
 	c.t.Helper()
 	ctx, fewest := c.within(), math.MaxInt
 	for {
-		err := errors.Join(c.releaseSuspects(), c.rest())
+		err := c.rest()
 		if err == nil {
 			return true
 		}
@@ -312,25 +309,6 @@ func (c *chaos) drain() bool {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-}
-
-// releaseSuspects does what an operator would with a message that was in flight through three takeovers, and is held as their cause.
-func (c *chaos) releaseSuspects() error {
-	master, err := c.gates.settled(c.Nodes, 0, time.Now().Add(-time.Second))
-	if err != nil || !slices.ContainsFunc(c.gates.status(master.ID).GetWorkflows(), func(w *controlv1.WorkflowStatus) bool { return w.GetHeld() > 0 }) {
-		return err
-	}
-	all, err := waitingFor(c.t.Context(), master)
-	for _, m := range all {
-		if m.GetHeld() && strings.HasSuffix(m.GetError(), "it may be what ends them") {
-			out, err := master.Command(c.t.Context(), "inflight", "release", m.GetMessageId())
-			c.t.Logf("%s of %s was held as a poison message: %s %v", m.GetMessageId(), m.GetWorkflow(), out, err)
-			if flow := c.grouped[m.GetWorkflow()]; flow != nil && err == nil {
-				flow.released++
-			}
-		}
-	}
-	return err
 }
 
 // inputs returns all input folders.

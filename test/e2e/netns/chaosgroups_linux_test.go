@@ -23,8 +23,6 @@ type groupedFlow struct {
 	interrupted int
 	// refused are the lines in the failed-message store.
 	refused []string
-	// released counts the lines that were held as poison, while later ones continued.
-	released int
 }
 
 const refusedEnd = "077"
@@ -146,8 +144,8 @@ func (c *chaos) countGrouped() {
 		case flow.appends && torn:
 		case surplus > 0:
 			c.t.Errorf("%s: %d lines are duplicated or were never fed", id, surplus)
-		case flow.appends && countOvertaken(written) > flow.released:
-			c.t.Errorf("%s: %d lines were overtaken, but only %d were held", id, countOvertaken(written), flow.released)
+		case flow.appends && countOvertaken(written) > 0:
+			c.t.Errorf("%s: %d lines were overtaken", id, countOvertaken(written))
 		}
 	}
 }
