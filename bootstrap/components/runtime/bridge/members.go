@@ -1,10 +1,12 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
@@ -42,6 +44,29 @@ func (all Members) Close(ctx context.Context) (err error) {
 // Idempotent reports whether all are.
 func (all Members) Idempotent() bool {
 	return !slices.ContainsFunc(all, func(member Member) bool { return !member.Idempotent() })
+}
+
+// CommonGrouping returns TakesGroups if all recognise the repeat of a whole group, and else NoGroups.
+func (all Members) CommonGrouping() ports.Grouping {
+	for _, member := range all {
+		if ports.GroupingOf(member.Producer) != ports.TakesGroups || !member.Idempotent() {
+			return ports.NoGroups
+		}
+	}
+	return ports.TakesGroups
+}
+
+// InSections produces a group of n messages in several calls. produce begins at an index, and returns the results of one or more messages.
+// Any failure ends the group, because the engine has to record a refusal before a later message can change its cause.
+func InSections(ctx context.Context, n int, produce func(from int) []error) []error {
+	results, began := component.NotAttempted(n), time.Now()
+	for from := 0; from < n && ctx.Err() == nil && ports.CallOf(ctx).Leads() == nil && time.Since(began) < component.GroupTime; {
+		section := produce(from)
+		if from += copy(results[from:], section); cmp.Or(section...) != nil {
+			break
+		}
+	}
+	return results
 }
 
 // Unconnected joins the reasons of those without a connection.
@@ -119,6 +144,17 @@ func (g *group) Produce(ctx context.Context, batch ports.Batch) error {
 		}
 	}
 	return err
+}
+
+// Grouping implements ports.GroupProducer.
+func (g *group) Grouping() ports.Grouping { return g.members.CommonGrouping() }
+
+// ProduceGroup implements ports.GroupProducer. A member may read what another has written for the previous message, so the messages share
+// only their commits to the mirror.
+func (g *group) ProduceGroup(ctx context.Context, messages ports.Group) []error {
+	return InSections(ctx, len(messages.Writes), func(i int) []error { //nolint:contextcheck // each message has its own
+		return []error{g.Produce(messages.Writes[i].Context, messages.Writes[i].Batch)}
+	})
 }
 
 // withReceipts marks the refusal of parts that a member has accepted.

@@ -75,14 +75,23 @@ type keyed struct {
 
 // Produce implements ports.Producer.
 func (k keyed) Produce(ctx context.Context, batch ports.Batch) error {
-	own, err := message.Own(batch.Copy())
+	own, err := k.withKeys(ports.Write{Context: ctx, Batch: batch})
 	if err != nil {
 		return err
 	}
-	if !k.keepsOldKeys || ports.CallOf(ctx).Format() >= component.FormatKeys {
+	return k.Producer.Produce(ctx, own)
+}
+
+// withKeys returns a copy of the batch with the keys of this producer.
+func (k keyed) withKeys(write ports.Write) (ports.Batch, error) {
+	own, err := message.Own(write.Batch.Copy())
+	if err != nil {
+		return nil, err
+	}
+	if !k.keepsOldKeys || ports.CallOf(write.Context).Format() >= component.FormatKeys {
 		own.ExtendKeys(slices.Repeat([]string{k.suffix}, own.Parts()), slices.Repeat([]string{k.positional}, own.Parts()))
 	}
-	return k.Producer.Produce(ctx, own)
+	return own, nil
 }
 
 // connectionWait is how long a producer with a fallback waits for a lost connection.

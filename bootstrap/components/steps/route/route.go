@@ -61,6 +61,8 @@ func (r *router) begin(ctx context.Context, batch ports.Batch) (*attempt, error)
 			chosen, changed := a.choices.get(i)
 			duplicate := changed || a.isMarked(i)
 			*p = progress{chosen: chosen, duplicate: duplicate, exposed: changed || len(chosen) > 0, begun: true}
+		} else if len(p.tried) == 0 && a.isMarked(i) { // it was marked while it waited in a group
+			p.duplicate = true
 		}
 	}
 	return a, nil

@@ -1,0 +1,100 @@
+package components_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// sharedBook is one receiver behind several branches.
+type sharedBook struct {
+	lines   []string
+	largest int
+}
+
+// bookWriter is a branch that takes groups, and refuses content with an x.
+type bookWriter struct {
+	*sharedBook
+	path string
+}
+
+func (bookWriter) Open(context.Context) error   { return nil }
+func (bookWriter) Close(context.Context) error  { return nil }
+func (bookWriter) Grouping() component.Grouping { return component.TakesGroups }
+
+func (w bookWriter) Produce(ctx context.Context, parts []*component.Message) error {
+	return component.ProduceAlone(ctx, w, parts)
+}
+
+func (w bookWriter) ProduceGroup(_ context.Context, group []component.Write) []error {
+	results := make([]error, len(group))
+	w.largest = max(w.largest, len(group))
+	for i, write := range group {
+		if part := write.Parts[0]; strings.Contains(string(part.Content), "x") {
+			results[i] = component.Content(errors.New("refused"))
+		} else {
+			w.lines = append(w.lines, fmt.Sprintln(w.path, part.Key, part.PossibleDuplicate, string(part.Content)))
+		}
+	}
+	return results
+}
+
+func TestGroupsChangeNothingBehindARouter(t *testing.T) {
+	const first, second = `{check: 'content().has_prefix("a")', output: {label: a, book: {}}`, `{check: 'content().has_prefix("b")', output: {label: b, book: {}}}`
+	for text, largest := range map[string]int{
+		"switch: {strict_mode: true, cases: [" + first + "}, " + second + "]}": 3,
+		"switch: {cases: [" + first + ", continue: true}, " + second + "]}":    3,
+		"all: [{label: a, book: {}}, {label: b, book: {}}]":                    1,
+	} {
+		alone, want := writeBook(t, text, false)
+		grouped, got := writeBook(t, text, true)
+		if !slices.Equal(grouped.lines, alone.lines) || got != want || grouped.largest != largest {
+			t.Errorf("%s\nin groups: %v %s\none by one: %v %s", text, grouped, got, alone, want)
+		}
+	}
+}
+
+// writeBook produces ten messages, and returns the receiver and the results.
+func writeBook(t *testing.T, text string, grouped bool) (*sharedBook, string) {
+	t.Helper()
+	book, registry := &sharedBook{}, &component.Registry{}
+	must(t, registry.Register(component.DefineProducer(
+		component.Spec{Name: "book", Summary: "Lists parts.", Capabilities: component.Capabilities{RemovesDuplicates: true}},
+		func(_ *component.Config, env component.Env) (bookWriter, error) {
+			return bookWriter{book, env.Path}, nil
+		})))
+	p, err := factory(t, components.Options{Registry: registry}).Producer(spec(t, profiler.KindProducer, text))
+	must(t, err)
+	must(t, p.Open(t.Context()))
+	if ports.GroupingOf(p) != ports.TakesGroups {
+		t.Fatalf("%s takes no groups", text)
+	}
+	var writes []ports.Write
+	for content := range strings.FieldsSeq("a1 a2 a3 b4 a5 c6 b7 bx8 b9 a10") {
+		b := message.NewBatch(service.MessageBatch{service.NewMessage([]byte(content))})
+		b.SetMeta(ports.MetaMessageID, content)
+		writes = append(writes, ports.Write{Context: t.Context(), Batch: b})
+	}
+	var results []error
+	for range writes {
+		if rest := writes[len(results):]; !grouped {
+			results = append(results, p.Produce(t.Context(), rest[0].Batch))
+		} else {
+			results = append(results, p.(ports.GroupProducer).ProduceGroup(t.Context(), ports.Group{Writes: rest})...)
+			results = slices.DeleteFunc(results, func(err error) bool { return errors.Is(err, ports.ErrNotAttempted) })
+		}
+	}
+	must(t, p.Close(t.Context()))
+	return book, fmt.Sprint(results)
+}
