@@ -44,6 +44,8 @@ var workflowSettings = []component.Option{
 	{Name: "pool", Type: component.TypeInt, Min: "1", Doc: "How many messages are processed at a time. 1 keeps the order."},
 	{Name: "window", Type: component.TypeInt, Min: "1", Doc: "How many messages one round of commits to the mirror may cover."},
 	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},
+	{Name: "repeats", Type: component.TypeString, Choices: []string{"identical", "may-differ"}, Doc: "Whether a repeat of a message-id may have other content."},
+	{Name: "without-id", Type: component.TypeString, Choices: []string{"accept", "fail"}, Doc: "What happens if message-id returns nothing."},
 	{Name: "acknowledge", Type: component.TypeString, Choices: []string{"late", "early"}, Doc: "When the source gets its acknowledgement."},
 	{Name: "on-takeover", Type: component.TypeString, Choices: []string{"replay", "hold", "drop"}, Doc: "What a new master does with messages in flight."},
 	{Name: "accept", Type: component.TypeStrings, Doc: "The risks that -configcheck should not warn of."},
