@@ -85,7 +85,7 @@ func (c *collector) prepare(ctx context.Context, parts []*component.Message, own
 	for i, part := range parts {
 		r := collected{part: *part, key: keyOf(part.Key), ticket: own}
 		var errs [4]error
-		r.name, errs[0] = c.out.config.name(part, component.HostFrom(ctx).Format())
+		r.name, errs[0] = c.out.config.name(part, component.HostFrom(ctx).Format(), false)
 		// A file is committed before it gets its name, so a name that the server refuses would block all later files.
 		if portable := portableName(r.name); !c.out.config.Named {
 			r.name = portable

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files/published"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/fencing"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -20,7 +21,8 @@ const (
 	// has one folder for each term.
 	StagingRoot = ".understudy-term"
 	// fencedPrefix is on the names of staging folders that a higher term has taken away.
-	fencedPrefix = "fenced-"
+	// In a local folder it is retiredPrefix, which older versions leave alone.
+	fencedPrefix, retiredPrefix = published.UntrustedPrefix, "retired-"
 	// unfenced is the staging folder of nodes that run without an election. They have no term, so they neither fence other nodes nor are
 	// fenced.
 	unfenced = "unfenced"
@@ -45,6 +47,8 @@ var ErrFenced = fmt.Errorf("%w, which has written to this folder", component.Err
 type fence struct {
 	storage      Storage
 	folder, root string
+	// local is set if staging folders may have the logs of package published.
+	local bool
 	// taken has the base names of the files that were removed from the folders of older terms, and so have never been published.
 	taken sync.Map
 
@@ -91,7 +95,9 @@ func (f *fence) enter(ctx context.Context, term component.Term) (string, error) 
 		return "", fmt.Errorf("make staging folder: %w", err)
 	}
 	if term.IsZero() {
-		removeOlder(ctx, f.storage, staging, abandonedAfter)
+		if f.retire(staging) == nil {
+			removeOlder(ctx, f.storage, staging, abandonedAfter)
+		}
 	} else if err := f.raise(ctx, term); err != nil {
 		_ = f.storage.Remove(ctx, Entry{Name: staging, Dir: true}) // if it stays, the next term removes it
 		return "", err
@@ -167,12 +173,15 @@ func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) 
 			}
 		}
 		fenced := join(f.root, fencedPrefix+RandomName())
+		if f.local {
+			fenced = join(f.root, retiredPrefix+RandomName())
+		}
 		if err := f.storage.Rename(ctx, path, fenced, false); err != nil {
 			// Some servers cannot rename folders. A removal has the same effect, but fails while the old master adds files.
 			return unless(f.clear(ctx, path), fs.ErrNotExist)
 		}
 		path = fenced
-	} else if !strings.HasPrefix(name, fencedPrefix) {
+	} else if !strings.HasPrefix(name, fencedPrefix) && !strings.HasPrefix(name, retiredPrefix) {
 		return nil
 	}
 	// The next term removes what remains, such as a file that the old master still has open.
@@ -182,6 +191,9 @@ func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) 
 
 // clear removes the folder of an older term, and records its files in taken.
 func (f *fence) clear(ctx context.Context, dir string) error {
+	if err := f.retire(dir); err != nil {
+		return err
+	}
 	entries, _ := list(ctx, f.storage, dir) // the removal of the folder reports what stays
 	for _, entry := range entries {
 		if removeAll(ctx, f.storage, Entry{Name: join(dir, entry.Name), Dir: entry.Dir}) == nil {
@@ -189,4 +201,12 @@ func (f *fence) clear(ctx context.Context, dir string) error {
 		}
 	}
 	return f.storage.Remove(ctx, Entry{Name: dir, Dir: true})
+}
+
+// retire saves what the files in a staging folder prove, before any of them is removed.
+func (f *fence) retire(dir string) error {
+	if !f.local || strings.HasPrefix(dir, join(f.root, fencedPrefix)) {
+		return nil
+	}
+	return published.Retire(dir)
 }

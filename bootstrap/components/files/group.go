@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/published"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/fencing"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -23,9 +26,16 @@ type namedPart struct {
 	name string
 }
 
-func (o *output) named(ctx context.Context, part *component.Message) (namedPart, error) {
-	name, err := o.config.name(part, component.HostFrom(ctx).Format())
-	return namedPart{part, ctx, join(o.dir, name)}, err
+// namer returns the prepare of component.InRuns.
+func (o *output) namer(group []component.Write) func(context.Context, *component.Message) (namedPart, error) {
+	collides := map[*component.Message]bool{}
+	for _, write := range group {
+		o.config.collisions(write.Parts, collides)
+	}
+	return func(ctx context.Context, part *component.Message) (namedPart, error) {
+		name, err := o.config.name(part, component.HostFrom(ctx).Format(), collides[part])
+		return namedPart{part, ctx, join(o.dir, name)}, err
+	}
 }
 
 // bulkFiles is the most files that are written together. They are all open at once.
@@ -36,21 +46,23 @@ func (o *output) writeRun(ctx context.Context, run []namedPart) (results []error
 	if o.config.IfExists == ExistsAppend {
 		return o.appendRun(ctx, run)
 	}
+	if o.log != nil {
+		owner := string(fencing.ClusterOf(ctx)) + "/" + o.config.Path
+		if err := o.fenced(ctx, run[0].Term, func(staging string) error { return o.log.Enter(staging, owner) }); err != nil {
+			return []error{err}
+		}
+	}
 	n := 0
 	for n < min(len(run), bulkFiles) && run[n].Stream == nil && len(run[n].Content) < largeFile {
 		n++
 	}
 	bulk, can := o.storage.(BulkWriter)
-	if !can || n < 2 || o.fence == nil {
+	if !can || n < 2 || o.fence == nil || o.config.IfExists.notesOwners() {
 		return []error{o.produceOnce(run[0].ctx, run[0].Message, run[0].name)} //nolint:contextcheck // each message has its own
 	}
 	together := *o
 	together.staged = o.stageAll(ctx, bulk, run[:n])
-	defer func() {
-		for _, temporary := range together.staged {
-			o.discard(ctx, temporary)
-		}
-	}()
+	defer func() { o.discard(ctx, slices.Collect(maps.Values(together.staged))...) }()
 	for _, part := range run[:n] {
 		err := together.produceOnce(part.ctx, part.Message, part.name) //nolint:contextcheck // as above
 		if results = append(results, err); err != nil && !component.IsContent(err) {
@@ -76,16 +88,15 @@ func (o *output) stageAll(ctx context.Context, bulk BulkWriter, run []namedPart)
 		return nil
 	}
 	staged, names, contents := make(map[*component.Message]string, len(run)), make([]string, len(run)), make([][]byte, len(run))
+	entries := make([]published.File, len(run))
 	for i, part := range run {
 		names[i], contents[i] = join(staging, RandomName()+".tmp"), part.Content
-		staged[part.Message] = names[i]
+		staged[part.Message], entries[i] = names[i], o.logged(part.Message, names[i], part.name)
 	}
-	if bulk.WriteAll(ctx, names, contents) == nil {
+	if bulk.WriteAll(ctx, names, contents) == nil && (o.log == nil || o.log.Announce(entries...) == nil) {
 		return staged
 	}
-	for _, name := range names {
-		o.discard(ctx, name)
-	}
+	o.discard(ctx, names...)
 	return nil
 }
 
@@ -94,13 +105,18 @@ func (o *output) putStaged(ctx context.Context, part *component.Message, name st
 	if temporary, has := o.staged[part]; has && ctx.Err() == nil {
 		err := o.below(ctx, name, func() error { return rename(ctx, o.storage, temporary, name, replace) })
 		if err == nil {
+			o.log.Confirm(temporary)
 			delete(o.staged, part)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return o.put(ctx, part.Term, name, contentOf(part), replace)
+	by := *o.publisher
+	if o.log != nil {
+		by.announce = func(temporary string) error { return o.log.Announce(o.logged(part, temporary, name)) }
+	}
+	return by.put(ctx, part.Term, name, contentOf(part), replace)
 }
 
 // appendRun appends the first parts that go to one file.
@@ -112,6 +128,5 @@ func (o *output) appendRun(ctx context.Context, run []namedPart) []error {
 		}
 		parts = append(parts, appending.NewPart(part.ctx, part.Message, part.name)) //nolint:contextcheck // each message has its own
 	}
-	err := o.fenced(ctx, run[0].Term, func(staging string) error { return o.config.Append(ctx, parts, staging) })
-	return slices.Repeat([]error{err}, len(parts))
+	return appending.Results(parts, o.fenced(ctx, run[0].Term, func(staging string) error { return o.config.Append(ctx, parts, staging) }))
 }

@@ -23,12 +23,13 @@ const MaxName = 255
 
 // name is what the file of a part is called. The same message always gives the same names; a batch of several
 // parts has the part's number in them, as forms have it. (The batches of a message that was split have message ids of their own.)
-func (c *ProducerConfig) name(part *component.Message, forms component.Format) (string, error) {
+// With PlainNames that happens only if the name collides with that of another part.
+func (c *ProducerConfig) name(part *component.Message, forms component.Format, collides bool) (string, error) {
 	id, suffix := part.ID, ""
 	if c.Idempotent && id == "" {
 		return "", errors.New("the message has no id to name a file after")
 	}
-	if part.Total > 1 && c.IfExists != ExistsAppend {
+	if part.Total > 1 && c.IfExists != ExistsAppend && (collides || !c.PlainNames) {
 		suffix = filename.PartSuffix(id, part.Index+1, forms)
 	}
 	var name string
@@ -50,6 +51,22 @@ func (c *ProducerConfig) name(part *component.Message, forms component.Format) (
 		}
 	}
 	return name, nil
+}
+
+// collisions adds those parts of one message to found whose names are equal on a file system that ignores letter case.
+func (c *ProducerConfig) collisions(parts []*component.Message, found map[*component.Message]bool) {
+	if !c.PlainNames || len(parts) < 2 {
+		return
+	}
+	byName := map[string]*component.Message{}
+	for _, part := range parts {
+		name, _ := part.Text("name") // name reports the error
+		name = path.Clean(strings.ToLower(name))
+		if other := byName[name]; other != nil {
+			found[part], found[other] = true, true
+		}
+		byName[name] = part
+	}
 }
 
 // defaultName is the message id and, for a message that came from a file, that file's name, cut to what fits.
@@ -125,6 +142,7 @@ func checkElement(name string) error {
 
 var (
 	interpolation = regexp.MustCompile(`\$\{!([^}]*)\}`)
+	readsContent  = regexp.MustCompile(`\$\{![^}]*\b(this|json|content)\b`)
 	reference     = regexp.MustCompile(`^(?:(?:meta|metadata)\("([^"\\]+)"\)|@"([^"\\]+)"|@(\w+))$`)
 )
 

@@ -44,11 +44,15 @@ func (c *ConsumerConfig) ReadSample(ctx context.Context, file, directory string,
 	return messages, nil
 }
 
-// Preview implements components.Previewer.
-func (p *Producer) Preview(_ context.Context, part *component.Message) (map[string]string, error) {
-	if p.config.Collect != nil {
-		return map[string]string{"collect": "one record of a collected file"}, nil
+// PreviewParts implements components.PartsPreviewer. The names of the parts of one message depend on each other.
+func (p *Producer) PreviewParts(parts []*component.Message) func(context.Context, *component.Message) (map[string]string, error) {
+	collides := map[*component.Message]bool{}
+	p.config.collisions(parts, collides)
+	return func(_ context.Context, part *component.Message) (map[string]string, error) {
+		if p.config.Collect != nil {
+			return map[string]string{"collect": "one record of a collected file"}, nil
+		}
+		name, err := p.config.name(part, component.FormatNewest, collides[part])
+		return map[string]string{"name": name}, err
 	}
-	name, err := p.config.name(part, component.FormatNewest)
-	return map[string]string{"name": name}, err
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/published"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -73,6 +75,8 @@ func (p *Producer) Open(context.Context) error {
 	out.subfolders = p.config.Subfolders
 	if p.config.Collect != nil {
 		out.collector = newCollector(out)
+	} else if p.config.Logged {
+		out.log = published.New(out.fence.root, p.config.SyncLog)
 	}
 	p.output = out
 	return nil
@@ -87,7 +91,7 @@ func (p *Producer) Produce(ctx context.Context, parts []*component.Message) erro
 	return component.ProduceAlone(ctx, p, parts)
 }
 
-// Grouping implements component.GroupProducer. A partner may collect each file at once, so a repeated group would be many duplicates.
+// Grouping implements component.GroupProducer. A recipient may collect each file at once, which only a local folder has a log for.
 func (p *Producer) Grouping() component.Grouping {
 	if p.at.isRemote() || p.config.Collect != nil || p.config.IfExists.notesOwners() {
 		return component.NoGroups
@@ -113,7 +117,7 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 	if out.collector != nil {
 		return onlyFirst(p.observe(ctx, out.collector.produce(ctx, group[0].Parts)))
 	}
-	return component.InRuns(group, out.named, func(run []namedPart) []error {
+	return component.InRuns(group, out.namer(group), func(run []namedPart) []error {
 		results := out.writeRun(ctx, run)
 		_ = p.observe(ctx, results[len(results)-1])
 		return results
@@ -207,6 +211,14 @@ func (o *output) write(ctx context.Context, part *component.Message, name string
 }
 
 func (o *output) replace(ctx context.Context, part *component.Message, name string) error {
+	if o.config.SharedName && filename.IsFailedPart(part.ID) {
+		err := o.write(ctx, part, name, false)
+		if errors.Is(err, fs.ErrExist) {
+			return component.Content(fmt.Errorf("%s may have the other parts of this message, which this retried part would replace: "+
+				"move it away and retry, or drop the part and send the whole message again", name))
+		}
+		return err
+	}
 	if o.config.Marker != "" && o.inPlace() {
 		if err := remove(ctx, o.storage, name+o.config.Marker); err != nil {
 			return fmt.Errorf("remove the marker: %w", err)
@@ -282,9 +294,9 @@ func (o *output) occupied(part *component.Message, name string) error {
 }
 
 // lacksMarker reports whether an earlier attempt has created the file of a part, but not its marker. A file also lacks its marker while
-// a recipient takes it, and two messages may have the same content.
+// a recipient takes it, and two messages may have the same content, so this guess is not made where files are recorded.
 func (o *output) lacksMarker(ctx context.Context, part *component.Message, name string) (bool, error) {
-	if _, waits := o.waiting.Load(part.Key); waits || o.config.Marker == "" || !part.PossibleDuplicate {
+	if _, waits := o.waiting.Load(part.Key); waits || o.config.Marker == "" || !part.PossibleDuplicate || o.log != nil || o.config.Track {
 		return false, nil
 	}
 	if marker, err := (Markers{o.storage, o.config.Marker}).Find(ctx, name); marker.Name != "" || err != nil {
@@ -321,7 +333,7 @@ func (p *Producer) Close(context.Context) error {
 // Restrict implements component.Restricter. An append is not fenced at every instant.
 func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
 	features := p.at.Storage.Features()
-	declared.RemovesDuplicates = p.config.Idempotent || p.config.Collect != nil || p.config.IfExists.notesOwners() && p.config.StableName
+	declared.RemovesDuplicates = p.config.removesDuplicates()
 	declared.Fences = fences(features) && p.config.Temporary == "" && p.config.IfExists != ExistsAppend
 	return declared
 }
@@ -329,7 +341,7 @@ func (p *Producer) Restrict(declared component.Capabilities) component.Capabilit
 // Target returns the folder, and the name that a part gets there.
 func (p *Producer) Target(part *component.Message) (place, name string) {
 	if part != nil {
-		name, _ = p.config.name(part, component.FormatNewest) // it may need metadata that services set
+		name, _ = p.config.name(part, component.FormatNewest, false) // it may need metadata that services set
 	}
 	return p.at.address(p.at.Directory), name
 }

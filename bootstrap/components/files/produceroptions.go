@@ -30,6 +30,10 @@ type ProducerConfig struct {
 	Temporary TemporaryName
 	// Track is the option track-uploads.
 	Track bool
+	// Logged records the files of a local folder with package published. SyncLog makes that durable.
+	Logged, SyncLog bool
+	// PlainNames: a part gets its number only if another has the same name. SharedName: in addition, the name does not depend on the content.
+	PlainNames, SharedName bool
 	// Collect is nil if each part gets a file.
 	Collect *CollectConfig
 	Logger  *slog.Logger
@@ -38,6 +42,10 @@ type ProducerConfig struct {
 	Append func(ctx context.Context, parts []appending.Part, staging string) error
 	// Written, if not nil, is called for each file that was really written.
 	Written func(part *component.Message, name string)
+}
+
+func (c *ProducerConfig) removesDuplicates() bool {
+	return c.Idempotent || c.Collect != nil || c.IfExists.notesOwners() && c.StableName
 }
 
 // CollectConfig says when a collected file is complete.
@@ -85,6 +93,8 @@ func ProducerOptions(appends bool) []component.Option {
 		{Name: "name", Type: component.TypeTemplate, NotNull: true, Doc: "The [file name](files.md#file-names); by default the message id, `-` and `fs_name`."},
 		{Name: "subfolders", Type: component.TypeBool, Default: "false", Doc: "Allow `/` in `name`, as in `${! meta(\"fs_rel_path\") }`, and create the folders. " +
 			"A name cannot lead out of the folder."},
+		{Name: "number-parts", Type: component.TypeString, Default: "always", Choices: []string{"always", "if-equal"},
+			Doc: "When the files of a message's parts get [numbers](files.md#file-names). `if-equal` at compatibility level 0.5."},
 		ifExists,
 		{Name: "marker", Type: component.TypeString, Doc: "A suffix such as `.done`. After each file, an empty file with this suffix is written."},
 		{Name: "collect", Type: component.TypeObject, Doc: "[Collect](files.md#collect-records-into-one-file) many records into one file.", Options: []component.Option{
@@ -126,6 +136,8 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 	if name := options.String("name"); name != "" {
 		config.Named = true
 		config.StableName, config.Idempotent = inspectName(name)
+		config.PlainNames = options.String("number-parts") == "if-equal" && !config.Idempotent
+		config.SharedName = config.PlainNames && !readsContent.MatchString(name)
 	} else if config.IfExists == ExistsAppend {
 		options.Errorf("if-exists", "append wants a name, such as name: 'log-${! now().ts_format(\"2006-01-02\") }.txt'; "+
 			"without one each message has a file of its own")

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files/published"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -27,13 +28,15 @@ type publisher struct {
 	remote bool
 	// announce, if not nil, is called before the step that completes a file under its name: the rename, or else the last bytes.
 	announce func(temporary string) error
+	// log is nil unless ProducerConfig.Logged is set.
+	log *published.Log
 }
 
 // newPublisher returns that of a producer. root is the folder for its staging folders.
 func newPublisher(at Location, features Features, temporary TemporaryName, root string) *publisher {
 	p := &publisher{storage: at.Storage, features: features, dir: at.Directory, temporary: temporary, names: &nameLocks{}, remote: at.isRemote()}
 	if fences(features) && temporary == "" {
-		p.fence = &fence{storage: at.Storage, folder: at.Directory, root: root, lock: newLock()}
+		p.fence = &fence{storage: at.Storage, folder: at.Directory, root: root, local: !p.remote, lock: newLock()}
 	}
 	return p
 }
@@ -118,7 +121,7 @@ func (p *publisher) stage(ctx context.Context, term component.Term, temporary, n
 		err = component.HostFrom(ctx).Leads()
 	}
 	if err == nil && p.announce != nil {
-		if err := cmp.Or(p.announce(temporary), component.HostFrom(ctx).Leads()); err != nil {
+		if err = cmp.Or(p.announce(temporary), component.HostFrom(ctx).Leads()); err != nil && p.remote {
 			return &uploadError{temporary: temporary, name: name, err: err} // the file stays, as proof that it was not renamed
 		}
 	}
@@ -130,8 +133,10 @@ func (p *publisher) stage(ctx context.Context, term component.Term, temporary, n
 	}
 	if err != nil {
 		p.discard(ctx, temporary)
+		return err
 	}
-	return err
+	p.log.Confirm(temporary)
+	return nil
 }
 
 // renameFailed returns the plain failure if the temporary file is still there, and otherwise upload.
@@ -159,12 +164,14 @@ func (p *publisher) checkTerm(ctx context.Context, term component.Term) error {
 	return component.HostFrom(ctx).Leads()
 }
 
-// discard removes a temporary file, unless the next master may be using its name. One that stays does no harm.
-func (p *publisher) discard(ctx context.Context, temporary string) {
-	if cmp.Or(p.temporary, hiddenName).isUnique() || component.HostFrom(ctx).Leads() == nil {
+// discard removes temporary files, unless the next master may be using their names. One that stays does no harm.
+func (p *publisher) discard(ctx context.Context, temporaries ...string) {
+	if p.log.Withdraw(temporaries...) == nil && (cmp.Or(p.temporary, hiddenName).isUnique() || component.HostFrom(ctx).Leads() == nil) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 		defer cancel()
-		_ = remove(ctx, p.storage, temporary)
+		for _, temporary := range temporaries {
+			_ = remove(ctx, p.storage, temporary)
+		}
 	}
 }
 

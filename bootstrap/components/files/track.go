@@ -39,7 +39,7 @@ type track struct {
 func (o *output) trackOf(ctx context.Context, part *component.Message) track {
 	var name string
 	if o.config.StableName {
-		name, _ = o.config.name(part, component.HostFrom(ctx).Format()) // produce reports the error
+		name, _ = o.config.name(part, component.HostFrom(ctx).Format(), true) // produce reports the error
 	}
 	t := track{out: o, key: "upload/" + digest(o.config.Path, part.Key, name)}
 	if host, is := component.HostFrom(ctx).(component.Noter); is {

@@ -39,6 +39,9 @@ func (e *uploadError) Is(target error) bool {
 
 // produceOnce is produce, unless an earlier attempt may have delivered the part.
 func (o *output) produceOnce(ctx context.Context, part *component.Message, target string) error {
+	if o.log != nil && part.Key != "" {
+		return o.produceUnlogged(ctx, part, target)
+	}
 	if !o.remote || part.Key == "" {
 		return o.produce(ctx, part, target)
 	}

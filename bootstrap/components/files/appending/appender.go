@@ -1,8 +1,9 @@
 // Package appending appends parts to local files, and recognises the parts that an earlier attempt has appended.
 //
-// Just before each write, the offset of each part goes into a hidden index in the folder of the file. A repeated part is left out only if
-// the index has its key and the file has its bytes at that offset. In any doubt it is appended again. The index is not in the mirror:
-// during that commit, another workflow could put an equal line at the offset.
+// Just before each write, the offset of each part goes into a hidden index in the folder of the file, and afterwards the write is confirmed
+// there. A repeated part is left out if its write is confirmed, whatever has become of the file, or if the file has its bytes at that
+// offset. It fails if that file can no longer be examined. The index is not in the mirror: during that commit, another workflow could put
+// an equal line at the offset.
 package appending
 
 import (
@@ -10,11 +11,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,13 +32,39 @@ type Part struct {
 	*component.Message
 	// File is the path of its file.
 	File string
-	// keyed is set if no other write has the same Key.
-	keyed bool
+	// Outcome is set by Append.
+	Outcome Outcome
+	// keyed is set if no other write has the same Key, and retried if an operator has retried the message.
+	keyed, retried bool
 }
+
+// Outcome is what a successful Append has done with a part.
+type Outcome uint8
+
+// The outcomes. Found and InDoubt are about an earlier attempt, and mean that nothing was written now.
+const (
+	Appended Outcome = iota
+	Found
+	InDoubt
+)
 
 // NewPart takes the context of the part's message.
 func NewPart(ctx context.Context, part *component.Message, file string) Part {
-	return Part{part, file, part.Key != "" && component.HostFrom(ctx).Format() >= component.FormatKeys}
+	host := component.HostFrom(ctx)
+	noter, is := host.(component.Noter)
+	return Part{Message: part, File: file, keyed: part.Key != "" && host.Format() >= component.FormatKeys, retried: is && noter.RetryID() != ""}
+}
+
+// Results returns the result of each part of an Append that has returned err.
+func Results(parts []Part, err error) []error {
+	results := slices.Repeat([]error{err}, len(parts))
+	for i, part := range parts {
+		if err == nil && part.Outcome == InDoubt {
+			results[i] = component.Content(fmt.Errorf("an append to %s was interrupted, and that file has since been removed or emptied. "+
+				"The recipient may have the message, so it is not written again: ask the recipient, and then drop or retry it", part.File))
+		}
+	}
+	return results
 }
 
 // File is a regular file that is open for appending.
@@ -54,7 +83,9 @@ type Config struct {
 	Terminator bool
 	// Track keeps the index. Separate adds a separator to a file that lacks its last one. Sync makes each append durable.
 	Track, Separate, Sync bool
-	Logger                *slog.Logger
+	// Identify returns what distinguishes a file from others and survives its rename, or 0.
+	Identify func(path string) uint64
+	Logger   *slog.Logger
 }
 
 // Appender appends for one producer. It is safe for concurrent use.
@@ -107,18 +138,18 @@ func (a *Appender) Encode(text []byte, part Part) []byte {
 }
 
 // Append writes parts of one file in a single call, so that they do not mix with those of other processes. A failed write is undone,
-// unless another process has appended since. found reports the parts that the file had already.
-func (a *Appender) Append(ctx context.Context, file File, parts []Part) (found []bool, err error) {
+// unless another process has appended since.
+func (a *Appender) Append(ctx context.Context, file File, parts []Part) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	index, err := a.openIndex(parts[0].File)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer index.close()
 	next, err := a.plan(file, index, parts)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	written, err := next.perform(ctx, file, index)
 	if err == nil && a.config.Sync && len(parts) > 1 {
@@ -130,12 +161,15 @@ func (a *Appender) Append(ctx context.Context, file File, parts []Part) (found [
 	if err != nil {
 		a.whole = ""
 		if stays := durable.TakeBack(file, int64(written)); stays != nil {
-			return nil, errors.Join(err, stays)
+			return errors.Join(err, stays)
 		}
-		return nil, errors.Join(err, index.withdraw())
+		return errors.Join(err, index.withdraw())
 	}
 	a.whole = parts[0].File
-	return next.found, nil
+	if component.HostFrom(ctx).Leads() == nil { // otherwise the index is the next master's
+		index.confirm()
+	}
+	return nil
 }
 
 // openIndex returns nil if the folder of a file cannot have an index.
@@ -161,7 +195,8 @@ type write struct {
 	offset  int64
 	text    []byte
 	entries []entry
-	found   []bool
+	// file is the result of Config.Identify.
+	file uint64
 }
 
 func (w write) perform(ctx context.Context, file File, index *index) (written int, err error) {
@@ -171,7 +206,7 @@ func (w write) perform(ctx context.Context, file File, index *index) (written in
 	if err := component.HostFrom(ctx).Leads(); err != nil {
 		return 0, err
 	}
-	if err := index.add(w.entries, w.offset); err != nil {
+	if err := index.add(w, w.offset); err != nil {
 		return 0, err
 	}
 	if err := component.HostFrom(ctx).Leads(); err != nil { // the write to the index may have outlasted the term
@@ -180,13 +215,16 @@ func (w write) perform(ctx context.Context, file File, index *index) (written in
 	}
 	written, err = file.Write(w.text)
 	if end, unknown := file.Seek(0, io.SeekCurrent); unknown == nil && end != w.offset+int64(written) {
-		_ = index.add(w.entries, end-int64(written)) // another process was faster; without these entries a repeat is appended
+		_ = index.add(w, end-int64(written)) // another process was faster; without these entries a repeat is appended
 	}
 	return written, err
 }
 
 func (a *Appender) plan(file File, index *index, parts []Part) (w write, err error) {
-	earlier, err := index.find(parts)
+	if index != nil {
+		w.file = a.config.Identify(parts[0].File)
+	}
+	earlier, err := index.find(parts, w.file)
 	if err != nil {
 		return w, err
 	}
@@ -197,17 +235,28 @@ func (a *Appender) plan(file File, index *index, parts []Part) (w write, err err
 	for _, part := range parts {
 		size += len(part.Content) + len(a.config.Separator)
 	}
-	w.text, w.found = make([]byte, 0, size), make([]bool, len(parts))
+	w.text = make([]byte, 0, size)
+	traces := map[*attempt]remains{}
 	for i, part := range parts {
+		parts[i].Outcome = Appended
 		if place, known := earlier[i]; known {
-			want := a.Encode(nil, part)
-			have := readAt(part.File, place.offset, min(int64(len(want)), place.limit-place.offset))
-			if w.found[i] = bytes.Equal(have, want); w.found[i] {
-				continue
+			left, examined := traces[place.attempt]
+			if !examined {
+				left = a.examine(place.attempt, part.File, w.file)
+				traces[place.attempt] = left
 			}
+			want := a.Encode(nil, part)
+			have := readAt(left.path, place.offset, min(int64(len(want)), place.limit-place.offset))
+			switch {
+			case left.whole, left.path != "" && place.offset < place.limit && bytes.Equal(have, want):
+				parts[i].Outcome = Found
+				continue
+			case left.path == "" && !part.retried:
+				parts[i].Outcome = InDoubt
+				continue
 			// A crash has interrupted the write, and nothing has followed.
-			if len(w.text) == 0 && len(have) > 0 && place.offset+int64(len(have)) == w.offset && bytes.HasPrefix(want, have) {
-				w.text = append(w.text, want[len(have):]...)
+			case left.path == part.File && len(w.text) == 0 && len(have) > 0 && place.offset+int64(len(have)) == w.offset && bytes.HasPrefix(want, have):
+				w.entries, w.text = append(w.entries, entry{digest(part.Key), -int64(len(have))}), append(w.text, want[len(have):]...)
 				continue
 			}
 		}
@@ -221,6 +270,41 @@ func (a *Appender) plan(file File, index *index, parts []Part) (w write, err err
 		w.text = a.Encode(w.text, part)
 	}
 	return w, nil
+}
+
+// remains is what can be found of an earlier write.
+type remains struct {
+	// whole is set if all of it was written. Otherwise path is its file, or "" if that has been removed or emptied.
+	whole bool
+	path  string
+}
+
+// examine looks for the file of an attempt at path, where the file current is now, and beside it, where a rotation leaves it.
+func (a *Appender) examine(earlier *attempt, path string, current uint64) remains {
+	if earlier.confirmed {
+		return remains{whole: true}
+	}
+	if earlier.file != current {
+		dir := filepath.Dir(path)
+		others, _ := os.ReadDir(dir) // then the file is not found
+		i := slices.IndexFunc(others, func(other fs.DirEntry) bool {
+			return a.config.Identify(filepath.Join(dir, other.Name())) == earlier.file
+		})
+		if i < 0 {
+			return remains{}
+		}
+		path = filepath.Join(dir, others[i].Name())
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return remains{}
+	}
+	room := min(info.Size(), earlier.limit) - earlier.offset
+	if room < 0 {
+		return remains{}
+	}
+	whole := earlier.size > 0 && earlier.size <= room && crc32.ChecksumIEEE(readAt(path, earlier.offset, earlier.size)) == earlier.sum
+	return remains{whole, path}
 }
 
 // lacksSeparator reports whether another writer has left a file of this size without its last separator.
@@ -240,7 +324,7 @@ func readAt(path string, offset, length int64) []byte {
 		return nil
 	}
 	defer file.Close()
-	data := make([]byte, length)
+	data := make([]byte, max(0, length))
 	n, _ := file.ReadAt(data, offset)
 	return data[:n]
 }

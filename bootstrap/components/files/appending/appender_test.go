@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +19,10 @@ type target struct {
 	t *testing.T
 	// between is appended by another process just before the next write.
 	between string
+	// Without confirms, each master ends just after its write.
+	confirms, written, retried bool
+	failure                    error
+	seen                       []os.FileInfo
 }
 
 func newTarget(t *testing.T) *target {
@@ -37,7 +42,7 @@ func (f *target) must(err error) {
 
 func (f *target) Write(text []byte) (int, error) {
 	f.foreign(f.between)
-	f.between = ""
+	f.between, f.written = "", true
 	return f.File.Write(text)
 }
 
@@ -52,10 +57,35 @@ func (f *target) append(texts ...string) {
 	for _, text := range texts {
 		key, content, _ := strings.Cut(text, "=")
 		parts = append(parts, NewPart(f.t.Context(), &component.Message{Key: key, Content: []byte(content), PossibleDuplicate: true}, f.Name()))
+		parts[len(parts)-1].retried = f.retried
 	}
 	config := Config{Template: f.Name(), Separator: "\n", Track: true, Separate: true, Logger: slog.New(slog.DiscardHandler)}
-	_, err := New(config).Append(f.t.Context(), f, parts)
+	config.Identify = f.identify
+	ctx := component.WithHost(f.t.Context(), gatedHost{component.Standalone{}, func() error {
+		if f.written && !f.confirms {
+			return component.ErrNotLeading
+		}
+		return nil
+	}})
+	f.written = false
+	f.must(New(config).Append(ctx, f, parts))
+	f.failure = errors.Join(Results(parts, nil)...)
+}
+
+func (f *target) identify(path string) uint64 {
+	info, err := os.Stat(path)
 	f.must(err)
+	f.seen = append(f.seen, info)
+	return 1 + uint64(slices.IndexFunc(f.seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }))
+}
+
+// rotate moves the file away, and begins a new one.
+func (f *target) rotate(to string) {
+	f.must(errors.Join(f.Close(), os.Rename(f.Name(), to)))
+	file, err := os.OpenFile(f.Name(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f.must(err)
+	f.File = file
+	f.t.Cleanup(func() { _ = file.Close() })
 }
 
 func (f *target) cut(size int) { f.must(os.Truncate(f.Name(), int64(size))) }
@@ -112,7 +142,7 @@ func TestIndexKeepsTheLatestParts(t *testing.T) {
 		parts[i] = strconv.Itoa(i) + "=x"
 	}
 	f.append(parts...)
-	f.append(parts[len(parts)/2], parts[len(parts)-1])
+	f.append(parts[len(parts)/2+1], parts[len(parts)-1])
 	f.expect(strings.Repeat("x\n", len(parts)))
 	info, err := os.Stat(filepath.Join(filepath.Dir(f.Name()), New(Config{Template: f.Name()}).indexName))
 	if f.must(err); info.Size() != keptSize {
@@ -130,7 +160,8 @@ func (h gatedHost) Leads() error { return h.leads() }
 // The next master appends while the old one waits for its write to the index.
 func TestTakeoverDuringTheWriteToTheIndex(t *testing.T) {
 	f, deposed := newTarget(t), errors.New("deposed")
-	old := New(Config{Template: filepath.Join("other-mount", "out"), Separator: "\n", Track: true})
+	old := New(Config{Template: filepath.Join("other-mount", "out"), Separator: "\n", Track: true, Identify: f.identify})
+	f.confirms = true
 	var gate error
 	ctx := component.WithHost(t.Context(), gatedHost{component.HostFrom(t.Context()), func() error {
 		answer := gate
@@ -140,9 +171,59 @@ func TestTakeoverDuringTheWriteToTheIndex(t *testing.T) {
 		}
 		return answer
 	}})
-	if _, err := old.Append(ctx, f, []Part{NewPart(ctx, &component.Message{Key: "a", Content: []byte("1")}, f.Name())}); !errors.Is(err, deposed) {
+	if err := old.Append(ctx, f, []Part{NewPart(ctx, &component.Message{Key: "a", Content: []byte("1")}, f.Name())}); !errors.Is(err, deposed) {
 		t.Errorf("the old master got %v", err)
 	}
+	f.append("a=1", "b=2")
+	f.expect("1\n2\n")
+}
+
+func TestRotationDuringATakeover(t *testing.T) {
+	beside, away := func(f *target) { f.rotate(f.Name() + ".1") }, func(f *target) { f.rotate(filepath.Join(f.t.TempDir(), "taken")) }
+	for name, c := range map[string]struct {
+		confirms  bool
+		meanwhile func(*target)
+		want      string
+		inDoubt   bool
+	}{
+		"confirmed, taken":      {true, away, "", false},
+		"confirmed, emptied":    {true, func(f *target) { f.cut(0) }, "", false},
+		"written, renamed":      {false, beside, "", false},
+		"half written, renamed": {false, func(f *target) { f.cut(4); beside(f) }, "2\n", false},
+		"not written, renamed":  {false, func(f *target) { f.cut(2); beside(f) }, "1\n2\n", false},
+		"interrupted, taken":    {false, away, "", true},
+		"interrupted, emptied":  {false, func(f *target) { f.cut(0) }, "", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTarget(t)
+			f.confirms = c.confirms
+			f.foreign("0\n")
+			f.append("a=1", "b=2")
+			c.meanwhile(f)
+			f.append("a=1", "b=2", "c=3")
+			if f.expect(c.want + "3\n"); component.IsContent(f.failure) != c.inDoubt {
+				t.Errorf("the result is %v", f.failure)
+			}
+			if f.retried = true; c.inDoubt {
+				f.append("a=1")
+				f.expect("3\n1\n")
+			}
+		})
+	}
+}
+
+func TestRepeatWithAnotherTimestamp(t *testing.T) {
+	f := newTarget(t)
+	f.append("a=1 at noon", "b=2 at noon")
+	f.append("a=1 later", "b=2 later")
+	f.expect("1 at noon\n2 at noon\n")
+}
+
+func TestIndexWithoutTrailers(t *testing.T) {
+	f := newTarget(t)
+	f.append("a=1", "b=2")
+	f.must(os.Truncate(filepath.Join(filepath.Dir(f.Name()), New(Config{Template: f.Name()}).indexName), 2*recordSize))
+	f.cut(2)
 	f.append("a=1", "b=2")
 	f.expect("1\n2\n")
 }

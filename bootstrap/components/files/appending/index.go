@@ -4,17 +4,23 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"io"
 	"math"
 	"os"
 )
 
 // An index is a sequence of records, the oldest first: the digest of a key, the digest of a file name, and a big-endian offset.
+//
+// The records of a write are followed by a trailer of the same size: the identity of the file (8 bytes), the size and the CRC of those
+// records, the size and the CRC of the text (4 bytes each), and the complement of its offset, or confirmed. Release 0.4.0 writes no
+// trailers, and skips them as records with a negative offset.
 const (
 	digestSize = 12
 	recordSize = 2*digestSize + 8
 	// keptSize is what remains when an index has grown to twice as much.
-	keptSize = 32768 * recordSize
+	keptSize  = 32768 * recordSize
+	confirmed = 1 << 63
 )
 
 type sum [digestSize]byte
@@ -36,6 +42,9 @@ type index struct {
 	// size is that of the complete records before this append.
 	size  int64
 	added bool
+	// end is the size with the records of this append, and trailer the last of them without its offset.
+	end     int64
+	trailer []byte
 }
 
 func openIndex(path, name string) (*index, error) {
@@ -47,6 +56,8 @@ func openIndex(path, name string) (*index, error) {
 	x := &index{file: file, name: digest(name), size: size - size%recordSize}
 	if err == nil && x.size >= 2*keptSize {
 		err = x.shorten()
+	} else if err == nil && x.size < size {
+		err = file.Truncate(x.size)
 	}
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -63,18 +74,37 @@ func (x *index) shorten() error {
 	return x.file.Truncate(keptSize)
 }
 
-// add records the entries of this append, whose offsets count from base. A second call replaces them.
-func (x *index) add(entries []entry, base int64) error {
-	if x == nil {
+// add records the entries of this append, whose offsets count from base. A second call supersedes them.
+func (x *index) add(w write, base int64) error {
+	if x == nil || len(w.entries) == 0 {
 		return nil
 	}
-	records := make([]byte, 0, len(entries)*recordSize)
-	for _, e := range entries {
+	records := make([]byte, 0, (len(w.entries)+1)*recordSize)
+	for _, e := range w.entries {
 		records = binary.BigEndian.AppendUint64(append(append(records, e.key[:]...), x.name[:]...), uint64(base+e.offset))
 	}
-	x.added = true
-	_, err := x.file.WriteAt(records, x.size)
-	return err
+	trailer := binary.BigEndian.AppendUint64(nil, w.file)
+	for _, covered := range [][]byte{records, w.text} {
+		trailer = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(trailer, uint32(len(covered))), crc32.ChecksumIEEE(covered))
+	}
+	records = binary.BigEndian.AppendUint64(append(records, trailer...), uint64(^base))
+	// A late write of an old master must not replace the records of the next.
+	file, err := os.OpenFile(x.file.Name(), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	x.added, x.trailer = true, trailer
+	if _, err = file.Write(records); err == nil {
+		x.end, err = file.Seek(0, io.SeekCurrent)
+	}
+	return errors.Join(err, file.Close())
+}
+
+// confirm records that the text of this append is in its file. If that is lost, the next master examines the file.
+func (x *index) confirm() {
+	if x != nil && x.added {
+		_, _ = x.file.WriteAt(binary.BigEndian.AppendUint64(x.trailer, confirmed), x.end-recordSize)
+	}
 }
 
 // withdraw undoes add.
@@ -85,12 +115,36 @@ func (x *index) withdraw() error {
 	return x.file.Truncate(x.size)
 }
 
-// place is where a part was to be written. The bytes from limit on belong to later parts.
-type place struct{ offset, limit int64 }
+// attempt is an earlier write.
+type attempt struct {
+	confirmed bool
+	file      uint64
+	// The text was to be written at offset. Its size is 0 if it is unknown. The bytes from limit on belong to later writes.
+	offset, size, limit int64
+	sum                 uint32
+}
 
-// find returns the places of the possible duplicates, by their index in parts. A record is void if a later one has the same offset or a
-// lower one: its write did not happen, or the file was replaced.
-func (x *index) find(parts []Part) (map[int]place, error) {
+// place is where a part was to be written. The bytes from limit on belong to later parts.
+type place struct {
+	offset, limit int64
+	attempt       *attempt
+}
+
+// readTrailer decodes the last record, and returns where the records of its write begin. It returns nil if they are damaged.
+func readTrailer(records []byte) (write *attempt, first int) {
+	at, order := len(records)-recordSize, binary.BigEndian
+	trailer := records[at:]
+	if first = at - int(order.Uint32(trailer[8:])); first < 0 || first > at || crc32.ChecksumIEEE(records[first:at]) != order.Uint32(trailer[12:]) {
+		return nil, at
+	}
+	state := order.Uint64(trailer[24:])
+	return &attempt{
+		confirmed: state == confirmed, file: order.Uint64(trailer), offset: int64(^state), size: int64(order.Uint32(trailer[16:])), sum: order.Uint32(trailer[20:]),
+	}, first
+}
+
+// find returns the latest places of the possible duplicates, by their index in parts. current identifies the file of this append.
+func (x *index) find(parts []Part, current uint64) (map[int]place, error) {
 	wanted := map[sum]int{}
 	for i, part := range parts {
 		if x != nil && part.keyed && part.PossibleDuplicate {
@@ -104,17 +158,33 @@ func (x *index) find(parts []Part) (map[int]place, error) {
 	if _, err := x.file.ReadAt(records, 0); err != nil {
 		return nil, err
 	}
-	places, limit := map[int]place{}, int64(math.MaxInt64)
-	for at := len(records) - recordSize; at >= 0 && len(wanted) > 0; at -= recordSize {
+	places, limits := map[int]place{}, map[uint64]int64{}
+	limitOf := func(file uint64) int64 {
+		if limit, known := limits[file]; known {
+			return limit
+		}
+		return math.MaxInt64
+	}
+	var write *attempt
+	for at, first := len(records)-recordSize, len(records); at >= 0 && len(wanted) > 0; at -= recordSize {
 		key, name, offset := sum(records[at:]), sum(records[at+digestSize:]), int64(binary.BigEndian.Uint64(records[at+2*digestSize:]))
-		if name != x.name || offset < 0 || offset >= limit {
+		switch {
+		case offset < 0:
+			if write, first = readTrailer(records[:at+recordSize]); write != nil {
+				write.limit = limitOf(write.file)
+			}
+			continue
+		case at >= first:
+		case name == x.name: // a record without a trailer
+			write = &attempt{file: current}
+		default:
 			continue
 		}
 		if i, is := wanted[key]; is {
-			places[i] = place{offset, limit}
+			places[i] = place{offset, limitOf(write.file), write}
 			delete(wanted, key)
 		}
-		limit = offset
+		limits[write.file] = min(offset, limitOf(write.file))
 	}
 	return places, nil
 }

@@ -66,3 +66,8 @@ func escape(id string) string {
 	}
 	return out.String()
 }
+
+var failedPart = regexp.MustCompile(`![1-9][0-9]*\.[0-9]+`)
+
+// IsFailedPart reports whether an id is that of a part which has failed, and continues apart from the rest of its message.
+func IsFailedPart(id string) bool { return failedPart.MatchString(id) }

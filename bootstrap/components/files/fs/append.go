@@ -32,15 +32,18 @@ func (p *Producer) appendTo(ctx context.Context, parts []appending.Part, staging
 	if err != nil {
 		return err
 	}
-	found, err := p.appender.Append(ctx, file, parts)
+	err = p.appender.Append(ctx, file, parts)
 	if err = errors.Join(err, file.Close()); err != nil {
 		return withoutNotExist(err)
 	}
-	for i, part := range parts {
-		if part.Answer = "file " + part.File; found[i] {
-			part.Answer += ", written before"
-		} else {
+	for _, part := range parts {
+		switch part.Outcome {
+		case appending.Appended:
+			part.Answer = "file " + part.File
 			p.note(part.Message, part.File)
+		case appending.Found:
+			part.Answer = "file " + part.File + ", written before"
+		case appending.InDoubt:
 		}
 	}
 	if !isNew {

@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"io/fs"
+	"math/bits"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"time"
 )
 
@@ -51,4 +53,18 @@ func distinguish(path string, modified time.Time) (distinct bool) {
 	}
 	after, err := look(path) // A file system may keep whole seconds only.
 	return err == nil && after.modified != modified.UnixNano() && after.modified%int64(time.Millisecond) != 0
+}
+
+// Identify returns a number that distinguishes a file from others, and stays the same when it grows or is renamed. It is 0 after an error.
+func Identify(path string) uint64 {
+	found, err := look(path)
+	if err == nil && !found.mode.IsRegular() {
+		if path, err = filepath.EvalSymlinks(path); err == nil {
+			found, err = look(path)
+		}
+	}
+	if err != nil {
+		return 0
+	}
+	return bits.Reverse64(found.inode) ^ uint64(found.born)
 }

@@ -166,6 +166,8 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 		Separator: options.String("separator"), NameTemplate: options.String("name"), TrackOffsets: options.Bool("track-offsets"),
 		hung: component.Shared(env.Process, newHungWrites),
 	}
+	// Inside an output of Benthos the producer is no step, and processors may have made several parts with one key.
+	config.Logged, config.SyncLog = env.Step != "" && !env.AllNodes, config.Sync
 	if journal := options.String("journal"); journal != "" {
 		config.Journal = readDirectory(options, env.Dir, "journal", journal)
 	}

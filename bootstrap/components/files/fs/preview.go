@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Preview implements components.Previewer.
-func (p *Producer) Preview(ctx context.Context, part *component.Message) (map[string]string, error) {
-	return p.shared.Preview(ctx, part)
+// PreviewParts implements components.PartsPreviewer.
+func (p *Producer) PreviewParts(parts []*component.Message) func(context.Context, *component.Message) (map[string]string, error) {
+	return p.shared.PreviewParts(parts)
 }

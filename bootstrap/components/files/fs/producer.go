@@ -51,7 +51,7 @@ func NewProducer(config ProducerConfig) *Producer {
 	p.config.Logger = config.Logger.With("component", config.Path)
 	p.appender = appending.New(appending.Config{
 		Template: filepath.Join(config.Directory, config.NameTemplate), Separator: config.Separator,
-		Track: config.TrackOffsets, Separate: true, Sync: config.Sync, Logger: p.config.Logger,
+		Track: config.TrackOffsets, Separate: true, Sync: config.Sync, Identify: Identify, Logger: p.config.Logger,
 	})
 	return p
 }

@@ -10,14 +10,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
+	localfs "github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/internal/diskspace"
+	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -40,6 +41,7 @@ func Definition() component.Definition {
 				Name: "track_offsets", Type: component.TypeBool, Default: "false",
 				Doc: "Record offsets in a hidden file, so that a takeover repeats nothing. `true` at compatibility level 0.4.",
 			},
+			{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each write durable before the message counts as produced. `true` at compatibility level 0.5."},
 		},
 	}, newProducer)
 }
@@ -62,6 +64,7 @@ type producer struct {
 	dir string
 	// whole: each part is a file of its own; else it is appended.
 	whole    bool
+	sync     bool
 	appender *appending.Appender
 	openFile func(name string, flags int) (file, error)
 
@@ -70,16 +73,11 @@ type producer struct {
 	open  file
 	name  string
 	which fs.FileInfo
-	// looked is when movedLocked last looked; guarded by mu.
-	looked time.Time
 }
-
-// lookPause is how long a file counts as where it was. To look costs as much as to write a line.
-const lookPause = time.Millisecond
 
 func newProducer(config *component.Config, env component.Env) (*producer, error) {
 	p := &producer{
-		path: confine.NewPath(config.String("path"), config.Bool(confine.TrustOption().Name)), dir: env.Dir,
+		path: confine.NewPath(config.String("path"), config.Bool(confine.TrustOption().Name)), dir: env.Dir, sync: config.Bool("fsync"),
 		openFile: func(name string, flags int) (file, error) { return os.OpenFile(name, flags, 0o666) },
 	}
 	prefix, _, varies := strings.Cut(config.String("path"), "${")
@@ -101,6 +99,7 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 	track := config.Bool("track_offsets") && !p.whole && env.Step != "" && !env.AllNodes
 	p.appender = appending.New(appending.Config{
 		Template: p.at(config.String("path")), Separator: separator, Terminator: true, Track: track, Separate: track, Logger: env.Logger,
+		Sync: p.sync, Identify: localfs.Identify,
 	})
 	return p, nil
 }
@@ -118,7 +117,7 @@ func (p *producer) TestConnection(context.Context) error {
 	return fmt.Errorf("%w: only a write shows whether %s can be used", component.ErrNoConnectionTest, p.folder)
 }
 
-// Produce returns when the files have all parts. It does not sync them.
+// Produce returns when the files have all parts.
 func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
 	return component.ProduceAlone(ctx, p, parts)
 }
@@ -130,7 +129,7 @@ func (p *producer) Grouping() component.Grouping { return p.appender.Grouping() 
 func (p *producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	return component.InRuns(group, p.place, func(run []appending.Part) []error {
 		n, err := p.write(ctx, run)
-		return slices.Repeat([]error{err}, n)
+		return appending.Results(run[:n], err)
 	})
 }
 
@@ -162,7 +161,7 @@ func (p *producer) write(ctx context.Context, parts []appending.Part) (n int, er
 		for !p.whole && n < len(parts) && parts[n].File == parts[0].File {
 			n++
 		}
-		_, err = p.appender.Append(ctx, writer, parts[:n])
+		err = p.appender.Append(ctx, writer, parts[:n])
 	} else {
 		p.appender.Bypass()
 		// A named pipe without a reader blocks when it is full.
@@ -195,6 +194,9 @@ func (p *producer) fileLocked(name string) (file, error) {
 			return nil, err
 		}
 		which, err := opened.Stat()
+		if err == nil && p.sync && which.Mode().IsRegular() && which.Size() == 0 {
+			_ = durable.SyncFolder(filepath.Dir(name)) // a folder may allow only writing, or be /dev
+		}
 		if err != nil {
 			return nil, errors.Join(err, opened.Close())
 		}
@@ -212,11 +214,6 @@ func (p *producer) at(name string) string {
 
 // movedLocked reports whether another file stands in the place of the open one, or none.
 func (p *producer) movedLocked() bool {
-	now := time.Now()
-	if now.Sub(p.looked) < lookPause {
-		return false
-	}
-	p.looked = now
 	there, err := os.Stat(p.name)
 	return err != nil || !os.SameFile(p.which, there)
 }

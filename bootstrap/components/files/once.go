@@ -1,0 +1,66 @@
+package files
+
+import (
+	"context"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/published"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// This file keeps a local file from being written again after its recipient has taken it; see package published. For servers, see track.
+
+// logged describes the file of a part for the log. A name that follows from the message id need not be stored.
+func (o *output) logged(part *component.Message, staged, name string) published.File {
+	file := published.File{Key: part.Key, Content: part.Content, Staged: staged}
+	if !o.config.Idempotent {
+		file.Name = strings.TrimPrefix(name, o.dir+"/")
+	}
+	return file
+}
+
+// produceUnlogged is produce, unless the log shows that an earlier attempt has published the file.
+func (o *output) produceUnlogged(ctx context.Context, part *component.Message, name string) error {
+	earlier, found := o.log.Find(part.Key, part.Content)
+	if !found || !o.isRepeat(ctx, part, earlier) {
+		return o.produce(ctx, part, name)
+	}
+	if earlier.Name != "" {
+		name = join(o.dir, earlier.Name)
+	}
+	err := o.checkTerm(ctx, part.Term)
+	if err == nil {
+		err = o.completeEarlier(ctx, part, name)
+	}
+	if err == nil {
+		err = o.repeat(ctx, part, name)
+		part.Answer = "file " + name + part.Answer
+	}
+	return err
+}
+
+// completeEarlier is complete for a file that the recipient may have taken. It looks for the marker first, which the recipient removes last.
+func (o *output) completeEarlier(ctx context.Context, part *component.Message, name string) error {
+	if marked, err := o.hasMarker(ctx, name); marked || err != nil {
+		return err
+	}
+	if waits, err := exists(ctx, o.storage, name); !waits {
+		return err
+	}
+	return o.complete(ctx, part, name)
+}
+
+// isRepeat distinguishes another attempt from a message that its source has offered again under the same key. The engine marks an attempt
+// only for a producer that does not remove duplicates. Its content may differ, as in a timestamp.
+func (o *output) isRepeat(ctx context.Context, part *component.Message, earlier published.Earlier) bool {
+	host := component.HostFrom(ctx)
+	verifier, can := host.(component.Verifier)
+	same := earlier.SameContent || host.Format() >= component.FormatKeys && !part.Term.IsZero()
+	switch {
+	case can && verifier.Exact():
+		return earlier.Fresh && earlier.SameContent && (part.PossibleDuplicate || o.config.removesDuplicates())
+	case part.PossibleDuplicate:
+		return same
+	}
+	return o.config.removesDuplicates() && (earlier.Last && same || earlier.Fresh && earlier.SameContent)
+}

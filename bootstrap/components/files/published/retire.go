@@ -1,0 +1,150 @@
+package published
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/durable"
+)
+
+const (
+	// A log is STAGING/OWNER.log, and a retired one published-OWNER-DIGEST beside the staging folders.
+	logSuffix, retiredPrefix = ".log", "published-"
+	// UntrustedPrefix begins the name of a staging folder that is cleared without regard to its logs, as by versions up to 0.4.0.
+	UntrustedPrefix = "fenced-"
+	// The newest retired logs of a producer are kept up to this size and age.
+	keptSize, keptFor = 2 << 20, 7 * 24 * time.Hour
+)
+
+// entry is a line of a log: STAGED KEY SUM TIME "NAME". A line with only STAGED withdraws it. The line break comes first, so that a
+// half-written line does not damage the next.
+type entry struct {
+	staged, key, name string
+	sum               uint32
+	time              int64
+	last              bool
+}
+
+func (e entry) appendTo(text []byte) []byte {
+	return fmt.Appendf(text, "\n%s %s %x %x %q", e.staged, e.key, e.sum, e.time, e.name)
+}
+
+func parse(text []byte) (entries []entry, withdrawn map[string]bool) {
+	withdrawn = map[string]bool{}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		fields := strings.SplitN(line, " ", 5)
+		if len(fields) < 5 {
+			withdrawn[strings.TrimRight(fields[0], "\x00")] = true // a power cut can leave zeros
+			continue
+		}
+		sum, badSum := strconv.ParseUint(fields[2], 16, 32)
+		seconds, badTime := strconv.ParseInt(fields[3], 16, 64)
+		if name, badName := strconv.Unquote(strings.TrimRight(fields[4], "\x00")); cmp.Or(badSum, badTime, badName) == nil {
+			entries = append(entries, entry{staged: fields[0], key: fields[1], name: name, sum: uint32(sum), time: seconds})
+		}
+	}
+	return entries, withdrawn
+}
+
+// Retire replaces the logs in a staging folder by lists of their published files beside it. Its staged files may then be removed.
+func Retire(staging string) error {
+	files, err := os.ReadDir(staging)
+	for _, file := range files {
+		if owner, is := strings.CutSuffix(file.Name(), logSuffix); is {
+			err = cmp.Or(err, unlessMissing(retire(staging, owner)))
+		}
+	}
+	return unlessMissing(err)
+}
+
+// retire may run in several producers at once. An entry counts if the log had it both before and after the listing.
+func retire(staging, owner string) error {
+	path, root := filepath.Join(staging, owner+logSuffix), filepath.Dir(staging)
+	before, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	staged, unlisted := os.ReadDir(staging)
+	after, err := os.ReadFile(path)
+	if err = cmp.Or(unlisted, err); err != nil || !bytes.HasPrefix(after, before) {
+		return err
+	}
+	entries, _ := parse(before)
+	_, unpublished := parse(after)
+	for _, file := range staged {
+		unpublished[file.Name()] = true
+	}
+	var text []byte
+	for _, e := range entries {
+		if !unpublished[e.staged] {
+			text = e.appendTo(text)
+		}
+	}
+	if text != nil {
+		retired := filepath.Join(root, retiredPrefix+owner+"-"+digest(string(text)))
+		if err := cmp.Or(write(retired, 0, text, true), durable.SyncFolder(root)); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(os.Remove(path), durable.SyncFolder(staging))
+}
+
+// load retires the logs of a producer, and returns its published files by their keys.
+func load(root, owner string) (map[string]entry, error) {
+	folders, err := os.ReadDir(root)
+	for _, folder := range folders {
+		if folder.IsDir() && !strings.HasPrefix(folder.Name(), UntrustedPrefix) {
+			if failed := retire(filepath.Join(root, folder.Name()), owner); !errors.Is(failed, fs.ErrPermission) { // another cluster's
+				err = cmp.Or(err, unlessMissing(failed))
+			}
+		}
+	}
+	logs, unlisted := trim(root, owner)
+	if err = cmp.Or(err, unlisted); err != nil {
+		return nil, err
+	}
+	known := map[string]entry{}
+	for _, path := range slices.Backward(logs) {
+		text, err := os.ReadFile(path)
+		if unlessMissing(err) != nil {
+			return nil, err
+		}
+		entries, _ := parse(text)
+		for _, e := range entries {
+			e.last = entries[len(entries)-1].time-e.time < unrecorded
+			known[e.key] = e
+		}
+	}
+	return known, nil
+}
+
+// trim removes old retired logs, and returns the others of a producer, the newest first.
+func trim(root, owner string) (paths []string, err error) {
+	files, err := os.ReadDir(root)
+	var logs []fs.FileInfo
+	for _, file := range files {
+		if info, err := file.Info(); err == nil && strings.HasPrefix(file.Name(), retiredPrefix) {
+			logs = append(logs, info)
+		}
+	}
+	slices.SortFunc(logs, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	size := int64(0)
+	for _, log := range logs {
+		path, own := filepath.Join(root, log.Name()), strings.HasPrefix(log.Name(), retiredPrefix+owner)
+		if time.Since(log.ModTime()) > keptFor || own && size >= keptSize {
+			_ = os.Remove(path) // or the next call does
+		} else if own {
+			paths, size = append(paths, path), size+log.Size()
+		}
+	}
+	return paths, err
+}
