@@ -82,6 +82,11 @@ type Previewer interface {
 	Preview(ctx context.Context, part *component.Message) (map[string]string, error)
 }
 
+// PartsPreviewer is a Previewer for which the destination of a part depends on the other parts of its message.
+type PartsPreviewer interface {
+	PreviewParts(parts []*component.Message) func(context.Context, *component.Message) (map[string]string, error)
+}
+
 // Preview is the destination of a part, such as its file name, its URL, or its statement and values.
 type Preview struct {
 	Fields map[string]string
@@ -133,11 +138,18 @@ var destinationOptions = []string{"directory", "bucket", "statement", "topic", "
 
 // Produce implements component.Producer.
 func (p *previewing) Produce(ctx context.Context, parts []*component.Message) error {
+	var preview func(context.Context, *component.Message) (map[string]string, error)
+	switch own := p.Component.(type) {
+	case Previewer:
+		preview = own.Preview
+	case PartsPreviewer:
+		preview = own.PreviewParts(parts)
+	}
 	for _, part := range parts {
-		fields, err := p.options(ctx, part)
-		if own, is := p.Component.(Previewer); is {
+		fields, err := p.options(ctx, part, preview != nil)
+		if preview != nil {
 			var more map[string]string
-			more, err = own.Preview(ctx, part)
+			more, err = preview(ctx, part)
 			maps.Copy(fields, more)
 		}
 		p.results = append(p.results, Preview{fields, err})
@@ -145,9 +157,8 @@ func (p *previewing) Produce(ctx context.Context, parts []*component.Message) er
 	return nil
 }
 
-func (p *previewing) options(ctx context.Context, part *component.Message) (fields map[string]string, failure error) {
+func (p *previewing) options(ctx context.Context, part *component.Message, previews bool) (fields map[string]string, failure error) {
 	fields = map[string]string{}
-	_, previews := p.Component.(Previewer)
 	p.config.Walk(func(path string, option component.Option, owner *component.Config) {
 		result, evaluated := part.Evaluated[path]
 		switch {

@@ -31,7 +31,7 @@ func Judge(o Observations) Verdict {
 		v.Reasons = append(v.Reasons, o.workflow(&v.Workflows[i])...)
 	}
 	for _, r := range o.reports() {
-		v.Reasons = append(v.Reasons, nodeReasons(&r, r.Node == view.Master)...)
+		v.Reasons = append(v.Reasons, slices.DeleteFunc(nodeReasons(&r, r.Node == view.Master), func(reason Reason) bool { return v.mayShare(reason, r.Time) })...)
 	}
 	slices.SortStableFunc(v.Reasons, func(a, b Reason) int { return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Key(), b.Key())) })
 	if len(v.Reasons) > 0 {

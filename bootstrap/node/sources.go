@@ -98,12 +98,16 @@ func (r *runner) watchInboxes(ctx context.Context) {
 			return
 		}
 		var warnings []string
-		if role := r.node.Load().Role(); role.Role == contract.RoleStandby && role.MasterID != "" {
-			for _, inbox := range current.inboxes {
-				if files := inbox.Stranded(); len(files) > 0 { //nolint:contextcheck // a local listing cannot be cancelled
-					warnings = append(warnings, control.Text(fmt.Sprintf("%s%s, in %s: %s; only the master consumes files, so unless it shares "+
-						"this folder, move them to %s", control.StrandedFiles, r.nodeID, inbox.Directory(), someOf(files), role.MasterID)))
-				}
+		role := r.node.Load().Role()
+		standby := role.Role == contract.RoleStandby && role.MasterID != ""
+		for _, inbox := range current.inboxes {
+			var files []string
+			if standby {
+				files = inbox.Stranded() //nolint:contextcheck // a local listing cannot be cancelled
+			}
+			if inbox.Report(standby, len(files) > 0); len(files) > 0 {
+				warnings = append(warnings, control.Text(fmt.Sprintf("%s%s, in %s: %s; only the master consumes files, so unless it shares "+
+					"this folder, move them to %s", control.StrandedFiles, r.nodeID, inbox.Directory(), someOf(files), role.MasterID)))
 			}
 		}
 		current.stranded.Store(&warnings)

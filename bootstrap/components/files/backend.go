@@ -94,6 +94,7 @@ func (b Backend) newConsumer(options *component.Config, env component.Env) (*Con
 	if at.Storage != nil && at.Storage.Features().AtomicWrite && !options.Has("quiet") {
 		config.Quiet = 0
 	}
+	config.guessesComplete = config.Quiet > 0 && !options.Has("quiet") && config.Marker == "" && config.MinAge == 0
 	return NewConsumer(at, config), err
 }
 

@@ -41,6 +41,8 @@ type candidate struct {
 	owed bool
 	// suspect is set for a claimed file that has changed: it must be quiet again.
 	suspect bool
+	// deliveredAs is the id under which it was first delivered. A version with another id repeats some of that content.
+	deliveredAs string
 	// reported is the reason for its waiting that was logged last. refused is set if that holds until the file changes.
 	reported string
 	refused  bool

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -27,7 +28,7 @@ type Consumer struct {
 	site
 	config ConsumerConfig
 	// openLocal is nil unless the folder is on this machine, and its files are claimed.
-	openLocal func(component.Host) Folder
+	openLocal func(component.Host, *Memory) Folder
 	// opened is nil when the consumer is not open.
 	opened atomic.Pointer[opened]
 }
@@ -51,12 +52,12 @@ var (
 
 // NewConsumer touches nothing yet.
 func NewConsumer(at Location, config ConsumerConfig) *Consumer {
-	config.Logger = config.Logger.With("component", config.Path)
+	config.Logger, config.Neighbours = config.Logger.With("component", config.Path), cmp.Or(config.Neighbours, &Neighbours{})
 	return &Consumer{site: site{at: at, create: config.Create}, config: config}
 }
 
 // NewLocalConsumer returns the consumer of a folder with its own way to claim files. The storage need list only names.
-func NewLocalConsumer(at Location, config ConsumerConfig, open func(component.Host) Folder) *Consumer {
+func NewLocalConsumer(at Location, config ConsumerConfig, open func(component.Host, *Memory) Folder) *Consumer {
 	c := NewConsumer(at, config)
 	c.openLocal = open
 	return c
@@ -72,26 +73,25 @@ func (c *Consumer) Open(ctx context.Context) (err error) {
 		site: &c.site, storage: storage, folder: plainFolder{c.at, config}, config: config, host: component.HostFrom(ctx),
 		claims: storage.Features().Rename && !config.Keep, local: c.openLocal != nil,
 	}
-	if config.Keep || config.Records != nil || config.Schedule != nil || c.at.isRemote() {
-		if s.memory, err = OpenMemory(ctx, config.StateDir, config.Path, config.Logger); err != nil {
-			return err
-		}
+	if s.memory, err = OpenMemory(ctx, config.StateDir, config.Path, config.Logger); err != nil {
+		return err
 	}
 	if s.downloads, err = openDownloads(ctx, c.at, config, s.memory); err != nil {
 		s.memory.Close(ctx)
 		return err
 	}
 	if s.local {
-		s.folder = c.openLocal(s.host)
+		s.folder = c.openLocal(s.host, s.memory)
 	}
 	s.files = newCandidates(s.folder)
 	in := &inbox{
-		source: s, rounds: newRounds(config.Schedule, s.memory), rescanned: make(chan struct{}),
+		source: s, rounds: newRounds(config.Schedule, s.memory), rescanned: make(chan struct{}), left: leftovers{source: s, watched: map[string]*leftover{}},
 		taker: taker{s, Markers{storage, config.Marker}, StartDisposal(ctx, storage, config.Archive, config.Path, config.Logger)},
 	}
+	config.Neighbours.open.Store(s, nil)
 	now := &opened{inbox: in, gauge: NewGauge(ctx, config.Poll, s.waiting)}
 	if config.Records != nil {
-		now.records = StartRecords(ctx, &config.Handling, s.memory, config.Logger, in.next, in.rescanned)
+		now.records = startRecords(ctx, &config.Handling, s.memory, config.Logger, in.next, in.rescanned)
 	}
 	if c.opened.Store(now); s.local && !s.isHuge(ctx) {
 		if err := in.refresh(ctx); err != nil {
@@ -110,7 +110,8 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	case now.records != nil:
 		return now.records.Receive(ctx)
 	default:
-		return now.inbox.next(ctx)
+		delivery, _, err := now.inbox.next(ctx)
+		return delivery, err
 	}
 }
 
@@ -126,6 +127,8 @@ func (c *Consumer) Close(ctx context.Context) error {
 	now.inbox.downloads.close()
 	now.inbox.memory.Close(ctx)
 	c.report(nil)
+	c.config.Neighbours.open.Delete(now.inbox.source)
+	c.config.Problems.Clear(passedOver)
 	return errors.Join(now.inbox.folder.Close(), c.at.Storage.Close())
 }
 
@@ -149,11 +152,15 @@ func (c *Consumer) Backlog() (component.Backlog, bool) {
 	return component.Backlog{}, false
 }
 
-// Survey adds a filter that is probably a mistake to the findings of the storage.
+// Survey adds a filter that is probably a mistake, and a guess at complete files, to the findings of the storage.
 func (c *Consumer) Survey() []component.Finding {
 	found := c.site.Survey()
 	if advice := c.config.Filter.Advice(); advice != "" {
 		found = append(found, component.Finding{Option: "filter", Message: advice, Warning: true})
+	}
+	if c.config.guessesComplete {
+		found = append(found, component.Finding{Option: "quiet", Warning: true, Message: "an upload that stalls for " + c.config.Quiet.String() +
+			" is taken for a complete file; set marker or temporary as the sender uses them, or set quiet to accept that"})
 	}
 	return found
 }

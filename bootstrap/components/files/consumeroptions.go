@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -43,7 +44,12 @@ type ConsumerConfig struct {
 	// Charset turns texts into UTF-8; nil leaves content as it is.
 	Charset *charset.Decoder
 	Handling
-	Logger *slog.Logger
+	Logger   *slog.Logger
+	Problems problem.Reporter
+	// Neighbours is nil for a consumer that shares its folder with none.
+	Neighbours *Neighbours
+	// guessesComplete is set if no option says how a file on a server is known to be complete.
+	guessesComplete bool
 }
 
 // Handling says how a file is read, and what happens to it afterwards. With the zero value it is one message, and is deleted.
@@ -155,7 +161,8 @@ func ConsumerTraits(options *component.Config) component.Traits {
 func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
 	refuseTemplates(options)
 	config := ConsumerConfig{
-		Path: env.Path, Logger: env.Logger,
+		Path: env.Path, Logger: env.Logger, Problems: problem.For(env),
+		Neighbours: component.Shared(env.Process, func() *Neighbours { return &Neighbours{} }),
 		Filter:     Filter{Include: readPatterns(options, "filter"), Exclude: readPatterns(options, "exclude"), Hidden: options.Bool("hidden")},
 		MinAge:     options.Duration("min-age"),
 		Recursive:  options.Bool("recursive"),

@@ -112,11 +112,6 @@ func (c *cluster) run() {
 		c.Errorf("seed %d: the recipient has %d lines, want %d: %q", c.seed, len(got), len(lines), c.server.visible("out"))
 	}
 	left := c.server.visible("in")
-	for name := range left {
-		if !c.server.features.Rename && path.Ext(name) == ".done" { // a crash may leave the marker of a file that was read in place
-			delete(left, name)
-		}
-	}
 	if keeps := strings.Contains(c.consumer, "keep"); keeps && len(left) != len(contents) || !keeps && len(left) > 0 {
 		c.Errorf("seed %d: the input folder has %q", c.seed, left)
 	}

@@ -61,7 +61,7 @@ type downloads struct {
 type content struct {
 	bytes  []byte
 	stream *component.Stream
-	// sum is a hash of a downloaded file with Entry.LocalTime, and otherwise 0.
+	// sum is a hash of a downloaded file whose description does not identify it, and otherwise 0.
 	sum uint64
 	// recovered is set for a download of an earlier term, whose messages another master may have continued.
 	recovered bool
@@ -214,7 +214,7 @@ func (s *downloads) transfer(ctx context.Context, d *download) (err error) {
 		defer func() { d.bytes = slices.Clip(buffer.Bytes()) }()
 		target = buffer
 	}
-	if d.file.LocalTime && s.config.Keep {
+	if d.file.LocalTime && s.config.Keep || !s.config.Keep && !IsClaimed(d.file.Name) && d.file.Version == "" {
 		hash := sha256.New()
 		defer func() { d.sum = binary.BigEndian.Uint64(hash.Sum(nil)) }()
 		target = io.MultiWriter(target, hash)

@@ -126,8 +126,11 @@ func (f Filter) Matches(name string) bool {
 
 // Excludes reports whether a file is left on purpose.
 func (f Filter) Excludes(name string) bool {
-	return strings.HasSuffix(name, unreadableSuffix) && setAside.MatchString(name) || anyMatches(f.Exclude, filepath.ToSlash(name)) ||
-		slices.ContainsFunc(f.Ignored, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+	return strings.HasSuffix(name, unreadableSuffix) && setAside.MatchString(name) || anyMatches(f.Exclude, filepath.ToSlash(name)) || f.ignores(name)
+}
+
+func (f Filter) ignores(name string) bool {
+	return slices.ContainsFunc(f.Ignored, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
 // MatchesFolded is Matches without regard to letter case.

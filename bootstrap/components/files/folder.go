@@ -42,6 +42,8 @@ type Folder interface {
 	Unclaim(claim string) bool
 	// Returned returns the name under which an old master may have left a claimed file that has disappeared.
 	Returned(claim string) string
+	// IsUpload reports whether a file that is named like a claim was given that name by its sender.
+	IsUpload(claim string) bool
 	// Adopt reports whether this consumer may work on a claimed file. entitled is set for its own claims and those of its first listing.
 	Adopt(claim string, entitled bool, unchanged time.Duration) bool
 	// Offer lets other consumers adopt a file whose message has failed.
@@ -157,6 +159,7 @@ func (f plainFolder) Claim(ctx context.Context, name string, _ Entry) (string, e
 }
 
 func (plainFolder) Changes() <-chan struct{}               { return nil }
+func (plainFolder) IsUpload(string) bool                   { return false }
 func (plainFolder) Unclaim(string) bool                    { return false }
 func (plainFolder) Returned(claim string) string           { return claim }
 func (plainFolder) Adopt(string, bool, time.Duration) bool { return true }

@@ -23,6 +23,7 @@ type inbox struct {
 	*source
 	taker     taker
 	rounds    *rounds
+	left      leftovers
 	rescanned chan struct{}
 
 	queue []*candidate
@@ -42,12 +43,11 @@ type inbox struct {
 // source is the folder of an open consumer.
 type source struct {
 	*site
-	storage Storage
-	folder  Folder
-	config  *ConsumerConfig
-	host    component.Host
-	files   *candidates
-	// memory is nil unless files are remote, kept, read as records or polled on a schedule.
+	storage   Storage
+	folder    Folder
+	config    *ConsumerConfig
+	host      component.Host
+	files     *candidates
 	memory    *Memory
 	downloads *downloads
 	// claims is set if files are renamed before they are read. local is set if listings have only names, and Stat is cheap.
@@ -75,17 +75,17 @@ func (s *source) begun(name string, file Entry) bool {
 }
 
 // next waits for a file that can be delivered.
-func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
+func (in *inbox) next(ctx context.Context) (*component.Delivery, lineage, error) {
 	for {
 		for len(in.queue) > 0 {
 			// This process may have been frozen since the engine checked the gate.
 			if err := errors.Join(ctx.Err(), component.HostFrom(ctx).Leads()); err != nil {
-				return nil, err
+				return nil, lineage{}, err
 			}
 			c := in.queue[0]
 			delivery, err := in.offer(ctx, c)
 			if delivery == nil && ctx.Err() != nil {
-				return nil, ctx.Err()
+				return nil, lineage{}, ctx.Err()
 			}
 			if in.queue = in.queue[1:]; err != nil {
 				in.postpone(ctx, c, err)
@@ -95,16 +95,16 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
 			}
 			if delivery != nil {
 				in.again = in.again || !in.config.Keep
-				return delivery, nil
+				return delivery, in.lineageOf(c), nil
 			}
 		}
 		if in.noteRescan(); !in.again {
 			if err := in.wait(ctx); err != nil {
-				return nil, err
+				return nil, lineage{}, err
 			}
 		}
 		if _ = in.refresh(ctx); ctx.Err() != nil { // the error is logged, and the listing repeated
-			return nil, ctx.Err()
+			return nil, lineage{}, ctx.Err()
 		}
 	}
 }
@@ -184,6 +184,9 @@ func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error)
 	if in.at.isRemote() {
 		in.downloads.reconcile(ctx, in.host, in.listings == 0)
 	}
+	for _, file := range in.memory.owedMarkers() {
+		in.taker.removeMarker(ctx, file)
+	}
 	rescued := in.downloads.rescued()
 	found, names, room := slices.Collect(maps.Values(rescued)), map[uint64]uint64{}, ChunkSize
 	in.markers = map[string]Entry{}
@@ -200,7 +203,11 @@ func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error)
 			}
 			names[hash64(entry.Name)] = 0
 		}
-		if _, later := rescued[entry.Name]; later || !in.wants(entry.Name) {
+		if !in.wants(entry.Name) {
+			in.left.unwanted(ctx, entry)
+			return
+		}
+		if _, later := rescued[entry.Name]; later {
 			return
 		}
 		isNew := false
@@ -217,6 +224,7 @@ func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error)
 	if err != nil {
 		return nil, fmt.Errorf("list folder: %w", err)
 	}
+	in.left.report()
 	in.listings, in.again = in.listings+1, room < 0
 	in.enqueue(in.inOrder(ctx, found), names, began)
 	if unread, lost := in.forgetUnlisted(); len(unread) > 0 && partial == nil && in.host.Leads() == nil {
@@ -332,7 +340,14 @@ func (in *inbox) offer(ctx context.Context, c *candidate) (*component.Delivery, 
 		}
 		c.observe(file, time.Now())
 	}
-	if IsClaimed(c.name) && !in.adopt(c) || c.refused {
+	switch listed := (Entry{Name: c.name, Size: c.seen.Size, ModTime: c.seen.ModTime}); {
+	case c.refused:
+		in.left.note(ctx, listed, unusable)
+		return nil, nil
+	case IsClaimed(c.name) && !c.owned && in.folder.IsUpload(c.name) && !in.begun(c.name, c.seen):
+		in.left.note(ctx, listed, reserved)
+		return nil, nil
+	case IsClaimed(c.name) && !in.adopt(c):
 		return nil, nil
 	}
 	if c.finished != nil {

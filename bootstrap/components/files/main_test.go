@@ -35,6 +35,10 @@ func onEach(t *testing.T, test func(*testing.T, *server), only ...string) {
 }
 
 func build(storage files.Storage, kind component.Kind, stateDir, options string) (component.Component, error) {
+	return buildIn(storage, kind, component.Env{Path: "a/c/w/" + string(kind), StateDir: stateDir}, options)
+}
+
+func buildIn(storage files.Storage, kind component.Kind, env component.Env, options string) (component.Component, error) {
 	definitions := files.Backend{Name: "memory", Noun: "memory", LocalTimes: true, New: func(*component.Config, component.Env) (files.Location, error) {
 		return files.Location{Storage: storage, Server: "memory:", Directory: map[bool]string{true: "in", false: "out"}[kind == component.KindConsumer]}, nil
 	}}.Components()
@@ -43,7 +47,7 @@ func build(storage files.Storage, kind component.Kind, stateDir, options string)
 		return nil, err
 	}
 	definition := definitions[slices.IndexFunc(definitions, func(d component.Definition) bool { return d.Spec.Kind == kind })]
-	return definition.Build(node, component.Env{Path: "a/c/w/" + string(kind), StateDir: stateDir})
+	return definition.Build(node, env)
 }
 
 func open[T component.Component](ctx context.Context, t *testing.T, storage files.Storage, kind component.Kind, stateDir, options string) T {

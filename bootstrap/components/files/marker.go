@@ -54,18 +54,3 @@ func (m Markers) Find(ctx context.Context, name string) (Entry, error) {
 	}
 	return marker, nil
 }
-
-// removeStale removes the marker of a file that was read in place and is gone, unless a new file of that name has arrived. If the marker
-// stays, it is older than the next file, and does not count for that.
-func (m Markers) removeStale(ctx context.Context, name string) {
-	if m.Suffix == "" {
-		return
-	}
-	marker, err := m.Storage.Stat(ctx, name+m.Suffix)
-	if err != nil {
-		return
-	}
-	if found, err := exists(ctx, m.Storage, name); !found && err == nil {
-		_ = m.Storage.Remove(ctx, marker)
-	}
-}

@@ -45,12 +45,19 @@ type Memory struct {
 	wake   chan struct{}
 	stop   context.CancelFunc
 	saving sync.WaitGroup
+	// writing keeps saves in their order.
+	writing sync.Mutex
 
 	mu       sync.Mutex
 	progress map[string]progress    // guarded by mu; by the id of the file
 	kept     map[uint64]keptFile    // guarded by mu; by the hash of the id
 	round    time.Time              // guarded by mu; see rounds
 	rescued  map[string]rescuedFile // guarded by mu; by the id of the message
+	readings map[uint64]reading     // guarded by mu; by lineage.key
+	replaced map[uint64]bool        // guarded by mu; the hashes of the names of kept files that have changed
+	contents []byte                 // guarded by mu; see distinguish
+	markers  map[string]bool        // guarded by mu; see oweMarker
+	origin   origin                 // guarded by mu
 	dirty    bool                   // guarded by mu
 }
 
@@ -73,6 +80,17 @@ type savedMemory struct {
 	Round time.Time `json:"round,omitzero"`
 	// Rescued does not stay true, so it is read only from the mirror.
 	Rescued map[string]rescuedFile `json:"rescued,omitempty"`
+	// Of the following, those of the mirror replace those of the node.
+	Readings map[uint64]reading `json:"readings,omitempty"`
+	Contents []byte             `json:"contents,omitempty"`
+	Markers  map[string]bool    `json:"markers,omitempty"`
+	Origin   origin             `json:"origin,omitzero"`
+}
+
+// origin is a local folder as its first master has seen it.
+type origin struct {
+	Path  []byte `json:"path"`
+	Inode uint64 `json:"inode"`
 }
 
 const keptSize = 8 + 8 + 2
@@ -88,7 +106,7 @@ func today() uint16 { return uint16(time.Now().Unix() / (24 * 60 * 60)) }
 func OpenMemory(ctx context.Context, stateDir, consumer string, log *slog.Logger) (*Memory, error) {
 	m := &Memory{
 		host: component.HostFrom(ctx), log: log, wake: make(chan struct{}, 1), progress: map[string]progress{}, kept: map[uint64]keptFile{},
-		rescued: map[string]rescuedFile{},
+		rescued: map[string]rescuedFile{}, readings: map[uint64]reading{}, markers: map[string]bool{},
 	}
 	if stateDir != "" {
 		m.file = filepath.Join(stateDir, "files", digest(consumer)+".json")
@@ -108,7 +126,7 @@ func OpenMemory(ctx context.Context, stateDir, consumer string, log *slog.Logger
 	if err != nil {
 		return nil, fmt.Errorf("the mirror's record of finished files cannot be read: %w", err)
 	}
-	if len(m.progress)+len(m.kept) > 0 || !m.round.IsZero() {
+	if len(m.progress)+len(m.kept) > 0 || !m.round.IsZero() || text == "" && m.origin.Inode != 0 {
 		m.changedLocked() // one of the two places may lack something
 	}
 	ctx, m.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -137,6 +155,9 @@ func (m *Memory) merge(text []byte) error {
 		m.kept[binary.BigEndian.Uint64(entry)] = file
 	}
 	maps.Copy(m.rescued, saved.Rescued)
+	m.readings, m.markers, m.contents, m.origin = map[uint64]reading{}, map[string]bool{}, saved.Contents, saved.Origin
+	maps.Copy(m.readings, saved.Readings)
+	maps.Copy(m.markers, saved.Markers)
 	if saved.Round.After(m.round) {
 		m.round = saved.Round
 	}
@@ -171,12 +192,15 @@ func (m *Memory) saveChanges(ctx context.Context) {
 
 // save writes the memory if it has changed, and returns its size.
 func (m *Memory) save(ctx context.Context) (int, error) {
+	m.writing.Lock()
+	defer m.writing.Unlock()
 	m.mu.Lock()
 	if !m.dirty {
 		m.mu.Unlock()
 		return 0, nil
 	}
 	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round, Rescued: maps.Clone(m.rescued)}
+	saved.Readings, saved.Contents, saved.Markers, saved.Origin = maps.Clone(m.readings), m.contents, maps.Clone(m.markers), m.origin
 	for id, file := range m.kept {
 		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)
 		saved.Sums = binary.BigEndian.AppendUint64(saved.Sums, file.sum)
@@ -275,6 +299,20 @@ func (m *Memory) isSame(id string, sum uint64, modified time.Time) bool {
 	return file.sum == sum
 }
 
+// Origin returns the path that the ids of a local folder's files are made of, because nodes may have mounted it in different places.
+func (m *Memory) Origin(path string, inode uint64) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if inode == 0 {
+		return path
+	}
+	if m.origin.Inode != inode {
+		m.origin = origin{[]byte(path), inode}
+		m.changedLocked()
+	}
+	return string(m.origin.Path)
+}
+
 func (m *Memory) lastRound() time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -294,13 +332,19 @@ func (m *Memory) prune(listed map[uint64]uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	day := today()
+	m.replaced = map[uint64]bool{}
 	for id, file := range m.kept {
-		switch current, found := listed[file.name]; {
+		current, found := listed[file.name]
+		if found && current == 0 {
+			m.replaced[file.name] = true
+		}
+		switch {
 		case found && current != 0 && current != id, !found && file.missing != 0 && int(day)-int(file.missing) > forgetAfter:
 			delete(m.kept, id)
 		case found && file.missing != 0:
 			m.kept[id] = keptFile{name: file.name, sum: file.sum}
 		case !found && file.missing == 0:
+			delete(m.readings, file.name) // a later file of this name is another one
 			m.kept[id] = keptFile{name: file.name, missing: day, sum: file.sum}
 		default:
 			continue

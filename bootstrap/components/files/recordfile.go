@@ -22,6 +22,8 @@ type progress struct {
 	// Next is the first record that is not done, and Position is where it begins.
 	Next     int64            `json:"next"`
 	Position records.Position `json:"position"`
+	// Sum is the checksum of the records before Next.
+	Sum uint64 `json:"sum,omitempty"`
 	// Done has the later records that are done, as sorted ranges [from, to) that do not touch.
 	Done [][2]int64 `json:"done,omitempty"`
 	// Day is when it was last changed.
@@ -30,13 +32,14 @@ type progress struct {
 
 // recordFile is a file whose records are being delivered.
 type recordFile struct {
-	id     string
-	source *component.Delivery
-	part   *component.Message
+	lineage lineage
+	source  *component.Delivery
+	part    *component.Message
 
 	// Only Receive uses these. next is the number of the record at position. reader is nil, or is there, with held being its first record.
 	position    records.Position
 	next        int64
+	sum         uint64
 	reader      records.Reader
 	closeSource context.CancelFunc
 	held        *records.Record
@@ -44,6 +47,8 @@ type recordFile struct {
 	skip [][2]int64
 
 	// The rest is guarded by Records.mu. pending are the messages from the first one that is not done.
+	// The Version of reading is "" until the first read.
+	reading   reading
 	progress  progress
 	pending   []*recordMessage
 	unsettled int
@@ -55,9 +60,10 @@ type recordFile struct {
 // recordMessage is a message with consecutive records of a file.
 type recordMessage struct {
 	file *recordFile
-	// from and to are the range of the records, and after is the position behind them.
+	// from and to are the range of the records, and after is the position behind them, and sum the checksum up to there.
 	from, to int64
 	after    records.Position
+	sum      uint64
 	records  []records.Record
 	size     int
 	// fault is that of its only record. last is set if the file cannot be read beyond that.
@@ -72,11 +78,11 @@ type recordMessage struct {
 func (m *recordMessage) id() string {
 	switch {
 	case m.last:
-		return m.file.id + "-unreadable"
+		return m.file.reading.Version + "-unreadable"
 	case m.to-m.from > 1:
-		return fmt.Sprintf("%s-%09d-%09d", m.file.id, m.from+1, m.to)
+		return fmt.Sprintf("%s-%09d-%09d", m.file.reading.ID, m.from+1, m.to)
 	}
-	return fmt.Sprintf("%s-%09d", m.file.id, m.from+1)
+	return fmt.Sprintf("%s-%09d", m.file.reading.ID, m.from+1)
 }
 
 func (m *recordMessage) parts() []*component.Message {
@@ -115,7 +121,7 @@ func (f *recordFile) read(life, call context.Context, handling *Handling, log *s
 	stop := context.AfterFunc(call, f.closeSource)
 	m, err := f.cut(handling.Batch)
 	if m != nil {
-		f.position, f.next = m.after, m.to
+		f.position, f.next, f.sum = m.after, m.to, m.sum
 	}
 	if !stop() || err != nil {
 		f.closeReader()
@@ -124,7 +130,7 @@ func (f *recordFile) read(life, call context.Context, handling *Handling, log *s
 }
 
 func (f *recordFile) cut(batch int) (*recordMessage, error) {
-	m := &recordMessage{file: f, from: f.next, to: f.next}
+	m := &recordMessage{file: f, from: f.next, to: f.next, sum: f.sum}
 	for len(m.records) < batch && m.size < batchBytes && m.fault == nil {
 		record, err := f.nextRecord()
 		if errors.Is(err, io.EOF) {
@@ -138,7 +144,7 @@ func (f *recordFile) cut(batch int) (*recordMessage, error) {
 			f.held = &record
 			break
 		}
-		if m.to, m.after = m.to+1, record.After; skipped {
+		if m.to, m.after, m.sum = m.to+1, record.After, addRecord(m.sum, record.Content); skipped {
 			m.from = m.to
 			continue
 		}
@@ -171,9 +177,9 @@ func (f *recordFile) acknowledge(m *recordMessage) progress {
 		return *p
 	}
 	m.done = true
-	p.Done = addRange(p.Done, m.from, m.to)
+	p.Done, f.reading.Done = addRange(p.Done, m.from, m.to), addRange(f.reading.Done, m.from, m.to)
 	for len(f.pending) > 0 && f.pending[0].done {
-		p.Next, p.Position = f.pending[0].to, f.pending[0].after
+		p.Next, p.Position, p.Sum = f.pending[0].to, f.pending[0].after, f.pending[0].sum
 		f.pending[0], f.pending = nil, f.pending[1:]
 	}
 	p.Done = slices.DeleteFunc(p.Done, func(done [2]int64) bool { return done[1] <= p.Next })

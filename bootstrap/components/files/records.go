@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +31,7 @@ type Records struct {
 	handling *Handling
 	memory   *Memory
 	log      *slog.Logger
-	nextFile func(context.Context) (*component.Delivery, error)
+	nextFile func(context.Context) (*component.Delivery, lineage, error)
 
 	// life ends with Close.
 	life context.Context // readers outlast a Receive
@@ -52,10 +53,10 @@ type Records struct {
 	blocked   bool
 }
 
-// StartRecords reads the files that nextFile returns. rescanned is that of their consumer.
-func StartRecords(
+// startRecords reads the files that nextFile returns. rescanned is that of their consumer.
+func startRecords(
 	ctx context.Context, handling *Handling, memory *Memory, log *slog.Logger,
-	nextFile func(context.Context) (*component.Delivery, error), rescanned <-chan struct{},
+	nextFile func(context.Context) (*component.Delivery, lineage, error), rescanned <-chan struct{},
 ) *Records {
 	r := &Records{
 		handling: handling, memory: memory, log: log, nextFile: nextFile,
@@ -100,8 +101,9 @@ func (r *Records) Receive(ctx context.Context) (*component.Delivery, error) {
 		default:
 			signal(r.idle)
 			var file *component.Delivery
-			if file, err = r.nextFile(wait); err == nil {
-				r.begin(file)
+			var versions lineage
+			if file, versions, err = r.nextFile(wait); err == nil {
+				r.begin(&recordFile{lineage: versions, source: file, part: file.Parts[0]})
 			} else if wait.Err() != nil {
 				err = nil
 			}
@@ -140,22 +142,55 @@ func (r *Records) poll(ctx context.Context) (due *recordMessage, wait context.Co
 	return nil, wait, cancel, blocked
 }
 
-func (r *Records) begin(file *component.Delivery) {
-	f := &recordFile{id: digest(file.ID, r.handling.Records.Name()), source: file, part: file.Parts[0]}
-	if known, found := r.memory.progressOf(f.id); found {
-		f.progress = known
-		r.log.Info("continuing a file", "path", f.part.Meta("fs_path"), "record", known.Next+1)
-	}
-	f.position, f.next, f.skip = f.progress.Position, f.progress.Next, f.progress.Done
+func (r *Records) begin(f *recordFile) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.current, r.open[f] = f, struct{}{}
 }
 
+// locate decides where a file is begun, and with which ids.
+func (r *Records) locate(ctx context.Context, f *recordFile) error {
+	if f.reading.Version != "" {
+		return nil
+	}
+	version := digest(f.source.ID, r.handling.Records.Name())
+	now := reading{ID: version}
+	earlier, known := r.memory.readingOf(f.lineage)
+	switch {
+	case known && earlier.Version == version:
+		now = earlier
+	case known:
+		grown, err := f.hasGrownFrom(ctx, earlier, r.handling.Records)
+		if err != nil {
+			return err
+		}
+		if now.Repeats = math.MaxInt64; grown {
+			now, now.Repeats = earlier, earlier.Read
+		}
+		r.memory.dropProgress(earlier.Version)
+	}
+	if f.source.Redelivered && (!known || earlier.Version == version && now.ID == version) {
+		now.Repeats = math.MaxInt64
+	}
+	now.Version, now.Size, now.Began = version, f.part.Stream.Size, time.Now().UnixNano()
+	if f.progress, known = r.memory.progressOf(version); known {
+		r.log.Info("continuing a file", "path", f.part.Meta("fs_path"), "record", f.progress.Next+1)
+		now.Done = addRange(f.progress.Done, 0, f.progress.Next)
+	} else {
+		f.progress.Done = now.Done
+	}
+	f.reading, f.position, f.next, f.sum, f.skip = now, f.progress.Position, f.progress.Next, f.progress.Sum, f.progress.Done
+	return nil
+}
+
 // read returns the next message of the current file, or nil.
 func (r *Records) read(ctx context.Context) *recordMessage {
 	f := r.current
-	m, err := f.read(r.life, ctx, r.handling, r.log)
+	var m *recordMessage
+	err := r.locate(ctx, f)
+	if err == nil {
+		m, err = f.read(r.life, ctx, r.handling, r.log)
+	}
 	if err != nil && ctx.Err() != nil {
 		return nil
 	}
@@ -163,6 +198,10 @@ func (r *Records) read(ctx context.Context) *recordMessage {
 	if m != nil {
 		f.pending = append(f.pending, m)
 		f.unsettled++
+		if m.to > f.reading.Read && !m.last {
+			f.reading.Read, f.reading.Sum = m.to, m.sum
+			r.memory.setReading(f.lineage, f.reading)
+		}
 	}
 	if err != nil {
 		r.log.Warn("file cannot be read now, and is continued later", "path", f.part.Meta("fs_path"), "record", f.next+1, "error", err)
@@ -200,7 +239,7 @@ func (r *Records) delivery(m *recordMessage) *component.Delivery {
 		once.Do(func() { err = r.settle(ctx, m, failure) })
 		return err
 	}
-	return &component.Delivery{ID: m.id(), Parts: m.parts(), Fault: component.Content(m.fault), Redelivered: m.file.source.Redelivered, Settle: settle}
+	return &component.Delivery{ID: m.id(), Parts: m.parts(), Fault: component.Content(m.fault), Redelivered: m.from < m.file.reading.Repeats, Settle: settle}
 }
 
 func (r *Records) settle(ctx context.Context, m *recordMessage, failure error) error {
@@ -210,7 +249,8 @@ func (r *Records) settle(ctx context.Context, m *recordMessage, failure error) e
 	switch {
 	case failure == nil:
 		f.unsettled--
-		r.memory.setProgress(f.id, f.acknowledge(m))
+		r.memory.setProgress(f.reading.Version, f.acknowledge(m))
+		r.memory.setReading(f.lineage, f.reading)
 	case abandoned:
 		f.unsettled--
 	default:
@@ -239,7 +279,7 @@ func (r *Records) finish(ctx context.Context, f *recordFile) error {
 		return fmt.Errorf("all records are done, but the file is still there: %w", err)
 	}
 	if f.outcome == nil || errors.Is(f.outcome, ErrUnreadable) {
-		r.memory.dropProgress(f.id)
+		r.memory.dropProgress(f.reading.Version)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -153,6 +154,11 @@ func (t taker) deliver(ctx context.Context, c *candidate, file Entry) (_ *compon
 			return nil, t.settle(ctx, c, taken, content.sum, nil)
 		}
 	}
+	if !t.claims && !t.config.Keep && content.sum != 0 {
+		taken.ID = t.memory.distinguish(taken.ID, content.sum)
+	}
+	c.deliveredAs = cmp.Or(c.deliveredAs, taken.ID)
+	repeats := content.recovered || c.deliveredAs != taken.ID || t.memory.isReplaced(c.name)
 	part := &component.Message{Content: content.bytes, Stream: content.stream, Metadata: t.folder.Metadata(c.original, file)}
 	if part.Stream == nil {
 		decode(part, t.config.Charset, t.config.Logger)
@@ -161,7 +167,7 @@ func (t taker) deliver(ctx context.Context, c *candidate, file Entry) (_ *compon
 	var once sync.Once
 	sum := content.sum
 	return &component.Delivery{
-		ID: t.config.MessageID(taken.ID, file.Size), Parts: []*component.Message{part}, Redelivered: content.recovered,
+		ID: t.config.MessageID(taken.ID, file.Size), Parts: []*component.Message{part}, Redelivered: repeats,
 		Settle: func(ctx context.Context, failure error) (err error) {
 			once.Do(func() { err = t.settle(ctx, c, taken, sum, failure) })
 			return err
@@ -204,7 +210,7 @@ func (t taker) kept(c *candidate, id string) {
 func (t taker) finish(ctx context.Context, c *candidate, file Finished) error {
 	switch err := t.dispose(ctx, file); {
 	case errors.Is(err, ErrChanged):
-		t.config.Logger.Warn("file was changed after it was read, and will be delivered again as a new message", "path", file.Original)
+		t.config.Logger.Warn("file was changed after it was read, and will be read again", "path", file.Original)
 		t.changed(c)
 		return nil
 	case errors.Is(err, fs.ErrNotExist) && t.local: // see Folder.Returned
@@ -214,10 +220,11 @@ func (t taker) finish(ctx context.Context, c *candidate, file Finished) error {
 	case unless(err, fs.ErrNotExist) != nil:
 		return err
 	case !t.claims:
-		t.markers.removeStale(ctx, file.Original)
+		t.removeMarker(ctx, file.Original)
 	case err != nil && t.host.Leads() == nil:
 		_ = t.markers.Release(ctx, file.Original) // if it stays, it is older than the next file of this name
 	}
+	t.memory.dropReading(t.lineageOf(c))
 	t.files.done(c)
 	return nil
 }
@@ -234,6 +241,10 @@ func (t taker) dispose(ctx context.Context, file Finished) error {
 	if file.Entry = now; t.claims {
 		if err := t.markers.Release(ctx, file.Original); err != nil {
 			return err
+		}
+	} else if t.config.Marker != "" {
+		if err := t.memory.oweMarker(ctx, file.Original); err != nil {
+			return fmt.Errorf("record that the marker has to go: %w", err)
 		}
 	}
 	return t.disposal.Finish(ctx, file)

@@ -13,6 +13,7 @@ adapter:
               directory: ${SFTP_FOLDER}
               filter: "*.csv.pgp"
               archive: ${SFTP_FOLDER}/archive
+              quiet: 3s                 # better: marker or temporary, as the bank uses them
               poll: 2s                  # a real bank expects minutes
           services:
             - id: decrypt               # fails unless the bank has signed the file

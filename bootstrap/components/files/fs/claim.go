@@ -70,7 +70,7 @@ func (f *folder) Original(name string) (original string, claimed bool) {
 }
 
 func (f *folder) ID(name string, file files.Entry) string {
-	return identity{file.Inode, file.Size, file.ModTime.UnixNano(), file.Born}.messageID(f.path(strings.TrimSuffix(name, claimSuffix)))
+	return identity{file.Inode, file.Size, file.ModTime.UnixNano(), file.Born}.messageID(filepath.Join(f.origin, strings.TrimSuffix(name, claimSuffix)))
 }
 
 func (f *folder) Claim(ctx context.Context, name string, file files.Entry) (string, error) {
@@ -135,7 +135,19 @@ func (f *folder) Unclaim(claim string) bool {
 	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
 		f.config.Logger.Warn("file cannot be given its name back", "path", f.path(claim), "error", err)
 	}
+	if err == nil && f.config.renames != nil {
+		f.config.renames.forget(f.path(originalName(claim)))
+	}
 	return err == nil
+}
+
+// IsUpload relies on the claim of a file without a tag, which changes its status after its last write.
+func (f *folder) IsUpload(claim string) bool {
+	if mark.MatchString(claim) {
+		return false
+	}
+	found, err := look(f.path(claim))
+	return err == nil && f.config.renames != nil && found.changed == found.modified
 }
 
 // Adopt also recovers a claim that has long been unchanged: an old master may claim a file just after the next master's first listing.

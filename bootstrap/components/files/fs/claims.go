@@ -6,11 +6,10 @@ import (
 )
 
 // Claims records the files that this process's consumers have claimed, so that none of them mistakes another's file for one left by a dead
-// process. It also lists the open consumers. It is safe for concurrent use.
+// process. It is safe for concurrent use.
 type Claims struct {
-	mu        sync.Mutex
-	owners    map[string]ownership // guarded by mu; by the path of the claimed file
-	consumers map[*folder]struct{} // guarded by mu
+	mu     sync.Mutex
+	owners map[string]ownership // guarded by mu; by the path of the claimed file
 }
 
 type ownership struct {
@@ -21,19 +20,12 @@ type ownership struct {
 
 // NewClaims returns an empty Claims.
 func NewClaims() *Claims {
-	return &Claims{owners: map[string]ownership{}, consumers: map[*folder]struct{}{}}
-}
-
-func (c *Claims) open(consumer *folder) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.consumers[consumer] = struct{}{}
+	return &Claims{owners: map[string]ownership{}}
 }
 
 func (c *Claims) close(consumer *folder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.consumers, consumer)
 	maps.DeleteFunc(c.owners, func(_ string, owner ownership) bool { return owner.consumer == consumer })
 }
 
@@ -64,16 +56,4 @@ func (c *Claims) forget(path string, consumer *folder) {
 	if c.owners[path].consumer == consumer {
 		delete(c.owners, path)
 	}
-}
-
-// wanted reports whether another consumer of the process takes a file with this path.
-func (c *Claims) wanted(path string, consumer *folder) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for other := range c.consumers {
-		if other != consumer && other.config.takes(path) {
-			return true
-		}
-	}
-	return false
 }

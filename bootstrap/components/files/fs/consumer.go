@@ -24,7 +24,9 @@ type Consumer struct {
 func NewConsumer(config ConsumerConfig) *Consumer {
 	c := &Consumer{config: config}
 	c.config.Logger, c.config.Claims = config.Logger.With("component", config.Path), cmp.Or(config.Claims, NewClaims())
-	c.Consumer = files.NewLocalConsumer(config.location(), config.ConsumerConfig, func(host component.Host) files.Folder { return openFolder(&c.config, host) })
+	c.Consumer = files.NewLocalConsumer(config.location(), config.ConsumerConfig, func(host component.Host, memory *files.Memory) files.Folder {
+		return openFolder(&c.config, host, memory)
+	})
 	return c
 }
 
@@ -53,6 +55,9 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 func (c *Consumer) Close(ctx context.Context) error { return c.calls.close(ctx, c.Consumer) }
 
 func (c *ConsumerConfig) ensureFolders() error {
+	if err := c.mount.Open(); err != nil {
+		return err
+	}
 	if err := ensure(c.Directory, c.Create); err != nil {
 		return err
 	}
@@ -71,7 +76,7 @@ func (c *ConsumerConfig) ensureFolders() error {
 
 // TestConnection implements component.ConnectionTester.
 func (c *Consumer) TestConnection(context.Context) error {
-	return Usable(c.config.Directory, c.config.Create)
+	return cmp.Or(c.config.mount.Check(), Usable(c.config.Directory, c.config.Create))
 }
 
 // Restrict implements component.Restricter. Only in a folder that all nodes share does the next master find the files, under the same ids.
@@ -83,12 +88,6 @@ func (c *Consumer) Restrict(declared component.Capabilities) component.Capabilit
 // Reads implements component.Source.
 func (c *Consumer) Reads(dir, name string) bool { return c.Consumer.Reads(filepath.ToSlash(dir), name) }
 
-// takes reports whether a path is that of a file which this consumer takes.
-func (c *ConsumerConfig) takes(path string) bool {
-	name, err := filepath.Rel(c.Directory, path)
-	return err == nil && filepath.IsLocal(name) && (c.Recursive || name == filepath.Base(name)) && !c.Filter.Hides(name) && c.Filter.Matches(name)
-}
-
 // keeper is the consumer with after: keep. It claims nothing, so it works like the consumer of any other storage.
 type keeper struct {
 	*files.Consumer
@@ -96,7 +95,7 @@ type keeper struct {
 }
 
 func newKeeper(config ConsumerConfig) *keeper {
-	return &keeper{files.NewConsumer((&storage{root: config.Directory}).at(), config.ConsumerConfig), config}
+	return &keeper{files.NewConsumer((&storage{root: config.Directory, mount: config.mount}).at(), config.ConsumerConfig), config}
 }
 
 // Open checks the folder.
@@ -108,6 +107,9 @@ func (k *keeper) Open(ctx context.Context) error {
 }
 
 func (k *keeper) ensureFolder(ctx context.Context) error {
+	if err := k.config.mount.Open(); err != nil {
+		return err
+	}
 	if k.config.Create {
 		if err := os.MkdirAll(k.config.Directory, 0o777); err != nil {
 			return fmt.Errorf("create folder: %w", err)
@@ -118,6 +120,9 @@ func (k *keeper) ensureFolder(ctx context.Context) error {
 
 // TestConnection checks that the folder can be read. It need not be writable.
 func (k *keeper) TestConnection(context.Context) error {
+	if err := k.config.mount.Check(); err != nil {
+		return err
+	}
 	folder, err := os.Open(k.config.Directory)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s must be able to read the folder: %w", thisUser(), err)

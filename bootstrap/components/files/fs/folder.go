@@ -37,23 +37,26 @@ type folder struct {
 	config *ConsumerConfig
 	host   component.Host
 	// watch is nil if there are no file system notifications.
-	watch     *watch
-	leftovers leftovers
+	watch *watch
+	// origin replaces the folder's path in ids.
+	origin string
+	// listed is when the latest listing began, and opened when the first did. No file is taken before heldUntil.
+	opened, listed, heldUntil time.Time
 	// returnable counts down the listings that may find a file which a master of version 0.1.0 has returned, and returned has those
 	// files until they are claimed; see keepsID.
 	returnable int
 	returned   map[string]bool
 }
 
-func openFolder(config *ConsumerConfig, host component.Host) *folder {
-	f := &folder{config: config, host: host, returned: map[string]bool{}}
+func openFolder(config *ConsumerConfig, host component.Host, memory *files.Memory) *folder {
+	found, _ := look(config.Directory + string(filepath.Separator)) // the listing reports an error
+	f := &folder{config: config, host: host, returned: map[string]bool{}, origin: memory.Origin(config.Directory, found.inode), opened: time.Now()}
 	if host.Format() == component.FormatInitial {
 		f.returnable = 3 // two listings, because the first can miss a file that is being renamed
 	}
 	if config.Watch {
 		f.watch = newWatch(config.Watcher, config.Logger)
 	}
-	config.Claims.open(f)
 	return f
 }
 
@@ -67,23 +70,23 @@ func (f *folder) path(name string) string { return filepath.Join(f.config.Direct
 func (f *folder) Changes() <-chan struct{} { return f.watch.changes() }
 
 func (f *folder) List(ctx context.Context, visit func(files.Entry)) (partial, err error) {
-	f.returnable = max(0, f.returnable-1)
+	if err := f.config.mount.Check(); err != nil {
+		return nil, err
+	}
+	f.returnable, f.listed = max(0, f.returnable-1), time.Now()
 	visited := map[string]bool{}
 	partial, err = files.Walk(ctx, f.config.location(), &f.config.ConsumerConfig, func(dir string) {
 		visited[f.path(dir)] = true
+		f.config.watchRenames(dir)
 		f.watch.add(f.path(dir)) // before it is read, so that no file is missed
 	}, func(entry files.Entry) bool {
-		if !f.config.Filter.Matches(originalName(entry.Name)) {
-			f.leftovers.note(f, entry.Name)
-			return true
-		}
 		if f.returnable > 0 && !files.IsClaimed(entry.Name) {
 			f.returned[entry.Name] = true
 		}
 		visit(entry)
 		return true
 	})
-	if f.leftovers.report(f); err == nil && f.config.Recursive {
+	if err == nil && f.config.Recursive {
 		f.watch.forget(func(dir string) bool { return visited[dir] })
 	}
 	return partial, err
@@ -112,7 +115,7 @@ const (
 	quietOfEmpty = 200 * time.Millisecond
 )
 
-// Incomplete waits until the writer has closed a file or, where the system cannot report that, for the quiet time.
+// Incomplete waits until the writer has closed a file or, where the system cannot report that, for the quiet time. See also reopenable.
 func (f *folder) Incomplete(name string, file files.Entry, unchanged, age time.Duration) time.Duration {
 	quiet := f.config.Quiet
 	if quiet == 0 || !f.config.Closed {
@@ -122,12 +125,39 @@ func (f *folder) Incomplete(name string, file files.Entry, unchanged, age time.D
 	switch who := findWriter(f.path(name)); {
 	case who == writerThere:
 		return soon
+	case who == writerGone && f.config.renames != nil:
+		return min(soon, f.reopenable(name, file, unchanged))
 	case who == writerGone && file.Size > 0:
 		return 0
 	case who == writerGone:
 		quiet = min(quiet, quietOfEmpty)
 	}
 	return min(soon, max(0, quiet-unchanged))
+}
+
+// reopenable returns how much longer the writer of a closed file on a local disk may open it again, as a script does for each line. A file
+// that was renamed into the folder is complete. All files of a listing are judged at one instant, so that they keep their order.
+func (f *folder) reopenable(name string, file files.Entry, unchanged time.Duration) time.Duration {
+	var wait time.Duration
+	if !f.config.renames.has(f.path(name)) {
+		if file.ModTime.Before(time.Now()) {
+			unchanged = f.listed.Sub(file.ModTime)
+		}
+		// A file from before the start may have been renamed too, so later ones must not overtake it.
+		if wait = f.config.Quiet - unchanged; file.ModTime.Before(f.opened) && f.listed.Add(wait).After(f.heldUntil) {
+			f.heldUntil = f.listed.Add(wait)
+		}
+	}
+	if f.listed.Before(f.heldUntil) {
+		return max(wait, f.heldUntil.Sub(f.listed))
+	}
+	return max(wait, 0)
+}
+
+func (c *ConsumerConfig) watchRenames(dir string) {
+	if c.renames != nil && c.Closed && c.Quiet > 0 {
+		c.renames.watch(filepath.Join(c.Directory, dir))
+	}
 }
 
 // TooLarge moves a file to the folder too-large, under an unused name, or names the remedies that would work.
@@ -157,49 +187,4 @@ func (f *folder) TooLarge(name string, size int64) error {
 		err = fmt.Errorf("too-large has to be on the same file system as directory: %w", err)
 	}
 	return fmt.Errorf("%s, and cannot be moved away: %w", problem, withoutNotExist(err))
-}
-
-// leftovers counts the files that stay in the folder because no filter takes them, and has them reported: a filter that was mistyped takes
-// nothing, and the cause would otherwise be invisible.
-type leftovers struct {
-	count   int
-	example string
-	since   time.Time
-	// loggedCount is the count that was reported last.
-	loggedCount int
-}
-
-// leftoverAfter lets all consumers of the adapter open first.
-const leftoverAfter = time.Second
-
-// note counts a file that the filter does not take, unless it is excluded, or for another consumer.
-func (l *leftovers) note(f *folder, entry string) {
-	if files.IsClaimed(entry) || f.config.Filter.Excludes(entry) || f.config.Claims.wanted(f.path(entry), f) {
-		return
-	}
-	if l.count++; l.example == "" {
-		l.example = entry
-	}
-}
-
-// report logs the files that no filter selects, at the end of a listing: once, and again when there are ten times as many.
-func (l *leftovers) report(f *folder) {
-	count, example := l.count, l.example
-	l.count, l.example = 0, ""
-	if count == 0 {
-		l.since = time.Time{}
-		return
-	}
-	if l.since.IsZero() {
-		l.since = time.Now()
-	}
-	if time.Since(l.since) < leftoverAfter || count < 10*l.loggedCount {
-		return
-	}
-	l.loggedCount = count
-	advice := "correct the filter, or exclude them"
-	if f.config.Filter.MatchesFolded(example) {
-		advice = "upper and lower case differ: add a pattern with the other, or exclude them"
-	}
-	f.config.Logger.Warn("files stay in the folder, as no filter takes them", "files", count, "example", f.path(example), "remedy", advice)
 }

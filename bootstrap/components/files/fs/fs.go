@@ -26,7 +26,7 @@
 // # What is deleted
 //
 // A claimed file is read through one open file, and deleted when its message is done, if it still looks as it did when it was read. If it
-// does not, it gets its name back and is a new message. Before the claim a file has to be whole: see folder.Incomplete.
+// does not, it gets its name back and is read again. Before the claim a file has to be whole: see folder.Incomplete.
 package fs
 
 import (

@@ -24,6 +24,8 @@ type identity struct {
 type info struct {
 	identity
 	mode fs.FileMode
+	// changed is when its status last changed, in Unix nanoseconds, or 0 if that is unknown.
+	changed int64
 }
 
 // messageID is the id of the message that a claimed file is; path is absolute, and without .wip. Released builds compute the same.

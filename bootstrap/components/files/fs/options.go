@@ -41,7 +41,8 @@ var consumerSpec = component.Spec{
 		// The default is far longer than a master can keep acting after it has lost its lease.
 		{Name: "orphan-after", Type: component.TypeDuration, Default: "1m", Doc: "A claimed file that appears later is recovered when it has been unchanged for this long; " +
 			"with `0` only when the folder is opened. If other programs consume the folder too, make it longer than any message takes."},
-		{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each claim durable before the message is delivered; see [traps](#traps)."},
+		{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each claim durable before the message is delivered, so that a file which reappears after a power cut keeps its id. `true` at compatibility level 0.5."},
+		{Name: "trust-close", Type: component.TypeBool, Default: "true", Doc: "Take a file as [complete](#when-is-a-file-complete) when its writer closes it. `false` at compatibility level 0.5."},
 	}),
 }
 
@@ -86,6 +87,9 @@ type ConsumerConfig struct {
 	Shared bool
 	// Sync makes each claim durable, so that a power cut does not undo it.
 	Sync bool
+	// renames is shared by all consumers of the process; nil with trust-close.
+	renames *renames
+	mount   *Mount
 }
 
 // ReadConsumerConfig converts the options, and reports their errors to them.
@@ -100,6 +104,9 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		OrphanAfter: options.Duration("orphan-after"),
 		Shared:      options.Bool("shared"),
 		Sync:        options.Bool("fsync"),
+	}
+	if config.mount = NewMount(config.Directory, env.StateDir); !options.Bool("trust-close") {
+		config.renames = component.Shared(env.Process, func() *renames { return &renames{} })
 	}
 	if path := options.String("too-large"); path != "" {
 		config.TooLarge = readDirectory(options, dir, "too-large", path)
@@ -117,7 +124,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	if config.Stream && !config.Shared {
 		options.Errorf("stream", "needs a folder that all nodes share, because the mirror does not get the content")
 	}
-	for _, name := range []string{"too-large", "watch", "orphan-after", "fsync"} {
+	for _, name := range []string{"too-large", "watch", "orphan-after", "fsync", "trust-close"} {
 		if config.Keep && options.Has(name) {
 			options.Errorf(name, "has no effect with after: keep; remove it")
 		}

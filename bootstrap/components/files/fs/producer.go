@@ -46,6 +46,7 @@ func NewProducer(config ProducerConfig) *Producer {
 		config:  config,
 		storage: &storage{root: config.Directory, sync: config.Sync, permissions: config.Permissions, folderPermissions: config.FolderPermissions},
 	}
+	p.storage.mount = NewMount(config.Directory, config.StateDir)
 	config.Append, config.Written = p.appendTo, p.note
 	p.shared = files.NewProducer(p.storage.at(), config.ProducerConfig)
 	p.config.Logger = config.Logger.With("component", config.Path)
@@ -69,6 +70,9 @@ func (p *Producer) prepare(ctx context.Context) error {
 	defer p.mu.Unlock()
 	if p.open {
 		return wrap(p.config.Path, errors.New("already open"))
+	}
+	if err := p.storage.mount.Open(); err != nil {
+		return wrap(p.config.Path, err)
 	}
 	if err := ensure(p.config.Directory, p.config.Create); err != nil {
 		return wrap(p.config.Path, err)
@@ -156,7 +160,7 @@ func (p *Producer) TestConnection(context.Context) error {
 	if space, err := diskspace.Of(p.config.Directory); err == nil && space.Total > 0 && space.Free < minRoom {
 		return fmt.Errorf("the disk of the folder %s is full", p.config.Directory)
 	}
-	return Usable(p.config.Directory, p.config.Create)
+	return cmp.Or(p.storage.mount.Check(), Usable(p.config.Directory, p.config.Create))
 }
 
 // TestWrite implements component.WriteTester.

@@ -24,6 +24,8 @@ import (
 type storage struct {
 	// root is never created: it may be the mount point of a share that is missing.
 	root string
+	// mount keeps the folder underneath a share from being listed, and from getting a staging folder.
+	mount *Mount
 	// sync makes files and names durable.
 	sync bool
 	// permissions and folderPermissions are those of what is made; 0 leaves them to the system (umask).
@@ -52,7 +54,10 @@ func entryOf(name string, info fs.FileInfo) files.Entry {
 	return files.Entry{Name: name, Dir: info.IsDir(), Irregular: !info.IsDir() && !info.Mode().IsRegular(), Size: info.Size(), ModTime: info.ModTime()}
 }
 
-func (*storage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
+func (s *storage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
+	if err := s.mount.Check(); err != nil {
+		return err
+	}
 	return list(ctx, dir, (*os.File).Readdir, func(info fs.FileInfo) error { return visit(entryOf(info.Name(), info)) })
 }
 
@@ -198,6 +203,9 @@ func (*storage) Remove(_ context.Context, file files.Entry) error { return osfil
 // MakeDir makes dir and those above it, each with its permissions and made durable. The hidden folders of the producer have the default
 // permissions.
 func (s *storage) MakeDir(ctx context.Context, dir string) error {
+	if err := s.mount.Check(); err != nil {
+		return err
+	}
 	dir = filepath.Clean(dir)
 	info, err := os.Stat(dir)
 	if err == nil && info.IsDir() {

@@ -22,7 +22,7 @@ func look(path string) (info, error) {
 			inode: system.Ino, size: stat.Size(), modified: stat.ModTime().UnixNano(),
 			born: system.Birthtimespec.Nano(),
 		},
-		mode: stat.Mode(),
+		mode: stat.Mode(), changed: system.Ctimespec.Nano(),
 	}, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -27,6 +28,7 @@ func look(path string) (info, error) {
 	if stat.Mask&unix.STATX_BTIME != 0 {
 		result.born = stat.Btime.Sec*1e9 + int64(stat.Btime.Nsec)
 	}
+	result.changed = stat.Ctime.Sec*1e9 + int64(stat.Ctime.Nsec)
 	result.mode = fs.FileMode(stat.Mode & 0o777)
 	if stat.Mode&unix.S_IFMT != unix.S_IFREG {
 		result.mode |= fs.ModeIrregular
@@ -91,4 +93,15 @@ func local(system uint32) bool {
 		return true
 	}
 	return false
+}
+
+// isMountPoint asks no server. It is true for a mount that fails, whose use reports the error. Kernels before 5.8 do not show a bind mount
+// within one file system.
+func isMountPoint(dir string) bool {
+	var own, above unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, 0, &own); err != nil {
+		return errors.Is(err, unix.ESTALE) || errors.Is(err, unix.EIO) || errors.Is(err, unix.ENOTCONN)
+	}
+	return own.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 ||
+		unix.Statx(unix.AT_FDCWD, filepath.Dir(dir), unix.AT_STATX_DONT_SYNC, 0, &above) == nil && (own.Dev_major != above.Dev_major || own.Dev_minor != above.Dev_minor)
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -58,13 +59,13 @@ func TestFiltersAsPeopleTypeThem(t *testing.T) {
 	}
 }
 
-// Files that no filter takes are reported once, and again when there are far more; not those that another workflow takes.
+// Files that no filter takes are reported once; not those that another workflow takes.
 func TestFilesThatStayAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, out := t.TempDir(), &log{}
 		config := consumerConfig(dir)
-		config.Claims, config.Filter, config.Logger, config.Poll = fs.NewClaims(), filter(t, "*.xml", "!*.md"), out.logger(), time.Second
-		for _, name := range []string{"A.XML", "a.json", "read.md", ".hidden"} {
+		config.Neighbours, config.Filter, config.Logger, config.Poll = &files.Neighbours{}, filter(t, "*.xml", "!*.md"), out.logger(), time.Second
+		for _, name := range []string{"A.XML", "0a.json", "read.md", ".hidden"} {
 			write(t, join(dir, name), "x")
 		}
 		first := openConsumer(t, config)
@@ -72,7 +73,7 @@ func TestFilesThatStayAreReported(t *testing.T) {
 		openConsumer(t, config)
 		time.AfterFunc(time.Minute, func() { write(t, join(dir, "end.xml"), "") })
 		receiveLate(t, first)
-		if out.count("files=1") != 1 || out.count("A.XML") != 1 || out.count("upper and lower case differ") != 1 || out.count("files stay") != 1 {
+		if out.count("a.json") != 0 || out.count("A.XML") != 1 || out.count("upper and lower case differ") != 1 || out.count("file stays") != 1 {
 			t.Error(out.text.String())
 		}
 	})

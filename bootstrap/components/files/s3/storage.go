@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -31,9 +29,6 @@ type storage struct {
 	contentType string
 	// partSize and copySize are the most that one request uploads or copies.
 	partSize, copySize int64
-	log                *slog.Logger
-	// warned is done when a listing has had a key that is no path.
-	warned sync.Once
 }
 
 // Features implements files.Storage.
@@ -67,14 +62,13 @@ func (s *storage) List(ctx context.Context, dir string, visit func(files.Entry) 
 		}
 		name, inside := strings.CutPrefix(object.Key, prefix)
 		name, isDir := strings.CutSuffix(name, "/")
-		if !inside || !remote.IsBaseName(name) {
-			s.warned.Do(func() {
-				s.log.Warn("keys with an empty folder name, or with . or .. as a name, are ignored", "bucket", s.bucket, "key", object.Key)
-			})
-			continue
-		}
 		entry := entryOf(name, &object)
-		entry.Dir = isDir
+		switch entry.Dir = isDir; {
+		case !inside || strings.ContainsAny(name, "/\x00"):
+			continue
+		case !remote.IsBaseName(name): // no path leads to "", "." or "..", so it is reported like a link
+			entry = files.Entry{Name: strings.Repeat("%2E", len(name)) + "%2F", Irregular: true}
+		}
 		if err := visit(entry); err != nil {
 			return err
 		}

@@ -102,7 +102,7 @@ func TestOddStore(t *testing.T) {
 			fmt.Fprint(w, "12345")
 		}
 	})
-	if names, err := remotetest.Names(t.Context(), at); err != nil || fmt.Sprint(names) != "[good]" {
+	if names, err := remotetest.Names(t.Context(), at); err != nil || fmt.Sprint(names) != "[%2E%2E%2F %2F good]" {
 		t.Errorf("want only names inside the folder, got %q: %v", names, err)
 	}
 	_, err := remotetest.Read(t.Context(), at, "good")

@@ -60,6 +60,7 @@ type producer struct {
 	fixed string
 	// folder is the last one in path before any expression.
 	folder string
+	mount  *localfs.Mount
 	// dir is where a relative path begins.
 	dir string
 	// whole: each part is a file of its own; else it is appended.
@@ -84,6 +85,7 @@ func newProducer(config *component.Config, env component.Env) (*producer, error)
 	if p.folder = p.at(filepath.Dir(prefix)); !varies {
 		p.fixed = p.at(prefix)
 	}
+	p.mount = localfs.NewMount(p.folder, env.StateDir)
 	codec := config.String("codec")
 	separator, custom := strings.CutPrefix(codec, "delim:")
 	switch {
@@ -182,6 +184,9 @@ func (p *producer) fileLocked(name string) (file, error) {
 		}
 	}
 	if p.open == nil {
+		if err := p.mount.Open(); err != nil {
+			return nil, err
+		}
 		if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 			return nil, err
 		}

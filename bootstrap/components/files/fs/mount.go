@@ -1,0 +1,67 @@
+package fs
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/internal/durable"
+)
+
+// Mount detects that the file system of a folder is no longer mounted. The folder would then look empty, and files would be written to the
+// disk underneath. The mount point is noted on the node's disk, so that this also holds after a reboot. A nil Mount detects nothing.
+type Mount struct {
+	dir, note string
+	// point is "" if none is known, and nil until the note has been read.
+	point atomic.Pointer[string]
+}
+
+// NewMount touches nothing yet. The note is for this machine, because a backup may be restored on one with other mounts.
+func NewMount(dir, stateDir string) *Mount {
+	dir, err := filepath.Abs(dir)
+	if stateDir == "" || err != nil || within("/dev", dir) || within("/proc", dir) {
+		return nil
+	}
+	host, _ := os.Hostname()
+	return &Mount{dir: dir, note: filepath.Join(stateDir, "files", fmt.Sprintf("%.16x.mount", sha256.Sum256([]byte(host+"\x00"+dir))))}
+}
+
+// Check returns an error while the mount is missing.
+func (m *Mount) Check() error {
+	if m == nil {
+		return nil
+	}
+	if point := m.point.Load(); point != nil && (*point == "" || isMountPoint(*point)) {
+		return nil
+	}
+	noted, _ := os.ReadFile(m.note) // without a note nothing is expected
+	point := string(noted)
+	if m.point.Store(&point); point == "" || isMountPoint(point) {
+		return nil
+	}
+	return fmt.Errorf("%s, which has the folder %s, is no longer mounted: mount it or, if the folder has moved for good, remove %s", point, m.dir, m.note)
+}
+
+// Open is Check, and notes the present mount point.
+func (m *Mount) Open() error {
+	if err := m.Check(); err != nil || m == nil {
+		return err
+	}
+	for point := m.dir; point != filepath.Dir(point); point = filepath.Dir(point) {
+		if resolved, err := filepath.EvalSymlinks(point); err == nil {
+			point = resolved
+		}
+		if !isMountPoint(point) {
+			continue
+		}
+		// A full data disk has a health reason of its own, and must not keep the folder from being used.
+		if point != *m.point.Load() && errors.Join(os.MkdirAll(filepath.Dir(m.note), 0o700), durable.WriteFile(m.note, []byte(point))) == nil {
+			m.point.Store(&point)
+		}
+		break
+	}
+	return nil
+}

@@ -1,0 +1,13 @@
+//go:build !linux
+
+package fs
+
+// renames detects none on this system.
+type renames struct{}
+
+func (*renames) watch(string)    {}
+func (*renames) has(string) bool { return false }
+func (*renames) forget(string)   {}
+
+// isMountPoint detects none on this system. On Windows and macOS a share takes its folder with it.
+func isMountPoint(string) bool { return false }

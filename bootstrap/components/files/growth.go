@@ -1,0 +1,112 @@
+package files
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/crc64"
+	"io"
+	"log/slog"
+	"strconv"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
+)
+
+// A file that has grown, and still begins with the records that were read from it, is continued: its records keep their ids, and those
+// that are done are left out. After any other change all its records are new messages, and possible duplicates.
+
+// lineage connects the versions of a file.
+type lineage struct {
+	key uint64
+	// certain is not set if a file that replaces a deleted one may have the same key.
+	certain bool
+}
+
+func (s *source) lineageOf(c *candidate) lineage {
+	if s.local {
+		return lineage{hash64(digest(c.original, strconv.FormatUint(c.seen.Inode, 10), strconv.FormatInt(c.seen.Born, 10))), c.seen.Born != 0}
+	}
+	return lineage{hash64(c.name), s.config.Keep || s.claims}
+}
+
+// reading is what has been read of the latest version of a file.
+type reading struct {
+	// Version identifies that version, and ID begins the ids of its messages.
+	Version string `json:"version"`
+	ID      string `json:"id"`
+	Size    int64  `json:"size"`
+	// Read counts the records that were handed over, and Sum is their checksum. Done has the ranges of those that are done.
+	Read int64      `json:"read"`
+	Sum  uint64     `json:"sum"`
+	Done [][2]int64 `json:"done,omitempty"`
+	// Repeats counts the first records that may have been delivered from an earlier version.
+	Repeats int64 `json:"repeats,omitempty"`
+	// Began is in Unix nanoseconds.
+	Began int64 `json:"began"`
+}
+
+// maxReadings bounds the memory. If a file that was read longer ago grows, its records are repeated as possible duplicates.
+const maxReadings = 256
+
+// addRecord continues the checksum of a sequence of records.
+func addRecord(sum uint64, content []byte) uint64 {
+	table := crc64.MakeTable(crc64.ECMA) // it is cached
+	return crc64.Update(crc64.Update(sum, table, binary.AppendUvarint(nil, uint64(len(content)))), table, content)
+}
+
+// hasGrownFrom reports whether the file is an earlier version with more at its end. It compares records, because the bytes of a total row
+// or a closing tag move.
+func (f *recordFile) hasGrownFrom(ctx context.Context, earlier reading, format records.Format) (bool, error) {
+	if !f.lineage.certain || f.part.Stream.Size <= earlier.Size {
+		return false, nil
+	}
+	open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
+	reader := format.Open(open, records.Position{}, slog.New(slog.DiscardHandler))
+	defer reader.Close()
+	var sum uint64
+	for range earlier.Read {
+		record, err := reader.Next()
+		if err != nil || record.Last {
+			return false, unless(err, io.EOF)
+		}
+		sum = addRecord(sum, record.Content)
+	}
+	return sum == earlier.Sum, nil
+}
+
+func (m *Memory) readingOf(file lineage) (reading, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r, found := m.readings[file.key]
+	return r, found
+}
+
+func (m *Memory) setReading(file lineage, r reading) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for m.readings[file.key] = r; len(m.readings) > maxReadings; {
+		oldest := file.key
+		for key, other := range m.readings {
+			if key != file.key && (oldest == file.key || other.Began < m.readings[oldest].Began) {
+				oldest = key
+			}
+		}
+		delete(m.readings, oldest)
+	}
+	m.changedLocked()
+}
+
+func (m *Memory) dropReading(file lineage) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, found := m.readings[file.key]; found {
+		delete(m.readings, file.key)
+		m.changedLocked()
+	}
+}
+
+// isReplaced reports whether an earlier version of a kept file is done.
+func (m *Memory) isReplaced(name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.replaced[hash64(name)]
+}

@@ -1,0 +1,134 @@
+package files_test
+
+import (
+	"encoding/xml"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// drain acknowledges all messages, and returns their contents. A star follows a possible duplicate.
+func drain(t *testing.T, consumer component.Consumer, ids map[string]bool) string {
+	t.Helper()
+	var got []string
+	for delivery := poll(t, consumer); delivery != nil; delivery = poll(t, consumer) {
+		if ids[delivery.ID] {
+			t.Errorf("%q has the id of a finished message", delivery.Parts[0].Content)
+		}
+		ids[delivery.ID] = true
+		for _, part := range delivery.Parts {
+			got = append(got, string(part.Content)+map[bool]string{true: "*"}[delivery.Redelivered])
+		}
+		must(t, delivery.Settle(t.Context(), nil))
+	}
+	return strings.Join(got, " ")
+}
+
+func TestKeptFileChanges(t *testing.T) {
+	for options, steps := range map[string][]string{ // versions of the file, each with what it adds
+		"records: lines":                 {"a\nb", "a b", "a\nb\nb\nc", "b c", "a\nb\nb\ncd\n", "a* b* b* cd*", "a\nb\nb\ncd\ne\n", "e", "x\n", "x*", "x\n", "x*"},
+		"records: lines, batch: 2":       {"a\nb\nc\n", "a b c", "a\nb\nc\nd\n", "d"},
+		"records: csv, csv: {footer: 1}": {"k,v\na,1\nsum,1\n", `{"k":"a","v":"1"}`, "k,v\na,1\nb,2\nsum,3\n", `{"k":"b","v":"2"}`},
+		"records: xml, element: o":       {"<l><o>1</o></l>", xml.Header + "<o>1</o>", "<l><o>1</o><o>2</o></l>", xml.Header + "<o>2</o>"},
+		"":                               {"a", "a", "ab", "ab*"},
+	} {
+		for _, takeovers := range []bool{false, true} {
+			onEach(t, func(t *testing.T, s *server) {
+				ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}
+				consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "after: keep, "+options)
+				for step := range slices.Chunk(steps, 2) {
+					s.put("in/today", step[0])
+					if got := drain(t, consumer, ids); got != step[1] {
+						t.Errorf("%s: %q adds %q, want %q", options, step[0], got, step[1])
+					}
+					if takeovers {
+						must(t, consumer.Close(ctx))
+						must(t, consumer.Open(ctx))
+					}
+				}
+			}, "sftp", "s3")
+		}
+	}
+}
+
+func TestFileGrowsDuringATakeover(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		ctx := component.WithHost(t.Context(), &mirror{})
+		consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "records: lines")
+		s.put("in/a", "1\n2\n")
+		first := expect(t, consumer, "1")
+		must(t, expect(t, consumer, "2").Settle(ctx, nil))
+		must(t, consumer.Close(ctx))
+		for claim := range s.visible("in") {
+			s.put("in/"+claim, "1\n2\n3\n")
+		}
+		must(t, consumer.Open(ctx))
+		ids := map[string]bool{}
+		if got := drain(t, consumer, ids); got != "1* 3" || !ids[first.ID] {
+			t.Errorf("got %q with the ids %v, want %s among them", got, ids, first.ID)
+		}
+		s.put("in/a", "1\n2\n3\n4\n")
+		if got := drain(t, consumer, ids); got != "1 2 3 4" {
+			t.Errorf("the next file of that name gives %q", got)
+		}
+	}, "sftp")
+}
+
+func TestOtherContentWithTheSameNameSizeAndTime(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		ctx, ids, modified := component.WithHost(t.Context(), &mirror{}), map[string]bool{}, time.Now()
+		for _, content := range []string{"1", "2", "3"} {
+			s.files["in/a"] = stored{[]byte(content), modified}
+			consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "")
+			if got := drain(t, consumer, ids); got != content {
+				t.Errorf("got %q, want %q", got, content)
+			}
+			must(t, consumer.Close(ctx))
+		}
+	})
+}
+
+func TestFilesThatArePassedOverShowInHealth(t *testing.T) {
+	for _, c := range []struct{ options, file, want string }{
+		{"filter: '*.csv'", "A.CSV", "lower case"},
+		{"filter: '*.csv', after: keep", "A.CSV", "lower case"},
+		{"filter: '*.csv'", "a.txt", "no filter takes"},
+		{"", "a.wip", "no claim"},
+		{"max-size: 1", "a", "too large"},
+		{"filter: '*.csv', exclude: '*.txt'", "a.txt", ""},
+		{"filter: '*.csv', after: keep", "a.txt", ""},
+		{"temporary: .part", "a.part", ""},
+		{"marker: .done", "a.done.wip", ""},
+	} {
+		onEach(t, func(t *testing.T, s *server) {
+			env := component.Env{Path: "a/c/w/in", Process: &component.Scope{}}
+			made, err := buildIn(&client{server: s}, component.KindConsumer, env, c.options)
+			must(t, err)
+			must(t, made.Open(t.Context()))
+			defer func() { must(t, made.Close(t.Context())) }()
+			s.put("in/"+c.file, "12")
+			for _, want := range []string{c.want, ""} {
+				consume(t, made.(component.Consumer))
+				if got := problem.Board(env.Process).Reasons(); (len(got) == 0) != (want == "") || want != "" && !strings.Contains(got[0].Text, want) {
+					t.Errorf("%+v: health has %v, want %q", c, got, want)
+				}
+				s.delete("in/" + c.file)
+			}
+		})
+	}
+}
+
+func TestGuessAtCompleteFilesIsWarnedOf(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		for _, options := range []string{"", "marker: .ok", "temporary: .part", "quiet: 3s", "min-age: 1m"} {
+			if got := openConsumer(t, s, options).Survey(); (len(got) > 0) != (options == "" && !s.features.AtomicWrite) {
+				t.Errorf("%q: %v", options, got)
+			}
+		}
+	})
+}
