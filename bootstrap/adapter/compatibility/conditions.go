@@ -26,6 +26,9 @@ func contains(option, text string) func(*yaml.Node) bool {
 	}
 }
 
+// claimsFiles accepts a consumer of files that certainly does not keep them.
+func claimsFiles(options *yaml.Node) bool { return !is("after", "keep")(options) }
+
 // mayContain is contains, but also accepts a value with a variable.
 func mayContain(option, text string) func(*yaml.Node) bool {
 	return func(options *yaml.Node) bool {
