@@ -107,6 +107,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	}
 	w.beforeStart = e.followMirror
 	e.first.Store(w.factory)
+	e.assembly.surveySources(cfg, w.factory) // those of the check cannot report to health
 	e.workload = w
 	e.adapter.Store(w.Adapter)
 	return w, nil

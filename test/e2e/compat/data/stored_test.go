@@ -313,7 +313,7 @@ func (s *story) fenced(before uint64) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), "=ended") })
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() || strings.HasSuffix(e.Name(), "=ended") })
 	var term uint64
 	if len(entries) == 1 {
 		_, _ = fmt.Sscanf(entries[0].Name(), "%d=", &term)
