@@ -49,7 +49,7 @@ func (s *setup) loadAdapter() error {
 	}
 	err = s.applyLevel(r.running, errors.Join(err, s.level.load(s.cfg.DataDir)))
 	s.releases, s.adapter, s.warnings = r, r.running.Config, slices.Concat(s.warnings, r.running.Outside, r.running.PrivateNotices(false))
-	r.files.Store(r.running.Watch())
+	r.watchRunning()
 	if err == nil && state.Current.Digest != s.adapter.Digest {
 		err = r.checkRenamesAtStart(state.Current.Digest)
 	}
@@ -135,7 +135,7 @@ func (r *releases) commit(next *release.Loaded, record rollout.Record, amended b
 		defer r.oldVariables.Store(false)
 	}
 	r.running, r.replaced, state.Amended = next, nil, state.Amended || amended
-	r.files.Store(next.Watch())
+	r.watchRunning()
 	if err := r.save(state); err != nil {
 		return fmt.Errorf("the release is in use, but was not recorded, so a restart may use another: %w", err)
 	}

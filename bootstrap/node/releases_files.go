@@ -14,6 +14,12 @@ import (
 // filesInterval is the time between two checks of the files. A change is reported at the second one, so that a job can reload first.
 const filesInterval = 3 * time.Second
 
+// watchRunning is called at each activation. It also hides the private values in the node's own log, status and history.
+func (r *releases) watchRunning() {
+	r.files.Store(r.running.Watch())
+	r.setup.secrets.Add(r.running.Config.PrivateValues...)
+}
+
 // watchFiles reports changed files that the workflows do not use yet, until ctx ends. The caller must not wait for it, because a file may
 // be on a network share that is unreachable.
 func (r *runner) watchFiles(ctx context.Context) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -45,6 +46,9 @@ func TestRollbackOfVariablesAcrossARestart(t *testing.T) {
 		for remedy, apply := range remedies {
 			define(good)
 			r := start()
+			if got := r.setup.secrets.Hide("tulips"); got == "tulips" && runtime.GOOS != "windows" {
+				t.Error("the node does not hide a value of a private file")
+			}
 			define(c.bad)
 			reload(r, false)
 			reload(r, true)
