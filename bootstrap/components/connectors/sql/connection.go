@@ -165,6 +165,7 @@ func (c *connection) unconnected() error {
 }
 
 func (c *connection) close() error {
+	c.problems.Clear(codeNotAtomic)
 	c.problems.Clear(codeServerSettings)
 	return c.pool.Close()
 }

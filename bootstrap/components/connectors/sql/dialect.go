@@ -117,7 +117,7 @@ var mysqlDialect = dialect{
 	dialer: mysqlDialer,
 	mask:   maskMySQL, passive: mysqlPassive,
 	joinStatements: "put them into a procedure and call that, or on MariaDB between begin not atomic and end",
-	mayCommit:      func(statement string) bool { return !changesRows.MatchString(maskMySQL(statement)) },
+	mayCommit:      func(statement string) bool { return !mysqlVerb.MatchString(maskMySQL(statement)) },
 	placeholder:    func(int) string { return "?" },
 	placeholders:   func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
 	idle:           silence / 2,
@@ -157,7 +157,6 @@ func (d *dialect) list(n int, separator string) string {
 }
 
 var (
-	commits     = regexp.MustCompile(`(?i)(^|;)\s*(commit|end|rollback|abort)\b`)
-	changesRows = regexp.MustCompile(`(?i)^\s*(insert|replace|update|delete|with)\b`)
-	numbered    = regexp.MustCompile(`\$(\d+)`)
+	commits  = regexp.MustCompile(`(?i)(^|;)\s*(commit|end|rollback|abort)\b`)
+	numbered = regexp.MustCompile(`\$(\d+)`)
 )

@@ -42,10 +42,11 @@ func TestHealthOfStatements(t *testing.T) {
 			query("create table timed (zoned timestamp null, plain datetime)")
 			query("create table logged (at text) engine = MyISAM")
 			query("create or replace procedure commits(at text) begin delete from timed; commit; end")
+			query("create or replace procedure begins(at text) begin start transaction; delete from timed; commit; end")
 			query("create or replace procedure stays(at text) delete from timed")
 			tests = append(tests, [][3]string{
 				{"insert into logged values ($1)", "", "not-atomic"}, {"insert into logged values ($1)", "atomic: false", ""},
-				{"call commits($1)", "", "not-atomic"}, {"call stays($1)", "", ""},
+				{"call commits($1)", "", "not-atomic"}, {"call begins($1)", "", "not-atomic"}, {"call stays($1)", "", ""},
 			}...)
 		}
 		for i, test := range tests {

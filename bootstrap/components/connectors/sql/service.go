@@ -21,6 +21,8 @@ import (
 type Service struct {
 	config      ServiceConfig
 	*connection // nil when not open
+	// lookUps detects a procedure that leaves the read-only transaction, and so can write without a key.
+	lookUps *atomicity
 
 	mu     sync.Mutex
 	writer *writer // guarded by mu; nil as long as the statement only reads
@@ -37,7 +39,9 @@ func (s *Service) Open(context.Context) (err error) {
 	if s.connection != nil {
 		return fmt.Errorf("%s: already open", s.config.Path)
 	}
-	s.connection, err = newConnection(s.config.connectionConfig, false)
+	if s.connection, err = newConnection(s.config.connectionConfig, false); err == nil {
+		s.lookUps = newAtomicity(s.connection, s.config.statement, s.config.atomic)
+	}
 	return err
 }
 
@@ -126,9 +130,11 @@ func (s *Service) lookUp(ctx context.Context, parts []*part) error {
 		done := 0
 		found.parts = parts
 		err := s.use(ctx, func(l *link) error {
-			return l.transact(ctx, txReadOnly, func() (err error) {
-				done, err = l.runAll(ctx, s.config.statement, values, found.visit)
-				return asContent(err)
+			return l.transact(ctx, txReadOnly, func() error {
+				return s.lookUps.watch(ctx, l, func() (err error) {
+					done, err = l.runAll(ctx, s.config.statement, values, found.visit)
+					return asContent(err)
+				})
 			})
 		})
 		_, tooLarge := errors.AsType[*budget.LimitError](err)

@@ -113,7 +113,6 @@ func newWriter(ctx context.Context, connected *connection, config WriterConfig, 
 func (w *writer) end() {
 	w.stop()
 	w.forgetting.Wait()
-	w.problems.Clear(codeNotAtomic)
 }
 
 // write commits parts in one transaction. shared says that they belong to several messages, which are not repeated together after a conflict.
