@@ -115,9 +115,9 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 		return component.ErrIDReused
 	}
 	if known.Status == flow.NotWaiting {
-		failed.PossibleDuplicate, failed.Replace = true, false
+		failed.PossibleDuplicate = true
 		r.storeSync.noteStored(failed.MessageID)
-		if err := r.StoreFailed(ctx, failed); err != nil {
+		if _, err := r.StoreFailed(ctx, failed); err != nil {
 			return err
 		}
 		failed.Payload = nil

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -97,20 +96,15 @@ func (c *corrections) apply(record *flow.Record) {
 // sync brings the store and the mirror into agreement about the latest correction of a stored message, and returns the message.
 // The caller has its claim, and stores w.
 func (c *corrections) sync(ctx context.Context, w *inflight.Waiting) (ports.Failed, error) {
-	id := w.MessageID
-	f, err := c.Store.Get(ctx, id)
+	id, known := w.MessageID, c.get(w.MessageID)
+	f, err := c.storeWaiting(ctx, w)
+	if err == nil && known.payload != nil {
+		f, err = c.StoreFailed(ctx, ports.Failed{MessageID: id, Step: known.Step, Payload: known.payload, Edited: time.Unix(0, known.Edited)})
+	}
 	if err != nil {
 		return f, err
 	}
-	edited, known := unixNano(f.Edited), c.get(id)
-	if known.payload != nil && known.Edited > edited {
-		f.Payload, f.Step, f.Replace = known.payload, known.Step, true
-		if err := c.StoreFailed(ctx, f); err != nil {
-			w.Payload, w.Step = f.Payload, f.Step
-			return f, fmt.Errorf("store the correction of message %s: %w", id, err)
-		}
-		edited = 0
-	}
+	edited := unixNano(f.Edited)
 	edit := correction{Edited: max(edited, known.Edited), Step: f.Step, inStore: edited}
 	if known.payload == nil && edited != known.inStore {
 		edit.Edited = max(edited, known.Edited+1) // a file that was restored from a backup has an earlier time
@@ -177,7 +171,9 @@ func (c *corrections) watch() {
 
 func (c *corrections) syncAll(ctx context.Context) {
 	edits := c.Store.Edits(ctx)
-	for _, id := range slices.AppendSeq(c.ids(), maps.Keys(edits)) {
+	ids := slices.AppendSeq(c.ids(), maps.Keys(edits))
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
 		if w, edit := c.Table.Get(id), c.get(id); w.Status == flow.InStore && w.Correction != 0 && w.Correction == edit.Edited &&
 			edit.payload == nil && edit.inStore == unixNano(edits[id]) {
 			continue

@@ -71,7 +71,7 @@ func (r *run) enact(ctx context.Context, d decision) error {
 	}
 	r.Table.Put(inflight.Waiting{Record: record, Status: waitsAs[d.verdict]})
 	if d.verdict == flow.KeepFailed {
-		r.afterStart(func() { r.storeSync.storeAdopted(&record) })
+		r.afterStart(func() { r.storeSync.storeAdopted(id) })
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
 
 // FailedMessage is a message that waits for an operator.
@@ -77,18 +78,7 @@ func storedMessage(f *ports.Failed, w *inflight.Waiting) FailedMessage {
 
 // failedMessage returns the message as an operator sees it.
 func failedMessage(r inflight.Waiting) FailedMessage {
-	m := FailedMessage{Held: r.Status != flow.InStore, Mirrored: true}
-	m.Failed = &ports.Failed{
-		MessageID: r.MessageID, Workflow: r.WorkflowID, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
-		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)), Receipt: r.Receipt,
-	}
-	if r.Changed.IsZero() {
-		m.Failed.Failed = r.Received
-	}
-	if f, ok := flow.ParseReason(r.Reason); ok {
-		m.ErrorStep, m.Error, m.Attempts = f.Step, f.Text, f.Attempts
-	}
-	return m
+	return FailedMessage{Failed: new(recovery.FailedOf(&r.Record)), Held: r.Status != flow.InStore, Mirrored: true}
 }
 
 // FailedMessage returns one waiting message with its payload.
@@ -123,9 +113,6 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 	defer func() { r.putBack(m) }()
 	if r.Store == nil || m.Status != flow.InStore {
 		return nil, fmt.Errorf("message %s is held, and only failed messages can be edited: release it or drop it", id)
-	}
-	if m.Payload != nil { // the takeover may not have stored it yet
-		r.storeSync.copyToStore(&m.Record)
 	}
 	f, err := r.corrections.sync(ctx, &m.Waiting)
 	if err == nil {

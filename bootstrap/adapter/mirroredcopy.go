@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -21,7 +21,7 @@ func MirroredCopy(id string, lookup func(id string) (*cluster.Entry, error)) (po
 	if !record.HasFailed() {
 		return ports.Failed{}, cmp.Or(err, errors.New("the mirror has no copy"))
 	}
-	f := *failedMessage(inflight.Waiting{Record: record, Status: flow.InStore}).Failed
+	f := recovery.FailedOf(&record)
 	mark, err := lookup(ports.CorrectionPrefix + id)
 	if mark == nil {
 		return f, err

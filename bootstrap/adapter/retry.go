@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
 
@@ -214,16 +215,15 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 		Replay: worker.Replay{Claim: m.claim}, Order: flow.Order{From: m.Status}, Was: m.Waiting, Outcome: make(chan flow.Outcome, 1),
 	}
 	var stored *ports.Failed
-	own := r.copyOfWaiting(m.Waiting)
 	if m.Status == flow.InStore && r.Store != nil {
-		if f, err := r.corrections.sync(ctx, &retry.Was); err == nil {
-			stored, own.Correction = &f, retry.Was.Correction
-			retry.StoreBehind, retry.Order.Stored, retry.Order.Attempts = own.Replaces(stored), true, f.Attempts
-		} else if m.Payload == nil {
+		f, err := r.loadFailed(ctx, &retry.Was)
+		if f.Payload == nil { // a store that cannot be written does not prevent a retry
 			return nil, nil, err
 		}
+		f = r.ForRetry(f)
+		stored, retry.Order.Stored, retry.Order.Attempts = &f, true, f.Attempts
 	}
-	retry.Record = own.Retry(stored)
+	retry.Record = recovery.Retry(&retry.Was.Record, stored)
 	record := &retry.Record
 	if complete := r.adapter.options.WithCredentials; complete != nil && stored != nil {
 		record.Payload = complete(ctx, m.MessageID, record.Payload)
@@ -234,6 +234,16 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 			"the ids that the message knows, and try again, or drop the message", m.WorkflowID, err)
 	}
 	return l, retry, nil
+}
+
+// loadFailed returns a failed message for its retry. That does not wait for the disk to take a message of an earlier master.
+func (r *run) loadFailed(ctx context.Context, w *inflight.Waiting) (ports.Failed, error) {
+	if w.Payload != nil {
+		if _, err := r.Store.Get(ctx, w.MessageID); errors.Is(err, ports.ErrNoSuchFailed) {
+			return recovery.FailedOf(&w.Record), nil
+		}
+	}
+	return r.corrections.sync(ctx, w)
 }
 
 // Release lets a held message continue at its step, as soon as a worker is free, and waits up to wait for its end. The message is held

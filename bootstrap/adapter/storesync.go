@@ -97,45 +97,41 @@ func (s *storeSync) storeAllAdopted(records []*flow.Record) {
 	}
 	index, _ := indexOf(s.Receiving, s.Store) // takeOverStored has logged the error
 	eachFailed(s.Receiving, storeWrites, records, func(record *flow.Record) {
-		if i, stored := index.Position[record.MessageID]; stored && !recovery.IsLater(record, index.Messages[i]) {
-			s.withStored(record.MessageID, func(*inflight.Claim) { s.Table.DropPayload(record.MessageID) })
+		i, stored := index.Position[record.MessageID]
+		splits, _ := s.Table.HasSplits(record.MessageID)
+		if stored && !splits && recovery.FailedOf(record).Attempts <= index.Messages[i].Attempts {
+			s.withStored(record.MessageID, func(*inflight.Claim) {
+				if s.Table.Get(record.MessageID).Reason == record.Reason { // otherwise it has been retried since
+					s.Table.DropPayload(record.MessageID)
+				}
+			})
 		} else {
-			s.storeAdopted(record)
+			s.storeAdopted(record.MessageID)
 		}
 	})
 }
 
-// storeAdopted copies a message that has failed on another node from the mirror into this node's store, or updates its last failure
-// there. The mirror keeps a message that the store cannot take.
-func (s *storeSync) storeAdopted(record *flow.Record) {
-	if s.Store != nil {
-		s.withStored(record.MessageID, func(*inflight.Claim) { s.copyToStore(record) })
+// storeAdopted merges a message that has failed on another node into this node's store. The mirror keeps one that the store cannot take.
+func (s *storeSync) storeAdopted(id string) {
+	if s.Store == nil {
+		return
 	}
-}
-
-// copyToStore is storeAdopted for a caller that has the claim.
-func (s *storeSync) copyToStore(record *flow.Record) {
-	adopted := *failedMessage(inflight.Waiting{Record: *record, Status: flow.InStore}).Failed
-	if u := s.adapter.unit(record.WorkflowID); u != nil { // a reload may have removed it
-		adopted.Channel = u.channelID
-	}
-	if known, err := s.Store.Get(s.Receiving, record.MessageID); err != nil || recovery.IsLater(record, &known) {
-		adopted.Replace = s.copyOfWaiting(inflight.Waiting{Record: *record}).Replaces(&known)
-		if err := s.StoreFailed(s.Receiving, adopted); err != nil {
+	s.withStored(id, func(*inflight.Claim) {
+		w := s.Table.Get(id)
+		if _, err := s.storeWaiting(s.Receiving, &w); err != nil {
 			s.Log.Error("a failed message of another node could not be stored here, the mirror alone has it",
-				"workflow", record.WorkflowID, "message-id", record.MessageID, "error", err)
-			return
+				"workflow", w.WorkflowID, "message-id", id, "error", err)
 		}
-	}
-	s.Table.DropPayload(record.MessageID)
+		s.Table.Put(w)
+	})
 }
 
-func (r *run) copyOfWaiting(w inflight.Waiting) *recovery.Copy {
-	splits, _ := r.Table.HasSplits(w.MessageID)
-	envelope, _ := flow.ParseEnvelope(r.Codec.Envelope(w.Payload)) // a retry reports a damaged one
-	return &recovery.Copy{
-		Record: w.Record, HasSplits: splits, HasEdit: envelope.Edit != "", PayloadParts: r.Codec.Parts(w.Payload), Unstored: unixNano(w.Unstored),
+func (r *run) storeWaiting(ctx context.Context, w *inflight.Waiting) (ports.Failed, error) {
+	channel := ""
+	if u := r.adapter.unit(w.WorkflowID); u != nil { // a reload may have removed it
+		channel = u.channelID
 	}
+	return r.StoreWaiting(ctx, w, channel)
 }
 
 // withStored runs do with the claim of a message, if the message is still stored.
@@ -201,8 +197,10 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 		return false
 	}
 	s.countLeft(was, flow.PartStored)
-	if mirrored && was.Status == flow.InStore && recovery.IsLater(&was.Record, f) { // a retry may need it before the store has it
-		record.Payload, record.Step, record.Reason = was.Payload, was.Step, was.Reason
+	if mirrored && was.Status == flow.InStore { // storeAdopted merges the two
+		was.PossibleDuplicate = was.PossibleDuplicate || f.PossibleDuplicate
+		s.Table.Put(was)
+		return true
 	}
 	record.InheritDoubt(&was.Record)
 	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored, Interrupted: mirrored && !was.HasFailed()})

@@ -3,6 +3,7 @@ package adapter
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +38,7 @@ type takeover struct {
 }
 
 func newTakeover(r *run, entries []ports.Entry) *takeover {
-	t := &takeover{run: r, onTrial: map[string]string{}, table: r.Table}
+	t := &takeover{run: r, table: r.Table}
 	if r.Backlog != nil {
 		entries = t.deferBacklog(entries)
 	}
@@ -52,26 +53,44 @@ func newTakeover(r *run, entries []ports.Entry) *takeover {
 // master's file may have it.
 func (t *takeover) read(entries []ports.Entry) {
 	t.records = make([]flow.Record, 0, len(entries))
-	var split []ports.Entry
 	for _, e := range entries {
 		if workflow, is := ports.StopMark(e.MessageID); is {
 			t.stopMarks.stopped[workflow] = true
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
-			t.onTrial[id] = string(e.Payload)
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
-			t.corrections.inherit(id, e.Payload)
-		} else if strings.HasPrefix(e.MessageID, ports.SplitPrefix) {
-			split = append(split, e)
 		} else if !ports.IsMark(e.MessageID) {
 			t.records = append(t.records, flow.Record{Entry: e})
 		}
 	}
-	t.inheritSplitMarks(split)
-	for id := range t.InheritNotes(entries) {
+	marks := t.inheritMarks(entries)
+	t.onTrial = marks.onTrial
+	t.inheritSplitMarks(marks.split)
+	for _, id := range marks.onlyNoted {
 		if release := t.ForgetNotes(id); release != nil {
 			t.releases = append(t.releases, release)
 		}
 	}
+}
+
+// messageMarks is what is left to do with the marks of single messages.
+type messageMarks struct {
+	onTrial map[string]string
+	split   []ports.Entry
+	// onlyNoted are the messages that have notes and no entry.
+	onlyNoted []string
+}
+
+// inheritMarks reads the marks of messages that come from another master: at a takeover, in the backlog, or from a returning node.
+func (r *run) inheritMarks(entries []ports.Entry) messageMarks {
+	m := messageMarks{onTrial: map[string]string{}, onlyNoted: slices.Sorted(maps.Keys(r.InheritNotes(entries)))}
+	for _, e := range entries {
+		if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
+			m.onTrial[id] = string(e.Payload)
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
+			r.corrections.inherit(id, e.Payload)
+		} else if strings.HasPrefix(e.MessageID, ports.SplitPrefix) {
+			m.split = append(m.split, e)
+		}
+	}
+	return m
 }
 
 // inheritSplitMarks notes the parts that have ended before their parents, and removes the marks of those whose parents have ended since.
@@ -210,7 +229,7 @@ func (t *takeover) holdOnTrial(ctx context.Context) error {
 		e.State, e.Reason = cluster.EntryHeld, reason
 		t.recordEnd(&t.records[i], ports.OutcomeHeld, reason)
 	}
-	for id := range t.onTrial {
+	for _, id := range slices.Sorted(maps.Keys(t.onTrial)) {
 		t.EndTrial(ctx, id)
 	}
 	return nil

@@ -23,15 +23,9 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 		return err
 	}
 	defer a.unlock()
-	onTrial := map[string]string{}
-	for _, e := range entries { // these marks count before their messages are replayed
-		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
-			r.corrections.inherit(id, e.Payload)
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
-			inheritSplitMark(r.Table, id, e.Payload)
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
-			onTrial[id] = string(e.Payload)
-		}
+	marks := r.inheritMarks(entries) // their messages may be among those of this term, so none is released
+	for _, mark := range marks.split {
+		inheritSplitMark(r.Table, strings.TrimPrefix(mark.MessageID, ports.SplitPrefix), mark.Payload)
 	}
 	var faults []error
 	awaiting := map[*worker.Loop]bool{}
@@ -40,7 +34,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 			r.stopMarks.takeUp(ctx, e.MessageID)
 			continue
 		}
-		if err := r.takeUp(ctx, e, onTrial[e.MessageID]); err != nil {
+		if err := r.takeUp(ctx, e, marks.onTrial[e.MessageID]); err != nil {
 			faults = append(faults, fmt.Errorf("resume message %s: %w", e.MessageID, err))
 			if ctx.Err() != nil || r.Halted() != nil {
 				break // the others would fail alike
@@ -50,7 +44,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 			awaiting[l] = true
 		}
 	}
-	for id := range onTrial { // a trial on a node that led alone does not count here
+	for id := range marks.onTrial { // a trial on a node that led alone does not count here
 		r.EndTrial(ctx, id)
 	}
 	for l := range awaiting {

@@ -33,7 +33,18 @@ type Envelope struct {
 	// Tracked has the ports.ErasureHash of the first business keys. A service may remove them from the content, and a failed message may
 	// outlive its history.
 	Tracked []uint64 `json:"tracked,omitempty"`
+	// Revision is that of the failed message from which a retry has made the payload.
+	Revision Revision `json:"revision,omitzero"`
+	// OriginalAt is the step at which the message was stored as it was received. The payload then contains that original.
+	OriginalAt string `json:"originalAt,omitempty"`
 	Past
+}
+
+// Revision orders the copies of a failed message. Versions up to 0.4.0 ignore it, and do not pass it on.
+type Revision struct {
+	// Edited identifies the last edit by its time, in Unix nanoseconds. Attempts counts the failures.
+	Edited   int64 `json:"edited,omitempty"`
+	Attempts int   `json:"attempts,omitempty"`
 }
 
 // Past is what the earlier attempts of a message have done. A retry that begins before those steps needs it to find the same keys.

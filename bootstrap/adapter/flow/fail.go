@@ -14,6 +14,8 @@ type failures struct {
 	// failed says that the message has been counted as failed. attempts counts its ways through the steps that no on-error has ended.
 	failed   bool
 	attempts int
+	// earlier counts its failures before the retry that it continues.
+	earlier int
 	// suspect says that it may be what crashes nodes.
 	suspect bool
 	// inDoubt says that a produce may have arrived which has failed or was interrupted.
@@ -97,10 +99,10 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	if m.failures.inDoubt && !failed.PossibleDuplicate {
 		failed.Error = withNotice(failed.Error)
 	}
-	if m.origin.order != nil {
-		failed.Attempts += m.origin.order.Attempts
+	if failed.Attempts += m.failures.earlier; m.origin.order != nil {
+		failed.Attempts = max(failed.Attempts, m.origin.order.Attempts+1)
 	}
-	m.await(Store{Failed: failed, AfterServices: m.mustKeepParts()}, func(e Event) {
+	m.await(Store{Failed: failed, AfterServices: m.mustKeepParts(), Share: m.passedNoEffect()}, func(e Event) {
 		switch {
 		case e.Result == OK:
 			m.failures.stored = true
@@ -112,6 +114,11 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 		}
 		m.recordResult(result, func() { m.holdFailed(f, FailedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
 	})
+}
+
+// passedNoEffect reports whether the mirror has the message, and none of its finished services has had an effect.
+func (m *Message) passedNoEffect() bool {
+	return m.entry.isResumable() && !slices.ContainsFunc(m.policy.Services[:m.at.next], func(s Service) bool { return s.Affects })
 }
 
 // mustKeepParts reports whether a retry from the store has to skip the services. A receiver knows parts by their numbers, and a service with

@@ -175,6 +175,8 @@ type (
 		// AfterServices says that the payload is the last snapshot, also if the store has an earlier one. Otherwise it is the message as it was
 		// received, if that is known.
 		AfterServices bool
+		// Share lets every master begin a retry with the original.
+		Share bool
 	}
 	// ReadReply fills Response with the result of Delivery.Reply.
 	ReadReply struct{ local }

@@ -97,6 +97,7 @@ func (m *Message) resume(r *Record) {
 	m.at.replayed, m.payload.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)
+		m.failures.earlier = e.Content.Envelope.Revision.Attempts
 		m.resumeDoubt(r, &e.Content.Envelope)
 		m.resumeReply(r)
 		if fault := e.Content.Envelope.Fault; fault != "" && r.Step == "" && !m.origin.isFromStore() && !IsPart(m.id) {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 )
@@ -49,8 +48,6 @@ type Waiting struct {
 	StoreOnly bool
 	// Interrupted says that its last retry or release did not finish, so its entry may no longer be held as failed.
 	Interrupted bool
-	// Unstored is when the store failed to take the payload, of which a receiver may have parts. It is zero otherwise.
-	Unstored time.Time
 	// arrived says that its source has delivered it, and the delivery is on its way to a worker.
 	arrived bool
 	number  int

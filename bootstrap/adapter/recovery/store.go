@@ -4,6 +4,7 @@ package recovery
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -36,48 +37,104 @@ func Reconcile(f ports.Failed, e *ports.Entry, othersLed bool) (ports.Failed, Ac
 	return f, Keep
 }
 
-// Copy is a failed message as the master has it outside of its store.
+// Copy is one copy of a failed message: its folder, its entry, its correction, or what a worker has.
 type Copy struct {
-	flow.Record
-	// PayloadParts counts the parts of the payload.
-	PayloadParts int
-	// HasSplits says that parts were split off the message, HasEdit that the payload results from an operator's edit.
-	HasSplits, HasEdit bool
-	// Unstored is when the store failed to take that payload, in Unix nanoseconds; 0 if it has not.
-	Unstored int64
+	ports.Failed
+	// Envelope and Parts are those of the payload. HasSplits says that parts were split off the message.
+	Envelope  flow.Envelope
+	Parts     int
+	HasSplits bool
 }
 
-// IsLater reports whether a record has a later failure than the store.
-func IsLater(r *flow.Record, stored *ports.Failed) bool {
-	reason, failed := flow.ParseReason(r.Reason)
-	return failed && reason.Attempts > stored.Attempts
-}
-
-// Replaces reports whether the payload of the copy has to replace the stored one: a receiver may have its parts, which must keep their
-// numbers, or the stored one is from before a split or a correction. A later edit takes precedence.
-func (c *Copy) Replaces(stored *ports.Failed) bool {
-	switch {
-	case c.HasEdit && stored.Edited.IsZero() && IsLater(&c.Record, stored):
-		return true
-	case c.Payload == nil || c.Step == stored.Step:
-		return false
-	case !stored.Edited.IsZero():
-		return stored.Edited.UnixNano() < c.Unstored
+// Revision returns that of a copy outside of the store.
+func (c *Copy) Revision() flow.Revision {
+	r := flow.Revision{Edited: c.Envelope.Revision.Edited, Attempts: c.Attempts}
+	if !c.Edited.IsZero() {
+		r.Edited = max(r.Edited, c.Edited.UnixNano())
 	}
-	return c.Unstored != 0 || IsLater(&c.Record, stored) && (c.HasSplits || c.PossibleDuplicate && c.PayloadParts > 1)
+	return r
+}
+
+// StoredRevision returns that of a folder. An edit of its files follows the one that they contained, whatever the clocks say.
+func (c *Copy) StoredRevision() flow.Revision {
+	r := c.Revision()
+	if !c.Edited.IsZero() {
+		r.Edited = max(r.Edited, c.Envelope.Revision.Edited+1)
+	}
+	return r
+}
+
+// StartsOver reports whether a retry may begin with the original that the payload contains.
+func (c *Copy) StartsOver() bool {
+	return c.Step != "" && c.Step == c.Envelope.OriginalAt && !c.HasSplits
+}
+
+// Change is what a merge does to a folder.
+type Change uint8
+
+// The changes.
+const (
+	Unchanged Change = iota
+	// Add: the store has no readable payload.
+	Add
+	// Update: the folder gets the last failure and the mark, and keeps its payload.
+	Update
+	// Replace: it gets the payload too.
+	Replace
+)
+
+// Merge joins the folder of a failed message with another copy. The result has the later failure and the later edit, and is marked if
+// either copy is. With the same edit the folder keeps its payload, which has passed fewer services, unless a retry of that would repeat
+// split-off parts, or could renumber parts that a receiver may have.
+func Merge(folder, other *Copy) (ports.Failed, Change) {
+	if folder.Payload == nil {
+		return other.Failed, Add
+	}
+	own, its := folder.StoredRevision(), other.Revision()
+	later := its.Attempts > own.Attempts || other.Term != "" // only a failure that has just happened has its term
+	merged, change := folder.Failed, Unchanged
+	if later {
+		merged, change = other.Failed, Update
+		merged.Attempts, merged.Step, merged.Payload, merged.Edited = max(own.Attempts, its.Attempts), folder.Step, folder.Payload, folder.Edited
+	}
+	merged.Receipt, merged.PossibleDuplicate = cmp.Or(other.Receipt, folder.Receipt), folder.PossibleDuplicate || other.PossibleDuplicate
+	if merged.PossibleDuplicate != folder.PossibleDuplicate {
+		change = Update
+	}
+	if later && its.Edited == 0 && other.Envelope.Edit != "" && folder.Edited.IsZero() { // a version up to 0.4.0 has retried an edit
+		its.Edited = own.Edited + 1
+	}
+	keepsParts := other.HasSplits && its.Attempts == own.Attempts || later && (other.HasSplits || other.PossibleDuplicate && other.Parts > 1)
+	if its.Edited > own.Edited || its.Edited == own.Edited && keepsParts && other.Step != folder.Step && other.Step != "" {
+		merged.Step, merged.Payload, merged.Edited, change = other.Step, other.Payload, other.Edited, Replace
+	}
+	return merged, change
+}
+
+// FailedOf returns a record as the store would have it. It is the inverse of flow.RecordOf.
+func FailedOf(r *flow.Record) ports.Failed {
+	f := ports.Failed{
+		MessageID: r.MessageID, Workflow: r.WorkflowID, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: cmp.Or(r.Changed, r.Received),
+		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)), Receipt: r.Receipt,
+	}
+	if reason, failed := flow.ParseReason(r.Reason); failed {
+		f.ErrorStep, f.Error, f.Attempts = reason.Step, reason.Text, reason.Attempts
+	}
+	if r.Correction != 0 {
+		f.Edited = time.Unix(0, r.Correction)
+	}
+	return f
 }
 
 // Retry returns the record that an operator's retry or release begins with. stored is nil if the store does not have the message.
-func (c *Copy) Retry(stored *ports.Failed) flow.Record {
-	r := c.Record
+func Retry(waiting *flow.Record, stored *ports.Failed) flow.Record {
+	r := *waiting
 	if stored != nil {
-		if r = flow.RecordOf(stored); c.Replaces(stored) {
-			r.Payload, r.Step, r.PossibleDuplicate = c.Payload, c.Step, true
-		}
-		r.Correction, r.Receipt = c.Correction, cmp.Or(c.Receipt, stored.Receipt)
-		r.InheritDoubt(&c.Record)
+		r = flow.RecordOf(stored)
+		r.Correction, r.Receipt = waiting.Correction, cmp.Or(waiting.Receipt, stored.Receipt)
+		r.InheritDoubt(waiting)
 	}
 	// The mirror has the entry as held, so the next produce has to be recorded again.
-	r.State, r.PossibleDuplicate = cluster.EntryHeld, r.PossibleDuplicate || flow.MayBeSent(&c.Entry.Entry)
+	r.State, r.PossibleDuplicate = cluster.EntryHeld, r.PossibleDuplicate || flow.MayBeSent(&waiting.Entry.Entry)
 	return r
 }

@@ -4,30 +4,43 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-func TestWhichPayloadARetryBeginsWith(t *testing.T) {
+func TestMerge(t *testing.T) {
+	at := func(n int64) time.Time { return time.Unix(0, n) }
 	for name, c := range map[string]struct {
-		change func(*Copy, *ports.Failed)
-		want   string
+		change func(folder, other *Copy)
+		want   Change
 	}{
-		"a later attempt has sent parts": {func(*Copy, *ports.Failed) {}, "parts"},
-		"it has sent nothing":            {func(c *Copy, _ *ports.Failed) { c.PossibleDuplicate = false }, "original"},
-		"it has one part":                {func(c *Copy, _ *ports.Failed) { c.PayloadParts = 1 }, "original"},
-		"the others were split off":      {func(c *Copy, _ *ports.Failed) { c.PayloadParts, c.HasSplits = 1, true }, "parts"},
-		"another master had an edit":     {func(c *Copy, f *ports.Failed) { c.HasEdit, f.Step = true, c.Step }, "parts"},
-		"the store has that attempt":     {func(_ *Copy, f *ports.Failed) { f.Attempts = 2 }, "original"},
-		"the store has an edit":          {func(_ *Copy, f *ports.Failed) { f.Edited = time.Unix(0, 5) }, "original"},
-		"parts were sent after the edit": {func(c *Copy, f *ports.Failed) { f.Edited, c.Unstored = time.Unix(0, 5), 6 }, "parts"},
+		"a later attempt has sent parts": {func(_, _ *Copy) {}, Replace},
+		"there is no folder":             {func(f, _ *Copy) { *f = Copy{} }, Add},
+		"it has sent nothing":            {func(_, o *Copy) { o.PossibleDuplicate = false }, Update},
+		"it has one part":                {func(_, o *Copy) { o.Parts = 1 }, Update},
+		"the others were split off":      {func(_, o *Copy) { o.Parts, o.HasSplits = 1, true }, Replace},
+		"a replay has split off parts":   {func(_, o *Copy) { o.Attempts, o.HasSplits = 1, true }, Replace},
+		"the folder has that attempt":    {func(f, _ *Copy) { f.Attempts, f.PossibleDuplicate = 2, true }, Unchanged},
+		"the folder lacks only the mark": {func(f, _ *Copy) { f.Attempts = 2 }, Update},
+		"the folder has an edit":         {func(f, _ *Copy) { f.Edited = at(5) }, Update},
+		"parts were sent after the edit": {func(f, o *Copy) { f.Edited, o.Envelope.Revision.Edited = at(5), 5 }, Replace},
+		"a later correction":             {func(f, o *Copy) { f.Edited, o.Edited, o.Attempts = at(5), at(6), 0 }, Replace},
+		"an edit with a slow clock":      {func(f, o *Copy) { f.Edited, f.Envelope.Revision.Edited, o.Edited = at(5), 6, at(6) }, Update},
+		"0.4.0 has retried an edit":      {func(f, o *Copy) { o.Envelope.Edit, f.Step = "e", o.Step }, Replace},
 	} {
-		stored := ports.Failed{Payload: []byte("original"), Attempts: 1}
-		own := Copy{Record: flow.RecordOf(&ports.Failed{Step: "split", Payload: []byte("parts"), Attempts: 2, PossibleDuplicate: true}), PayloadParts: 2}
-		c.change(&own, &stored)
-		if r := own.Retry(&stored); string(r.Payload) != c.want || r.PossibleDuplicate != own.PossibleDuplicate {
-			t.Errorf("%s: %s, marked %t; want %s", name, r.Payload, r.PossibleDuplicate, c.want)
+		folder := Copy{Failed: ports.Failed{Payload: []byte("folder"), Attempts: 1}}
+		other := Copy{Failed: ports.Failed{Step: "split", Payload: []byte("other"), Attempts: 2, PossibleDuplicate: true}, Parts: 2}
+		c.change(&folder, &other)
+		merged, change := Merge(&folder, &other)
+		if change != c.want || (string(merged.Payload) == "other") != (change == Add || change == Replace) ||
+			merged.PossibleDuplicate != other.PossibleDuplicate || merged.Attempts != max(folder.Attempts, other.Attempts) {
+			t.Errorf("%s: change %d, want %d: %+v", name, change, c.want, merged)
+		}
+		if folder.Failed = merged; change == Replace {
+			folder.Envelope = other.Envelope
+		}
+		if _, again := Merge(&folder, &other); again != Unchanged {
+			t.Errorf("%s: a second merge has the change %d", name, again)
 		}
 	}
 }

@@ -95,17 +95,18 @@ func (w *worker) finishWithNext(t *task) {
 	if !l.term.Mirror.Pipelines() || !w.pooled || w.next != nil || l.slots != nil || t.place != nil || flow.IsPart(t.id) {
 		return
 	}
-	select {
-	case w.next = <-l.queue.fed:
-		if next := w.next; next != nil && next.delivery != nil && l.receiving.Err() == nil {
-			if claimed, _ := next.tryClaim(); claimed {
-				next.loadAhead()
-				defer l.Workflow.Stats.Waited(stats.WaitMirror, stats.Now())
-				l.commitTogether([]*task{next, t}, true)
-			}
+	if !w.retried { // or operators would wait for a pause in the work; see take
+		if w.next = poll(l.queue.injected); w.next != nil {
+			return
 		}
-	case w.next = <-l.queue.injected: // or operators would wait for a pause in the work
-	default:
+	}
+	if w.next = poll(l.queue.fed); w.next == nil || w.next.delivery == nil || l.receiving.Err() != nil {
+		return
+	}
+	if claimed, _ := w.next.tryClaim(); claimed {
+		w.next.loadAhead()
+		defer l.Workflow.Stats.Waited(stats.WaitMirror, stats.Now())
+		l.commitTogether([]*task{w.next, t}, true)
 	}
 }
 

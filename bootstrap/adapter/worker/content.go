@@ -31,6 +31,8 @@ type content struct {
 	draft                   draft
 	// forOnError is the encoded message as it was received, with only the credentials that an on-error reads. It is nil unless one wants it.
 	forOnError []byte
+	// unstored is the message as the store has failed to take it, or nil.
+	unstored *ports.Failed
 }
 
 // snapshot is a message at one moment: either encoded, or the batches themselves, which the message copies before it changes them. The

@@ -3,6 +3,8 @@ package worker
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -129,9 +131,9 @@ func (t *Term) ForgetNotes(id string) (release func()) {
 	var marks []string
 	for _, owner := range lineage(id) {
 		set := t.notes.byMessage[owner]
-		if delete(set.readers, id); len(set.readers) == 0 {
+		if delete(set.readers, id); set.readers != nil && len(set.readers) == 0 {
 			delete(t.notes.byMessage, owner)
-			for key := range set.texts {
+			for _, key := range slices.Sorted(maps.Keys(set.texts)) {
 				marks = append(marks, noteMark(owner, key))
 			}
 		}

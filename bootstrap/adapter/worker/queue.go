@@ -38,8 +38,6 @@ type Retry struct {
 	// Was is how the message waited before, and Who names the operator.
 	Was inflight.Waiting
 	Who string
-	// StoreBehind says that the store has the message before its services, although a receiver may have parts of their result.
-	StoreBehind bool
 	// Outcome gets one value, when nothing of the message is under way any more. It must have room for that.
 	Outcome chan flow.Outcome
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
 
 // This file has what a task does at the store and the table when its message ends.
@@ -22,9 +23,15 @@ func (t *task) store(r *flow.Store) flow.Event {
 	f.Channel, f.Workflow, f.Term = l.Workflow.Channel, l.Workflow.Config.ID, l.term.name
 	f.Received, f.Failed = t.progress.received(), time.Now()
 	from := c.original
-	if from.none() || r.AfterServices {
+	if t.record != nil {
+		f.Edited = recovery.FailedOf(t.record).Edited
+	}
+	switch {
+	case !r.AfterServices && !from.none():
+	case !r.AfterServices && t.retry != nil && t.retry.Order.Stored:
+		from, f.Step = snapshot{encoded: t.record.Payload}, t.record.Step
+	default:
 		from, f.Step = c.saved, c.step
-		f.Replace = r.AfterServices && t.isAheadOfStore()
 	}
 	var err error
 	if f.Payload, err = c.encode(from); err != nil || f.Payload == nil {
@@ -32,21 +39,17 @@ func (t *task) store(r *flow.Store) flow.Event {
 	}
 	f.Payload = c.withPast(f.Payload)
 	l.term.BeforeStore(t.id)
-	if err = l.term.StoreFailed(l.ctx, f); f.Replace {
-		t.retry.StoreBehind = err != nil
-	}
-	if err != nil {
+	if _, err = l.term.StoreFailed(l.ctx, f); err != nil {
+		c.unstored = &f
 		if why := l.halted(); why != nil {
 			return halted(why)
 		}
 		return failed(fmt.Errorf("the failed-message store could not take it: %w", err))
 	}
+	if c.unstored = nil; r.Share && f.Step == "" && c.step != "" {
+		t.mirrorOriginal(f.Payload)
+	}
 	return flow.Event{}
-}
-
-// isAheadOfStore reports whether the store has an earlier state of a retried message than the last snapshot.
-func (t *task) isAheadOfStore() bool {
-	return t.retry != nil && (t.retry.StoreBehind || t.record.Step != t.content.step)
 }
 
 // removeStored performs flow.RemoveStored. If it fails, the message is removed in this node's next term: the mirror knows that it is done.
@@ -71,11 +74,13 @@ func (t *task) rest(e *flow.Rest) {
 		from.batches = c.batches
 	}
 	if e.Status == flow.InStore {
-		if w.Changed = time.Now(); t.retry == nil || !t.retry.StoreBehind {
-			l.term.Table.Put(w)
-			return
+		if w.Changed = time.Now(); c.unstored != nil {
+			w.Payload, w.Step = c.unstored.Payload, c.unstored.Step
+		} else if t.retry != nil && !w.HasFailed() { // the retry has ended in a hold
+			w.Payload, w.Step = t.retry.Was.Payload, t.retry.Was.Step
 		}
-		w.Unstored = w.Changed
+		l.term.Table.Put(w)
+		return
 	}
 	var err error
 	if w.Payload, err = c.encode(from); err != nil {
@@ -109,41 +114,28 @@ func (t *task) putBack(e flow.PutBack) {
 		t.rest(&flow.Rest{Record: was.Record, Status: flow.OnHold})
 		return
 	}
-	if e.AfterServices && t.isAheadOfStore() {
-		if err := t.storeProgress(); err != nil {
+	if e.AfterServices && t.record.Step != t.content.step {
+		if err := t.storeProgress(&was); err != nil {
 			t.loop.Workflow.Log.Error("the failed-message store could not record that a retry has sent parts; "+
 				"retry the message before this node stops, or they may get other keys", "message-id", t.id, "error", err)
-			if payload, err := t.content.encode(t.content.saved); err == nil {
-				was.Payload, was.Step, was.Unstored = payload, t.content.step, time.Now()
-			}
-		} else if t.retry.Order.Stored {
-			was.Payload, was.Unstored = nil, time.Time{}
 		}
 	}
 	t.loop.term.Table.Put(was)
 }
 
-// storeProgress replaces a stored message by its last snapshot, although its workflow stops. If the gate has shut, it does nothing: the next
-// master continues from the mirror.
-func (t *task) storeProgress() error {
+// storeProgress counts an interrupted retry as an attempt, and stores its last snapshot although the workflow stops. If the gate has shut,
+// the next master continues from the mirror.
+func (t *task) storeProgress(w *inflight.Waiting) (err error) {
 	term, c := t.loop.term, &t.content
-	if open := term.Gate.Check() == nil; !open {
-		return nil
+	reason, _ := flow.ParseReason(t.record.Reason)
+	reason.Attempts++
+	w.Step, w.Reason, w.PossibleDuplicate = c.step, reason.String(), true
+	if w.Payload, err = c.encode(c.saved); err == nil && term.Store != nil && term.Gate.Check() == nil {
+		ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
+		defer cancel()
+		_, err = term.StoreWaiting(ctx, w, t.loop.Workflow.Channel)
 	}
-	if term.Store == nil {
-		return errors.New("this node has no store")
-	}
-	ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
-	defer cancel()
-	f, err := term.Store.Get(ctx, t.id)
-	if err != nil {
-		return err
-	}
-	if f.Payload, err = c.encode(c.saved); err != nil {
-		return err
-	}
-	f.Step, f.PossibleDuplicate, f.Replace = c.step, true, true
-	return term.StoreFailed(ctx, f)
+	return err
 }
 
 // reportDrop performs flow.ReportDrop. A message that another node has finished is a duplicate only if this node has produced it too.

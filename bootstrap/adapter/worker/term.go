@@ -86,12 +86,3 @@ func (t *Term) Understood() ports.FormatVersion {
 
 // hasStandby reports whether another node now gets what the mirror commits.
 func (t *Term) hasStandby() bool { return t.Shared != nil && t.Shared() }
-
-// StoreFailed puts a message into the failed-message store, without the credentials of its sender.
-func (t *Term) StoreFailed(ctx context.Context, f ports.Failed) (err error) {
-	if f.Payload, err = t.Codec.WithoutCredentials(f.Payload); err != nil {
-		return err
-	}
-	f.Payload = Seal(t.Codec, &f)
-	return t.Store.Put(ctx, f)
-}
