@@ -102,8 +102,8 @@ linters:
             - "!**/bootstrap/components/**"
             # Runs the same pipelines in Benthos and in the engine.
             - "!**/test/e2e/pipelines/**"
-            # Gives messages to the real routers.
-            - "!**/bootstrap/adapter/simulation/routers_test.go"
+            # Gives the engine real messages.
+            - "!**/bootstrap/adapter/simulation/batch_test.go"
             # Runs native Benthos beside the nodes.
             - "!**/test/e2e/posts_bench_test.go"
           deny:

@@ -1,9 +1,9 @@
-// Package simulation has no code but tests. They run the whole engine on random workflows, in virtual time, against a model of everything
-// around it: a mirror with the real ledger, a source, receivers and two stores. A crash, a failure or an operator's action is possible at
-// every call. In the end the invariants in check_test.go must hold.
+// Package simulation has no code but tests. They run the whole engine on random workflows, in virtual time, with the real ledger, codec,
+// routers and failed-message stores, and a model of sources, services and receivers. A crash, a failure or an operator's action is possible
+// at every call. The invariants are in writes_test.go and check_test.go, and excuses_test.go lists every deviation that they accept.
 //
-//	go test ./bootstrap/adapter/simulation -schedules=100000
-//	go test ./bootstrap/adapter/simulation -run Simulation -seed=7 -v
+//	go test ./bootstrap/adapter/simulation -run Simulation -v -schedules=100000
+//	go test ./bootstrap/adapter/simulation -run Simulation -v -seed=7 -log
 //
-// The seed decides the workflow, the faults and the latencies. The order of goroutines that are ready at the same instant is Go's.
+// The seed decides the plan, the faults, the latencies and the order of the calls. Add a plan that has shown a fault to testdata/plans.yaml.
 package simulation

@@ -2,13 +2,11 @@ package simulation_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -49,29 +47,52 @@ func (m *mirror) append(term cluster.Term, op cluster.Op) {
 	m.log = append(m.log, e)
 }
 
+// whole returns every change that any mirror has had.
+func (m *mirror) whole() []ledger.LogEntry { return slices.Concat(m.lost, m.log) }
+
+// knows reports whether a message is in flight or done.
+func (m *mirror) knows(id string) bool {
+	_, inFlight := m.table.Entry(id)
+	done, _ := m.table.Finished(id)
+	return inFlight || done
+}
+
+// hasFinished reports whether a message was recorded as done in one of these terms.
+func (m *mirror) hasFinished(id string, terms ...cluster.Term) bool {
+	return slices.ContainsFunc(m.whole(), func(e ledger.LogEntry) bool {
+		return e.Op.MessageID == id && e.Op.Kind == cluster.OpDone && slices.Contains(terms, e.Position.Term)
+	})
+}
+
 // The methods below make a master a ports.Mirror, with all optional interfaces.
 
 // send writes a change, and returns the function that waits for its commit.
 func (m *master) send(op cluster.Op) func(context.Context) (done bool, err error) {
 	w := m.world
-	defer w.call(m, "mirror %d %s %s", op.Kind, op.MessageID, op.Step)()
+	defer w.call(m, "mirror %s %s %s", op.Kind, op.MessageID, op.Step)()
+	if m.isDead() {
+		return func(context.Context) (bool, error) { return false, ports.ErrNotLeading }
+	}
 	op.Time = time.Now().Truncate(time.Millisecond)
 	verdict, invalid := w.mirror.table.Decide(&op)
-	if verdict == ledger.Accept && !m.dead {
+	if verdict == ledger.Accept {
 		w.mirror.append(m.term, op)
-		if op.Kind == cluster.OpReleased && w.source == sender { // a crash may come before the answer
-			w.givenBack[op.MessageID] = true
-		}
+	}
+	if op.Kind == cluster.OpHeld {
+		w.note(held, op.MessageID)
+	} else if flow.IsPart(op.MessageID) {
+		w.note(failed, op.MessageID)
 	}
 	index := len(w.mirror.log)
 	due := time.Now().Add(time.Duration(w.draw("latency", op.MessageID)%4) * 300 * time.Microsecond)
 	return func(ctx context.Context) (bool, error) {
-		if !wait.Sleep(ctx, time.Until(due)) {
-			return false, ctx.Err()
-		}
-		defer w.call(m, "committed %d %s", op.Kind, op.MessageID)()
-		if m.dead {
+		wait.Sleep(ctx, time.Until(due))
+		defer w.call(m, "committed %s %s", op.Kind, op.MessageID)()
+		if m.isDead() {
 			return false, ports.ErrNotLeading
+		}
+		if ctx.Err() != nil {
+			return false, ctx.Err()
 		}
 		if w.mirror.committed = max(w.mirror.committed, index); invalid != nil {
 			return false, fmt.Errorf("%w: %w", ports.ErrRefused, invalid)
@@ -104,7 +125,7 @@ func (m *master) Receive(ctx context.Context, e ports.Entry) (bool, error) {
 }
 
 func (m *master) Step(ctx context.Context, id, step string, payload []byte, wait bool) (err error) {
-	if committed := m.send(cluster.Op{Kind: cluster.OpStepped, MessageID: id, Step: step, Payload: payload}); wait && m.world.mutation != hastyReply {
+	if committed := m.send(cluster.Op{Kind: cluster.OpStepped, MessageID: id, Step: step, Payload: payload}); wait && m.world.Mutation != hastyReply {
 		_, err = committed(ctx)
 	}
 	return err
@@ -130,87 +151,4 @@ func (m *master) Hold(ctx context.Context, id, reason string) error {
 
 func (m *master) Resume(ctx context.Context, id string) error {
 	return m.commit(ctx, cluster.Op{Kind: cluster.OpResumed, MessageID: id})
-}
-
-// store is the failed-message store of one node, as one of its masters sees it.
-type store struct {
-	*master
-	items map[string]ports.Failed
-}
-
-func (store) Edit(context.Context, string, int, []byte) error { return errors.ErrUnsupported }
-
-// storedMessage is a message that a store has taken. operated says that an operator may have sent it before.
-type storedMessage struct {
-	ports.Failed
-	operated bool
-}
-
-var errNodeGone = errors.New("the node has crashed")
-
-func (s store) Put(_ context.Context, f ports.Failed) error {
-	defer s.world.call(s.master, "store %s: %s", f.MessageID, f.Error)()
-	message, _, _ := strings.Cut(f.MessageID, "!")
-	s.world.failed[message] = true
-	old, known := s.items[f.MessageID]
-	switch {
-	case s.dead:
-		return errNodeGone
-	case known && f.Replace:
-		f.Edited = time.Time{}
-	case known:
-		f.Payload, f.Step, f.Edited, f.PossibleDuplicate = old.Payload, old.Step, old.Edited, f.PossibleDuplicate || old.PossibleDuplicate
-	case s.world.isFull():
-		return ports.ErrStoreFull
-	}
-	s.items[f.MessageID] = f
-	s.world.stored = append(s.world.stored, storedMessage{f, s.world.operated[message]})
-	return nil
-}
-
-func (s store) Get(_ context.Context, id string) (ports.Failed, error) {
-	defer s.world.lock()()
-	if f, found := s.items[id]; found {
-		return f, nil
-	}
-	return ports.Failed{}, ports.ErrNoSuchFailed
-}
-
-func (s store) List(context.Context) (list []ports.Failed, _ error) {
-	defer s.world.lock()()
-	for _, id := range slices.Sorted(maps.Keys(s.items)) {
-		f := s.items[id]
-		f.Payload = nil
-		list = append(list, f)
-	}
-	return list, nil
-}
-
-func (s store) Remove(_ context.Context, id string) error {
-	defer s.world.call(s.master, "unstore %s", id)()
-	if s.dead {
-		return errNodeGone
-	}
-	delete(s.items, id)
-	return nil
-}
-
-func (s store) Edits(context.Context) map[string]time.Time {
-	defer s.world.lock()()
-	edits := map[string]time.Time{}
-	for id, f := range s.items {
-		if !f.Edited.IsZero() && s.world.mutation != unseenEdits {
-			edits[id] = f.Edited
-		}
-	}
-	return edits
-}
-
-func (s store) Index(ctx context.Context) (ports.FailedIndex, error) {
-	list, err := s.List(ctx)
-	messages := make([]*ports.Failed, len(list))
-	for i := range list {
-		messages[i] = &list[i]
-	}
-	return ports.NewFailedIndex(messages), err
 }

@@ -1,182 +1,248 @@
 package simulation_test
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
-// act makes an event happen.
-func (w *world) act(t *testing.T, cfg *spec.Config, event string) {
-	t.Helper()
-	m := w.master
-	if w.source == broker {
-		w.actOnWorkers(t, cfg, event)
-	}
-	switch event {
-	case "crash":
-		if m.ctx.Err() == nil {
-			return // a handover has replaced the master that crashed
+// operator makes the events of a plan happen.
+type operator struct{ *world }
+
+// watch acts on the events that become due, for three rounds. A round ends when none has for a while.
+func (o operator) watch() {
+	for round := 0; round < 3; {
+		o.turn("WATCH")()
+		select {
+		case event := <-o.due:
+			o.act(event)
+		case <-time.After(40 * time.Second):
+			if round++; round == o.Blackout {
+				o.cutPower()
+			}
+			o.act([]string{"", "correct", "retry", ""}[round])
 		}
-		w.operators.Go(func() { w.retire(m) })
-		w.promote(t, cfg)
-	case "handover":
-		w.retire(m)
-		w.promote(t, cfg)
-	case "deploy":
-		w.deploy(t, cfg)
-	case "restart":
-		w.restart(m)
-	case "retry":
-		w.operators.Go(func() { w.retryAll(m) })
-	case "fail":
-		w.operators.Go(func() { w.failOne(m) })
-	case "drop":
-		w.operators.Go(func() { w.dropOne(m) })
-	case "correct":
-		w.correctAll(m)
-		if w.drawLocked("handover")%2 == 0 {
-			w.act(t, cfg, "handover")
-		}
-	case "standby":
-		defer w.lock()()
-		w.alone = !w.alone
-	case "full":
-		defer w.lock()()
-		w.fullUntil = time.Now().Add(20 * time.Second)
 	}
 }
 
-func (w *world) drawLocked(site string) uint64 {
-	defer w.lock()()
-	return w.draw(site, "")
+func (o operator) act(event string) {
+	unlock := o.turn("EVENT " + event)
+	m := o.master
+	switch event {
+	case "standby":
+		o.alone = !o.alone
+	case "full":
+		o.fullUntil = time.Now().Add(20 * time.Second)
+	case "upgrade":
+		o.upgraded = true
+	}
+	if unlock(); o.Source == broker {
+		o.actOnWorkers(event)
+	}
+	if m.isDead() {
+		o.operators.Go(m.retire)
+		o.promote()
+		m = o.master
+		o.turn("PROMOTED")()
+	}
+	switch event {
+	case "handover":
+		m.retire()
+		o.promote()
+	case "deploy":
+		o.deploy()
+	case "restart":
+		o.restart(m)
+	case "retry":
+		o.operators.Go(func() { o.retryAll(m) })
+	case "fail":
+		o.operators.Go(func() { o.failOne(m) })
+	case "drop":
+		o.operators.Go(func() { o.dropOne(m) })
+	case "correct":
+		if o.correctAll(m); o.choose("handover", 2) == 0 {
+			o.act("handover")
+		}
+	case "backup":
+		o.takeBackup()
+	case "restore":
+		o.restore()
+	}
+}
+
+func (o operator) choose(what string, among int) int {
+	defer o.lock()()
+	return int(o.draw(what, "") % uint64(among))
+}
+
+// flights returns the messages in flight while nothing else runs.
+func (o operator) flights(m *master) map[string]adapter.Flight {
+	o.turn("LOAD")()
+	m.adapter.Flights() // waits for the backlog
+	if o.turn("LOOK")(); m.isDead() {
+		return nil
+	}
+	return m.adapter.Flights()
+}
+
+// deploy changes to the next release or back to the one before, by a reload or with a new master.
+func (o operator) deploy() {
+	release := min(o.release+1, len(o.Releases)-1)
+	if o.choose("rollback", 5) == 0 {
+		release = max(o.release-1, 0)
+	}
+	if o.changeFile(release); o.choose("how", 3) > 0 {
+		o.reload()
+	} else {
+		o.act("handover")
+	}
+}
+
+func (o operator) changeFile(release int) {
+	defer o.turn(fmt.Sprint("DEPLOY ", release))()
+	o.release, o.deployments = release, append(o.deployments, release)
+}
+
+func (o operator) reload() {
+	m := o.master
+	ctx, cancel := context.WithTimeout(m.ctx, 3*time.Millisecond)
+	defer cancel()
+	_, _, err := m.adapter.Reload(ctx, o.config(), m.factory)
+	defer o.turn("RELOADED")()
+	if err != nil && !m.isDead() && (o.Releases[0].Producer == nil || !strings.Contains(err.Error(), "under another key")) {
+		o.violate("reload: %v", err)
+	}
 }
 
 // restart stops the workflow without waiting for long, and starts it again.
-func (w *world) restart(m *master) {
-	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(1+w.drawLocked("patience")%3)*time.Millisecond)
+func (o operator) restart(m *master) {
+	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(1+o.choose("patience", 3))*time.Millisecond)
 	defer cancel()
-	unlock := w.lock()
-	w.interrupted = true
-	unlock()
 	_, _ = m.adapter.StopWorkflows(ctx, "w") // a crash may interrupt either
+	o.turn("START")()
 	_, _ = m.adapter.StartWorkflows(m.ctx, "w")
 }
 
 // retryAll sends every message that waits for an operator.
-func (w *world) retryAll(m *master) {
+func (o operator) retryAll(m *master) {
+	flights := o.flights(m)
 	ctx, cancel := context.WithTimeout(m.ctx, 20*time.Second)
 	defer cancel()
-	waiting, _ := m.adapter.FailedMessages(ctx) // the error is a warning beside the list
-	for _, f := range waiting {
-		unlock := w.lock()
-		message, _, _ := strings.Cut(f.MessageID, "!")
-		w.operated[message] = true
-		unlock()
-		if f.Held {
-			_, _ = m.adapter.Release(ctx, f.MessageID, time.Second, "operator")
-		} else {
-			_, _ = m.adapter.RetryFailed(ctx, f.MessageID)
+	ids := slices.Sorted(maps.Keys(flights))
+	if o.choose("parts first", 2) == 0 {
+		slices.Reverse(ids)
+	}
+	for _, id := range ids {
+		held := flights[id].Activity == adapter.ActivityHeld
+		if !held && flights[id].Activity != adapter.ActivityFailed || ctx.Err() != nil {
+			continue
+		}
+		unlock := o.turn("RETRY " + id)
+		o.note(retried, id)
+		if unlock(); held {
+			_, _ = m.adapter.Release(ctx, id, time.Second, "operator")
+		} else if _, err := m.adapter.RetryFailed(ctx, id); err != nil && strings.Contains(err.Error(), "cannot continue") {
+			checker(o).checkRefusedRetry(id, err)
 		}
 	}
 }
 
+const failReason = "it blocks the others"
+
 // failOne moves a message in flight to the store.
-func (w *world) failOne(m *master) {
-	if ids := slices.Sorted(maps.Keys(m.adapter.Flights())); len(ids) > 0 {
+func (o operator) failOne(m *master) {
+	if ids := slices.Sorted(maps.Keys(o.flights(m))); len(ids) > 0 {
+		id := ids[o.choose("fail", len(ids))]
+		o.turn("FAIL " + id)()
 		ctx, cancel := context.WithTimeout(m.ctx, time.Second)
 		defer cancel()
-		_, _ = m.adapter.Fail(ctx, ids[w.drawLocked("fail")%uint64(len(ids))], "it blocks the others")
+		_, _ = m.adapter.Fail(ctx, id, failReason)
 	}
 }
 
-// dropOne drops a message in flight. Each order that it may contain may be missing then.
-func (w *world) dropOne(m *master) {
-	ids := slices.Sorted(maps.Keys(m.adapter.Flights()))
-	if len(ids) == 0 {
+// dropOne drops a message in flight.
+func (o operator) dropOne(m *master) {
+	flights := o.flights(m)
+	if len(flights) == 0 {
 		return
 	}
-	id := ids[w.drawLocked("drop")%uint64(len(ids))]
-	unlock := w.lock()
-	message, _, _ := strings.Cut(id, "!")
-	w.dropped[message] = true
-	w.logf(m, "DROP %s", id)
+	d := &drop{id: slices.Sorted(maps.Keys(flights))[o.choose("drop", len(flights))], term: m.term}
+	for id, f := range flights {
+		if strings.HasPrefix(id, d.id+"!") && f.Activity == adapter.ActivityFailed {
+			d.spared = append(d.spared, id)
+		}
+	}
+	unlock := o.lock()
+	o.logf("DROP %s", d.id)
+	o.drops = append(o.drops, d)
 	unlock()
 	ctx, cancel := context.WithTimeout(m.ctx, time.Second)
 	defer cancel()
-	_, _ = m.adapter.Drop(ctx, id, adapter.DropOrder{Force: true})
+	result, err := m.adapter.Drop(ctx, d.id, adapter.DropOrder{Force: true})
+	defer o.lock()()
+	d.confirmed, d.refused = err == nil && !result.Pending, errors.Is(err, adapter.ErrNoSuchInFlight) && !m.isDead()
 }
 
 // correctAll edits the bad content of the failed messages in the master's store, and gives the master the time to notice.
-func (w *world) correctAll(m *master) {
-	flights := m.adapter.Flights()
-	unlock := w.lock()
-	var corrected []string
-	items := w.stores[m.term.Number%2]
-	for id, f := range items {
-		edited := badContent.ReplaceAllFunc(f.Payload, func(bad []byte) []byte {
-			return fmt.Appendf(nil, "%*s", len(bad), `"Bad":""`) // the real codec records lengths
-		})
-		if flights[id].Activity != adapter.ActivityFailed || bytes.Equal(edited, f.Payload) {
-			continue
+func (o operator) correctAll(m *master) {
+	flights := o.flights(m)
+	unlock := o.lock()
+	var ids []string
+	for _, f := range m.disk().all(o.world) {
+		for i, p := range partsIn(f.Payload) {
+			if content := p.encode(); flights[f.MessageID].Activity == adapter.ActivityFailed && badContent.Match(content) {
+				o.must(m.disk().Edit(m.ctx, f.MessageID, i, badContent.ReplaceAll(content, nil)))
+				m.disk().edits = nil
+				o.logf("CORRECT %s", f.MessageID)
+				o.note(edited, f.MessageID)
+				ids, o.edits[f.MessageID] = append(ids, f.MessageID), true
+			}
 		}
-		f.Payload, f.Edited = edited, time.Now()
-		items[id] = f
-		// A parent that starts over gives the step its own copy of the part again, and leaves out the result.
-		if part, is := flow.ParsePartID(id); !is || flights[part.Parent].MessageID == "" {
-			corrected = append(corrected, names(partsIn(f.Payload))...)
-		}
-		w.edited[id] = true
-		w.logf(m, "CORRECT %s", id)
 	}
-	unlock()
-	if len(corrected) == 0 {
+	if unlock(); len(ids) == 0 {
 		return
 	}
 	time.Sleep(2 * time.Second)
-	defer w.lock()()
-	for _, name := range corrected {
-		// Another copy of the order may be under way if its message was delivered twice, or was split in two ways.
-		w.corrected[name] = !m.dead && !w.interrupted && !w.givenBack[messageOf(name)] && len(w.dropped) == 0
+	defer o.turn("CORRECTED")()
+	for _, id := range ids {
+		if !m.isDead() {
+			o.corrected[id] = moment{time.Now(), o.now()}
+		}
 	}
 }
 
-var badContent = regexp.MustCompile(`"Bad":"\w+"`)
+var badContent = regexp.MustCompile(`,"Bad":"\w+"`)
 
-// settle ends the faults, and lets an operator correct and retry whatever waits, until nothing does.
-func (w *world) settle(t *testing.T, cfg *spec.Config) {
-	t.Helper()
-	unlock := w.lock()
-	w.calm, w.alone, w.fullUntil = true, false, time.Time{}
+// settle ends the faults, and corrects and retries whatever waits, until nothing does.
+func (o operator) settle() {
+	unlock := o.turn("CALM")
+	o.calm, o.alone, o.fullUntil = true, false, time.Time{}
 	unlock()
-	for len(w.due) > 0 {
-		w.act(t, cfg, <-w.due)
+	for len(o.due) > 0 {
+		o.act(<-o.due)
 	}
-	m := w.master
+	m := o.master
+	o.turn("START")()
 	_, _ = m.adapter.StartWorkflows(m.ctx, "w") // a crash may have left it stopped
-	for range 12 + 2*len(w.releases) {
+	time.Sleep(time.Second)                     // a new master reads its store
+	for round := range 12 + 2*len(o.Releases) {
+		if len(o.flights(m)) == 0 && o.source.isEmpty(o.plan) {
+			break
+		}
+		o.correctAll(m)
+		o.retryAll(m)
+		if round > 1 && len(o.Releases) > 1 { // a held message may need a release in which its step is known
+			o.changeFile((o.release + 1) % len(o.Releases))
+			o.reload()
+		}
 		time.Sleep(70 * time.Second)
-		unlock := w.lock()
-		waiting := slices.ContainsFunc(w.messages, func(p part) bool { return !w.acknowledged[p.Name] })
-		unlock()
-		if !waiting && len(m.adapter.Flights()) == 0 {
-			time.Sleep(2 * time.Second) // marks are removed within this time
-			return
-		}
-		w.correctAll(m)
-		w.retryAll(m)
-		if w.releases != nil { // a held message needs a release in which its step is known
-			w.reload(t, (w.release+1)%len(w.releases))
-		}
 	}
+	time.Sleep(2 * time.Second) // marks are removed within this time
 }

@@ -2,109 +2,105 @@ package simulation_test
 
 import (
 	"maps"
-	"math/rand/v2"
-	"slices"
-	"testing"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
-
-// TestSimulationWithOutages runs workflows whose stores are full at the start, or whose nodes both lose power, and with it the mirror.
-func TestSimulationWithOutages(t *testing.T) { runSchedules(t, newOutagePlan) }
-
-// More mutations.
-const (
-	// wholeWhenFull: while the store is full, a refused part fails its whole message.
-	wholeWhenFull = "whole message when the store is full"
-	// noTransfer: a standby does not give the master the failed messages that only its disk has.
-	noTransfer = "no transfer of stranded messages"
-)
-
-func TestMutationsWithOutages(t *testing.T) {
-	findMutations(t, newOutagePlan, map[string]string{wholeWhenFull: "full store:", noTransfer: "loss:"})
-}
-
-// newOutagePlan returns the plan of a seed with a full store, a blackout, or both.
-func newOutagePlan(seed uint64) *plan {
-	p, r := newPlan(seed), rand.New(rand.NewPCG(seed, 3))
-	outages := 1 + r.IntN(3)
-	if outages&1 != 0 {
-		p.fullFor = 20 * time.Second
-	}
-	if outages&2 != 0 {
-		p.blackout = 1 + r.IntN(3)
-	}
-	return p
-}
-
-// format is Run.Format. With the format of version 0.1.0 the engine does not split off a failed part.
-func (w *world) format() ports.FormatVersion {
-	if w.mutation != wholeWhenFull {
-		return component.FormatNewest
-	}
-	defer w.lock()()
-	if w.isFull() {
-		return component.FormatInitial
-	}
-	return component.FormatNewest
-}
 
 // cutPower restarts both nodes with empty mirrors, and the standby is up first. Only the stores survive that, so it does nothing unless
 // each message is finished or stored.
-func (w *world) cutPower(t *testing.T, cfg *spec.Config) {
-	t.Helper()
-	m := w.master
-	flights := m.adapter.Flights()
-	unlock := w.lock()
-	if m.dead || !w.isAtRest(flights) {
+func (o operator) cutPower() {
+	m := o.master
+	flights := o.flights(m)
+	unlock := o.lock()
+	atRest := !m.isDead() && o.source.isEmpty(o.plan)
+	for id, flight := range flights {
+		_, stored := m.disk().Folder(id)
+		atRest = atRest && stored && flight.Activity == adapter.ActivityFailed
+	}
+	if !atRest {
 		unlock()
 		return
 	}
-	w.logf(m, "BLACKOUT")
-	m.dead = true
-	m.cancel()
-	// The standby has been comparing its store with the mirror.
-	maps.DeleteFunc(w.standbyStore(), func(id string, _ ports.Failed) bool { return flights[id].Activity != adapter.ActivityFailed })
-	w.mirror = mirror{lost: w.mirror.log}
-	unlock()
-	w.operators.Go(func() { w.retire(m) })
-	w.promote(t, cfg)
-}
-
-// isAtRest reports whether all messages are acknowledged, and the master's store has each unfinished one.
-func (w *world) isAtRest(flights map[string]adapter.Flight) bool {
-	for id, flight := range flights {
-		if _, stored := w.stores[w.master.term.Number%2][id]; !stored || flight.Activity != adapter.ActivityFailed {
-			return false
+	o.logf("BLACKOUT")
+	standby := o.disks[(m.term.Number+1)%2] // it has been comparing its store with the mirror
+	for _, f := range standby.all(o.world) {
+		if flights[f.MessageID].Activity != adapter.ActivityFailed {
+			o.must(standby.Remove(m.ctx, f.MessageID))
 		}
 	}
-	return !slices.ContainsFunc(w.messages, func(p part) bool { return !w.acknowledged[p.Name] })
+	for id := range flights {
+		o.note(forgotten, id)
+	}
+	m.cancel()
+	o.mirror = mirror{lost: o.mirror.whole()}
+	unlock()
+	o.act("crash")
 }
 
-func (w *world) standbyStore() map[string]ports.Failed { return w.stores[(w.master.term.Number+1)%2] }
+// backup is the state of the master at one moment.
+type backup struct {
+	mirror       mirror
+	files        []storedFile
+	acknowledged map[string]bool
+}
 
-// transferStranded gives a new master the messages that only the standby's store has since a blackout. It is the model of OfferFailed in
-// package control and of AdoptFailed in package host.
-func (w *world) transferStranded(m *master) {
-	unlock := w.lock()
-	stranded := len(w.mirror.lost) > 0 && w.mutation != noTransfer
-	offers := maps.Clone(w.standbyStore())
-	unlock()
-	if !stranded {
+// takeBackup marks the messages in flight, as package backup does when it loads them.
+func (o operator) takeBackup() {
+	defer o.lock()()
+	b := &backup{mirror: mirror{table: ledger.New(limits)}, acknowledged: maps.Clone(o.source.acknowledged)}
+	for _, e := range o.mirror.log {
+		b.mirror.append(e.Position.Term, e.Op)
+	}
+	for _, e := range o.mirror.table.Entries() {
+		if !ports.IsMark(e.MessageID) {
+			b.mirror.append(o.master.term, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID, Time: e.Changed})
+		}
+		if e.State == cluster.EntryHeld {
+			b.mirror.append(o.master.term, cluster.Op{Kind: cluster.OpHeld, MessageID: e.MessageID, Reason: e.Reason, Time: e.Changed})
+		}
+	}
+	maps.DeleteFunc(b.acknowledged, func(id string, _ bool) bool { return !b.mirror.knows(id) })
+	o.must(o.master.disk().Export(func(path string, content []byte, modified time.Time) error {
+		b.files = append(b.files, storedFile{path, content, modified})
+		return nil
+	}))
+	b.mirror.committed, o.backup = len(b.mirror.log), b
+}
+
+// restore replaces all nodes. The source is asked for everything since the backup.
+func (o operator) restore() {
+	b := o.backup
+	if b == nil {
 		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(offers)) {
-		_, inFlight := m.adapter.Flight(id)
-		if _, err := m.adapter.FailedMessage(m.ctx, id); inFlight || err == nil {
+	unlock := o.lock()
+	for _, m := range append(o.workers, o.master) {
+		m.cancel()
+	}
+	for _, p := range o.Messages {
+		o.note(forgotten, p.Name)
+	}
+	b.mirror.lost = o.mirror.whole()
+	o.mirror, o.source.acknowledged, o.repeatsUntil, o.backup = b.mirror, b.acknowledged, time.Now().Add(time.Hour), nil
+	o.disks = [2]*disk{newDisk(o.world, b.files), newDisk(o.world, b.files)}
+	unlock()
+	o.act("crash")
+}
+
+// adoptStranded gives a new master the messages that only the standby's store has. It is the model of OfferFailed in package control and
+// of AdoptFailed in package host.
+func (m *master) adoptStranded(standby *disk) {
+	m.world.turn("OFFER")()
+	for _, f := range standby.all(m.world) {
+		_, inFlight := m.adapter.Flight(f.MessageID)
+		if _, err := m.adapter.FailedMessage(m.ctx, f.MessageID); inFlight || err == nil {
 			continue
 		}
-		f := offers[id]
 		f.PossibleDuplicate = true
 		if entry := flow.RecordOf(&f).Entry; m.addHeld(entry) {
 			_ = m.adapter.TakeUp(m.ctx, []ports.Entry{entry}) // after a crash the next master gets the entry from the mirror

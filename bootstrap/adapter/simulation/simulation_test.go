@@ -1,93 +1,122 @@
 package simulation_test
 
 import (
+	"bytes"
 	"cmp"
 	"flag"
+	"fmt"
+	"maps"
+	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
+
+	"gopkg.in/yaml.v3"
 )
 
 var (
 	schedules = flag.Uint64("schedules", 0, "how many schedules to simulate; the default is 1000, or 200 with -short")
-	seed      = flag.Uint64("seed", 0, "simulate this schedule alone, and print its trace")
 	firstSeed = flag.Uint64("first", 1, "the seed of the first schedule")
+	onlySeed  = flag.Uint64("seed", 0, "simulate this schedule alone, and print its plan and its trace")
+	withLog   = flag.Bool("log", false, "add the log of the engine to the trace")
 )
 
-func TestSimulation(t *testing.T) { runSchedules(t, newPlan) }
+// TestMain uses one thread, so that the goroutines which one turn wakes run in a fixed order.
+func TestMain(m *testing.M) {
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(800)
+	m.Run()
+}
 
-func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
+// report fails the test for the violations of a run.
+func report(t *testing.T, w *world) {
 	t.Helper()
-	from, count := *firstSeed, cmp.Or(*schedules, map[bool]uint64{true: 200, false: 1000}[testing.Short()])
-	if newPlan(from).producers != nil { // real components take longer to build
-		count = (count + 9) / 10
+	if *onlySeed != 0 {
+		t.Logf("\n%s\n%s", w.plan, strings.Join(w.trace, "\n"))
 	}
-	if *seed != 0 {
-		from, count = *seed, 1
-	}
-	file, failures, arrivals := filepath.Join(t.TempDir(), "adapter.yaml"), 0, 0
-	for s := from; s < from+count && failures < 10; s++ {
-		p := newPlan(s)
-		w := simulate(t, p, file)
-		arrivals += len(w.arrivals) + len(w.copies)
-		if *seed != 0 {
-			t.Logf("%s\n%+v\n%s", p.file(0), *p, strings.Join(w.trace, "\n"))
-		}
-		if len(w.violations) > 0 {
-			failures++
-			t.Errorf("-seed=%d: %s", s, strings.Join(w.violations, "; "))
-		}
-	}
-	t.Logf("%d schedules, %d arrivals", count, arrivals)
-}
-
-// TestRareSchedules runs schedules beyond the first thousand that have shown a fault.
-func TestRareSchedules(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "adapter.yaml")
-	for _, p := range []*plan{
-		newPlan(6876), newPlan(8988), newPlan(37465), newOutagePlan(1419),
-		newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273),
-		newGroupingPlan(480), newGroupingPlan(2095), newGroupingPlan(40848), newBranchingPlan(803), newBranchingPlan(4476),
-		newDeployingPlan(1462), newDeployingPlan(3607), newDeployingPlan(3959), newDeployingPlan(5351), newDeployingPlan(6773),
-		newDeployingPlan(13104), newDeployingPlan(49224), newGroupingPlan(21576),
-	} {
-		if w := simulate(t, p, file); len(w.violations) > 0 {
-			t.Errorf("-seed=%d: %s", p.seed, strings.Join(w.violations, "; "))
-		}
+	if len(w.violations) > 0 {
+		t.Errorf("-seed=%d: %s", w.Seed, strings.Join(w.violations, "; "))
 	}
 }
 
-// The faults that the model can put back in.
-const (
-	// newKeys: a split-off part gets a new key when it is retried.
-	newKeys = "new keys"
-	// impatientBatch: a gathering producer gives up on messages that must be tried until they are delivered.
-	impatientBatch = "impatient batch"
-	// unseenEdits: the master does not notice a correction in its store.
-	unseenEdits = "unseen edits"
-)
-
-// TestMutations requires the simulation to find each fault by the invariant that it breaks.
-func TestMutations(t *testing.T) {
-	findMutations(t, newPlan, map[string]string{newKeys: "key:", impatientBatch: "patience:", unseenEdits: "correction:"})
+func TestSimulation(t *testing.T) {
+	from, count := *firstSeed, map[bool]uint64{true: 200, false: 1000}[testing.Short()]
+	if _, err := os.Stat(memoryFolder); err != nil { // the stores wait for a disk
+		count /= 10
+	}
+	if count = cmp.Or(*schedules, count); *onlySeed != 0 {
+		from, count = *onlySeed, 1
+	}
+	writes, excused := 0, map[excuse]int{}
+	for seed := from; seed < from+count; seed++ {
+		w := simulate(t, newPlan(seed))
+		report(t, w)
+		writes += len(w.writes)
+		for e, n := range w.excused {
+			excused[e] += n
+		}
+	}
+	t.Logf("%d schedules, %d writes", count, writes)
+	for _, e := range slices.Sorted(maps.Keys(excused)) {
+		t.Logf("%6d excused: %s", excused[e], e)
+	}
 }
 
-// findMutations takes the prefix of the violation that each mutation must cause.
-func findMutations(t *testing.T, newPlan func(seed uint64) *plan, invariants map[string]string) {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "adapter.yaml")
-	for mutation, invariant := range invariants {
-		found := false
-		for s := uint64(1); s <= 2000 && !found; s++ {
-			p := newPlan(s)
-			p.mutation = mutation
-			if found = slices.ContainsFunc(simulate(t, p, file).violations, func(v string) bool { return strings.HasPrefix(v, invariant) }); found {
-				t.Logf("%s: found by schedule %d", mutation, s)
+// TestKeptPlans runs the plans that have shown a fault.
+func TestKeptPlans(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join("testdata", "plans.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var plans []*plan
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&plans); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range plans {
+		if *onlySeed == 0 || *onlySeed == p.Seed {
+			report(t, simulate(t, p))
+		}
+	}
+}
+
+// The second run is that of the plan as text. Go preempts a goroutine whose thread has stalled for 10 ms, which can change a run on a busy
+// machine. So a difference counts if it shows again within five more pairs of runs, as a random choice of the engine would.
+func TestOneSeedGivesOneTrace(t *testing.T) {
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector shuffles the goroutines")
+	}
+	for i := range cmp.Or(*schedules, 20) {
+		p, read := newPlan(*firstSeed+i), &plan{}
+		if err := yaml.Unmarshal([]byte(p.String()), read); err != nil {
+			t.Fatal(err)
+		}
+		compare := func() string { return firstDifference(simulate(t, p).trace, simulate(t, read).trace) }
+		difference := compare()
+		if difference == "" {
+			continue
+		}
+		t.Logf("-seed=%d: %s", p.Seed, difference)
+		for range 5 {
+			if compare() == difference {
+				t.Errorf("-seed=%d has two traces", p.Seed)
+				break
 			}
 		}
-		if !found {
-			t.Errorf("%s: no schedule breaks the invariant %q", mutation, invariant)
+	}
+}
+
+// firstDifference does not depend on the order of its arguments.
+func firstDifference(a, b []string) string {
+	a, b = append(a, "the end"), append(b, "the end")
+	for i := range a {
+		if a[i] != b[i] {
+			return fmt.Sprintf("after\n%s\ncomes %q or %q", strings.Join(a[max(i-6, 0):i], "\n"), min(a[i], b[i]), max(a[i], b[i]))
 		}
 	}
+	return ""
 }

@@ -1,0 +1,250 @@
+# Plans that have shown a fault. A run with -seed prints its plan in this form.
+- seed: 6876
+  source: socket
+  receiver: to_table
+  gathers: true
+  settings: {pool: 3, window: 1, max-takeovers: 0, on-takeover: hold}
+  releases: [{services: [{type: batches}, {type: call}]}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: call}, {name: m0.1}, {name: m0.2}, {name: m0.3, bad: producer}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}, {name: m4.3, bad: producer}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}]}]
+  faults: 24
+  events: {1: full, 28: retry, 40: retry, 59: crash, 77: full, 113: retry}
+- seed: 8988
+  source: sender
+  receiver: to_table
+  settings: {pool: 3, window: 1, max-takeovers: 0, retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: batches}, {type: call}, {type: filter}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2, bad: producer}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}, {name: m3.3, bad: call}]}]
+  faults: 12
+  events: {5: correct, 30: standby, 35: correct, 53: retry, 58: drop, 105: correct, 118: full}
+- seed: 37465
+  source: folder
+  receiver: to_queue
+  gathers: true
+  settings: {pool: 2, window: 1, max-takeovers: 0}
+  releases: [{services: [{type: split}, {type: map}, {type: call}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0, bad: map}, {name: m1.1, bad: call}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}]
+  events: {23: retry, 37: crash, 86: full, 93: drop, 101: crash}
+- seed: 1419
+  source: sender
+  receiver: to_table
+  settings: {pool: 3, window: 1, max-takeovers: 1, retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: batches}, {type: map}, {type: call}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0, bad: map}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3, bad: producer}]}]
+  faults: 24
+  events: {21: handover, 84: retry, 111: crash, 112: crash}
+  full: 20s
+- seed: 18172
+  source: folder
+  receiver: to_table
+  gathers: true
+  settings: {pool: 3, window: 1, max-takeovers: 0, retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: split}, {type: call}, {type: filter}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3, bad: call}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3, bad: producer}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0, bad: producer}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}, {name: m5.3}]}, {name: m6, lines: [{name: m6.0, bad: call}, {name: m6.1}, {name: m6.2}]}]
+  faults: 24
+  events: {7: correct, 11: crash, 17: restart, 31: handover, 61: full, 101: crash, 107: correct}
+- seed: 39846
+  source: folder
+  receiver: to_table
+  settings: {pool: 1, window: 2, max-takeovers: 2, retry: '{max: 0, steps: all}', on-error: store, on-takeover: hold}
+  releases: [{services: [{type: batches}, {type: call}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}, {name: m3.3}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1, bad: producer}, {name: m5.2}]}]
+  faults: 12
+  events: {12: crash, 41: handover, 67: retry, 91: restart, 102: retry, 116: retry}
+- seed: 1206
+  source: sender
+  receiver: to_table
+  gathers: true
+  settings: {pool: 1, window: 1, max-takeovers: 2, on-error: '{original: true, services: [{note: {}}], producer: {errors: {}}}'}
+  releases: [{services: [{type: reply}, {type: batches}, {type: call}, {type: again}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}]}, {name: m6, lines: [{name: m6.0}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1}]}]
+  faults: 12
+  events: {8: standby, 22: full, 42: restart, 47: crash, 78: retry, 103: retry}
+- seed: 10551
+  source: broker
+  receiver: to_table
+  settings: {nodes: all, pool: 1, retry: '{max: 1, steps: producer}'}
+  releases: [{services: [{type: call}, {type: filter}]}]
+  messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3, bad: producer}, {name: m4}, {name: m5}, {name: m6}, {name: m7}]
+  events: {22: join, 30: handover, 31: restart, 39: crash, 43: drain, 44: retry, 63: retry, 79: correct}
+- seed: 11273
+  source: broker
+  receiver: to_queue
+  settings: {nodes: all, pool: 1}
+  releases: [{services: [{type: split}, {type: map}]}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: map}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: producer}, {name: m1.2, bad: producer}, {name: m1.3, bad: map}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0, bad: producer}, {name: m4.1}, {name: m4.2}]}]
+  faults: 24
+  events: {3: correct, 19: crash, 26: crash, 28: restart, 47: join, 53: crash, 54: join, 59: crash, 89: crash}
+- seed: 480
+  source: folder
+  receiver: to_table
+  groups: true
+  settings: {pool: 1, max-takeovers: 2}
+  releases: [{services: [{type: split}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0, bad: producer}]}, {name: m2, lines: [{name: m2.0, bad: producer}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}]}, {name: m6, lines: [{name: m6.0, bad: producer}, {name: m6.1}]}, {name: m7, lines: [{name: m7.0, bad: producer}, {name: m7.1}]}]
+  faults: 12
+  events: {17: full, 25: drop, 57: crash, 81: retry, 104: handover, 108: full, 119: crash}
+- seed: 2095
+  source: folder
+  receiver: to_table
+  groups: true
+  settings: {pool: 1, max-takeovers: 1}
+  releases: [{services: [{type: split}, {type: map}, {type: filter}]}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: map}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2, bad: map}, {name: m5.3}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1, bad: producer}, {name: m7.2}]}]
+  events: {60: standby, 82: crash, 90: retry}
+- seed: 40848
+  source: sender
+  receiver: to_queue
+  groups: true
+  settings: {pool: 3, max-takeovers: 0, window: 8, on-error: '{errors: {}}'}
+  releases: [{services: [{type: split}, {type: map}, {type: filter}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2, bad: map}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}, {name: m3.3}]}, {name: m4, lines: [{name: m4.0, bad: map}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}]}]
+  events: {14: standby, 41: drop, 69: drop, 78: crash}
+- seed: 803
+  source: socket
+  receiver: to_table
+  settings: {pool: 1, window: 1, max-takeovers: 0, retry: '{max: 1, steps: producer}', on-error: store}
+  releases:
+    - {services: [{type: split}], producer: {members: [{check: 2, label: true, name: to1, type: to_table}, {label: true, members: [{name: to, type: to_table}, {name: to2, type: to_queue}], name: router2, type: all}], name: router1, type: fallback}}
+    - {services: [{type: split}], producer: {members: [{check: 2, label: true, name: to1, server: 1, type: to_table}, {label: true, members: [{members: [{name: to4, type: to_table}, {name: to, type: to_table}], name: router4, type: all}, {name: to2, type: to_queue}], name: router2, type: all}], name: router1, type: fallback}}
+    - {services: [{type: split}], producer: {members: [{check: 1, name: to5, type: to_queue}, {check: 2, label: true, name: to1, server: 2, type: to_table}, {label: true, members: [{members: [{name: to4, type: to_table}, {name: to, type: to_table}], name: router4, type: all}, {name: to2, type: to_queue}], name: router2, type: all}], name: router1, type: fallback}}
+    - {services: [{type: split}], producer: {members: [{check: 1, name: to5, type: to_queue}, {check: 2, label: true, name: to1, server: 2, type: to_table}, {label: true, members: [{members: [{name: to4, type: to_table}, {label: true, members: [{name: to, type: to_table}, {check: 3, name: to8, type: to_queue}], name: router8, type: all}], name: router4, type: all}, {name: to2, type: to_queue}], name: router2, type: all}], name: router1, type: fallback}}
+    - {services: [{type: split}], producer: {members: [{check: 1, members: [{check: 1, name: to5, type: to_queue}, {check: 2, label: true, name: to9, type: to_table}], name: router9, type: all}, {check: 2, label: true, name: to1, server: 2, type: to_table}, {label: true, members: [{members: [{name: to4, type: to_table}, {label: true, members: [{name: to, type: to_table}, {check: 3, name: to8, type: to_queue}], name: router8, type: all}], name: router4, type: all}, {label: true, members: [{check: 3, name: to10, type: to_queue}, {name: to2, type: to_queue}], name: router10, type: all}], name: router2, type: all}], name: router1, type: fallback}}
+    - {services: [{type: split}], producer: {members: [{check: 1, members: [{check: 1, name: to5, type: to_queue}, {check: 2, label: true, name: to9, type: to_table}], name: router9, type: all}, {check: 2, label: true, name: to1, server: 2, type: to_table}, {label: true, members: [{members: [{name: to4, type: to_table}, {label: true, members: [{name: to, type: to_table}, {check: 3, name: to8, type: to_queue}], name: router8, type: all}], name: router4, type: all}, {label: true, members: [{check: 3, name: to10, type: to_queue}, {name: to2, type: to_queue}, {name: to11, type: to_queue}], name: router10, type: all}], name: router2, type: all}], name: router1, type: fallback}}
+    - {services: [{type: split}], producer: {members: [{check: 1, members: [{check: 1, name: to5, type: to_queue}, {check: 2, label: true, name: to9, type: to_table}], name: router9, type: all}, {check: 2, label: true, name: to1, server: 2, type: to_table}, {label: true, members: [{members: [{name: to4, type: to_table}, {label: true, members: [{name: to, type: to_table}, {check: 3, name: to8, type: to_queue}], name: router8, type: all}], name: router4, type: all}, {label: true, members: [{check: 3, name: to10, type: to_queue}, {label: true, name: to13, type: to_table}, {name: to2, type: to_queue}, {name: to11, type: to_queue}], name: router10, type: all}], name: router2, type: all}], name: router1, type: fallback}}
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: producer}]}, {name: m3, lines: [{name: m3.0}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1, bad: producer}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1}, {name: m7.2}]}]
+  faults: 30
+  events: {4: deploy, 26: fail, 39: deploy, 55: fail, 60: correct, 62: deploy, 63: retry, 67: fail, 74: deploy, 93: retry, 94: full, 100: deploy, 114: handover, 115: correct, 124: deploy}
+  twin: true
+- seed: 4476
+  source: folder
+  receiver: to_table
+  settings: {pool: 1, window: 3, max-takeovers: 1, retry: '{max: 1, steps: all}', on-error: '{errors: {}}'}
+  releases:
+    - {services: [{type: split}], producer: {name: to, type: to_table}}
+    - {services: [{type: split}], producer: {members: [{check: 3, name: to1, server: 1, type: to_table}, {name: to, type: to_table}], name: router1, type: all}}
+    - {services: [{type: split}], producer: {members: [{check: 1, name: to4, type: to_table}, {check: 3, name: to1, server: 1, type: to_table}, {name: to, type: to_table}], name: router1, type: all}}
+    - {services: [{type: split}], producer: {members: [{name: to, type: to_table}, {check: 1, name: to4, type: to_table}, {check: 3, name: to1, server: 1, type: to_table}], name: router1, type: all}}
+    - {services: [{type: split}], producer: {members: [{name: to, type: to_table}, {check: 1, label: true, name: to6, type: to_table}, {check: 1, members: [{label: true, name: to7, type: to_queue}, {check: 1, name: to4, type: to_table}], name: router7, type: switch}, {check: 3, name: to1, server: 1, type: to_table}], name: router1, type: all}}
+    - {services: [{type: split}], producer: {members: [{name: to, type: to_table}, {check: 1, label: true, name: to6, type: to_table}, {check: 1, members: [{label: true, name: to7, type: to_queue}, {check: 1, name: to4, type: to_table}], name: router7, type: switch}, {check: 5, name: to1, server: 1, type: to_table}], name: router1, type: all}}
+    - {services: [{type: split}], producer: {members: [{name: to, server: 1, type: to_table}, {check: 2, label: true, name: to6, type: to_table}, {check: 1, members: [{label: true, name: to7, type: to_queue}, {check: 1, name: to4, type: to_table}], name: router7, type: switch}, {check: 5, name: to1, server: 1, type: to_table}], name: router1, type: all}}
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2, bad: producer}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}]}, {name: m2, lines: [{name: m2.0, bad: producer}, {name: m2.1}, {name: m2.2}]}]
+  faults: 30
+  events: {13: correct, 29: fail, 39: deploy, 46: retry, 57: handover, 62: crash, 72: deploy, 77: standby, 93: deploy, 96: fail, 111: deploy, 116: drop, 123: deploy, 124: deploy, 138: deploy, 200: fail}
+- seed: 1462
+  source: sender
+  receiver: to_table
+  settings: {pool: 1, window: 1, max-takeovers: 1, on-error: store}
+  releases:
+    - {services: [{type: split, unnamed: true}, {type: write1}, {type: filter2, unnamed: true}, {type: map0}]}
+    - {services: [{type: split, unnamed: true}, {type: write1}, {type: filter2, unnamed: true}, {type: map3, unnamed: true}, {type: map0}]}
+    - {services: [{type: split, unnamed: true}, {type: write1}, {type: filter2, unnamed: true}, {revision: 1, type: map3, unnamed: true}, {type: map0}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: map3, unnamed: true}, {type: filter2, unnamed: true}, {type: write1}, {type: map0}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: map3, unnamed: true}, {type: write1}, {type: filter2, unnamed: true}, {type: map0}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: map3, unnamed: true}, {type: write1}, {type: filter2, unnamed: true}, {revision: 1, type: map0}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: map3, unnamed: true}, {type: write1}, {type: filter2, unnamed: true}, {revision: 2, type: map0}]}
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3, bad: producer}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1, bad: producer}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}, {name: m4.3}]}]
+  faults: 30
+  events: {4: deploy, 15: deploy, 22: deploy, 24: deploy, 52: deploy, 93: deploy, 146: deploy, 278: fail}
+- seed: 3607
+  source: socket
+  receiver: to_table
+  settings: {pool: 1, window: 1, max-takeovers: 2, retry: '{max: 1, steps: producer}', on-error: '{errors: {}}'}
+  releases:
+    - {services: [{type: split, unnamed: true}, {type: write1}, {type: write0}, {type: now2}]}
+    - {services: [{type: split, unnamed: true}, {type: write0}, {type: write1}, {type: now2}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: write0}, {type: write1}, {type: now2}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: write0}, {type: write1}]}
+    - {services: [{type: split, unnamed: true}, {revision: 2, type: write0}, {type: write1}]}
+    - {services: [{type: split, unnamed: true}, {type: write1}]}
+    - {services: [{type: split, unnamed: true}, {type: write1}, {type: write8, unnamed: true}]}
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}, {name: m3.3}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1, bad: producer}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}]}]
+  faults: 30
+  events: {9: handover, 20: retry, 34: drop, 69: drop, 77: crash, 84: deploy, 108: handover, 112: deploy, 113: deploy, 116: drop, 120: deploy, 127: deploy, 132: deploy, 134: deploy, 181: fail}
+  twin: true
+  memory: 4096
+- seed: 3959
+  source: sender
+  receiver: to_table
+  settings: {pool: 2, window: 1, max-takeovers: 2, on-error: source}
+  releases:
+    - {services: [{type: now1}, {type: filter0, unnamed: true}, {type: write2}]}
+    - {services: [{type: now1}, {type: filter0, unnamed: true}, {type: write2}, {type: write3, unnamed: true}]}
+    - {services: [{type: now1}, {revision: 1, type: filter0, unnamed: true}, {type: write2}, {type: write3, unnamed: true}]}
+    - {services: [{type: now1}, {type: write5, unnamed: true}, {revision: 1, type: filter0, unnamed: true}, {type: write2}, {type: write3, unnamed: true}]}
+    - {services: [{type: now1}, {type: write5, unnamed: true}, {revision: 1, type: filter0, unnamed: true}, {type: write2}]}
+    - {services: [{type: now1}, {type: write5, unnamed: true}, {revision: 2, type: filter0, unnamed: true}, {type: write2}]}
+    - {services: [{type: write5, unnamed: true}, {revision: 2, type: filter0, unnamed: true}, {type: write2}]}
+  messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3}, {name: m4}, {name: m5}]
+  faults: 30
+  events: {15: retry, 19: deploy, 25: handover, 31: deploy, 39: restart, 41: standby, 76: crash, 92: deploy, 103: restart, 107: deploy, 126: fail, 128: deploy, 135: deploy, 138: deploy}
+- seed: 5351
+  source: folder
+  receiver: to_table
+  settings: {pool: 3, window: 3, max-takeovers: 0, retry: '{max: 2, steps: producer}', on-error: store, acknowledge: early}
+  releases:
+    - {services: [{type: split, unnamed: true}, {type: filter0, unnamed: true}, {type: write2, unnamed: true}, {type: map1}]}
+    - {services: [{type: split, unnamed: true}, {type: filter0, unnamed: true}, {type: map1}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {type: filter0, unnamed: true}, {revision: 1, type: map1}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {type: filter0, unnamed: true}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {type: write2, unnamed: true}, {type: filter0, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {type: write2, unnamed: true}, {revision: 1, type: filter0, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {type: write2, unnamed: true}, {revision: 2, type: filter0, unnamed: true}]}
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2, bad: producer}, {name: m0.3, bad: producer}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: producer}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: producer}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0, bad: producer}, {name: m4.1}]}]
+  faults: 30
+  events: {23: deploy, 26: drop, 32: deploy, 59: crash, 101: deploy, 103: crash, 125: deploy, 146: deploy, 148: deploy, 149: deploy, 219: fail}
+- seed: 6773
+  source: socket
+  receiver: to_table
+  settings: {pool: 1, window: 4, max-takeovers: 2, retry: '{max: 0, steps: producer}'}
+  releases:
+    - {services: [{type: split, unnamed: true}, {type: write2, unnamed: true}, {type: write0, unnamed: true}, {type: write1, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {type: write1, unnamed: true}, {type: write0, unnamed: true}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: write1, unnamed: true}, {type: write0, unnamed: true}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: write1, unnamed: true}, {type: write0, unnamed: true}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {revision: 1, type: write1, unnamed: true}, {revision: 1, type: write0, unnamed: true}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {revision: 2, type: write1, unnamed: true}, {revision: 1, type: write0, unnamed: true}, {type: write2, unnamed: true}]}
+    - {services: [{type: split, unnamed: true}, {revision: 2, type: write1, unnamed: true}, {revision: 2, type: write0, unnamed: true}, {type: write2, unnamed: true}]}
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: producer}, {name: m2.2, bad: producer}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1, bad: producer}, {name: m3.2, bad: producer}]}]
+  faults: 12
+  events: {20: full, 23: deploy, 29: full, 30: deploy, 42: drop, 79: deploy, 109: deploy, 122: deploy, 139: deploy, 171: fail}
+  memory: 4096
+- seed: 13104
+  source: folder
+  receiver: to_table
+  settings: {pool: 3, window: 3, max-takeovers: 1, retry: '{max: 2, steps: producer}', on-takeover: hold}
+  releases:
+    - {services: [{type: filter1}, {type: write0}, {type: map2}]}
+    - {services: [{type: filter1}, {type: write0}, {revision: 1, type: map2}]}
+    - {services: [{type: filter1}, {type: write0}, {revision: 1, type: map2}]}
+    - {services: [{type: filter1}, {revision: 1, type: map2}]}
+    - {services: [{type: filter1}, {revision: 2, type: map2}]}
+    - {services: [{type: filter1}, {type: write7, unnamed: true}, {revision: 2, type: map2}]}
+    - {services: [{type: filter1}, {type: map8}, {type: write7, unnamed: true}, {revision: 2, type: map2}]}
+  messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3, bad: producer}, {name: m4}, {name: m5}, {name: m6}, {name: m7}]
+  faults: 30
+  events: {2: deploy, 13: deploy, 19: deploy, 24: standby, 31: deploy, 41: fail, 61: drop, 89: handover, 110: deploy, 132: deploy}
+  memory: 4096
+- seed: 49224
+  source: sender
+  receiver: to_table
+  settings: {pool: 1, window: 1, max-takeovers: 1, on-error: store}
+  releases:
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {type: write0}, {type: write1}, {type: filter2, unnamed: true}]}
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {type: write0}, {type: write1}, {revision: 1, type: filter2, unnamed: true}]}
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {type: write0}, {type: write1}]}
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {type: write0}, {revision: 1, type: write1}]}
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {type: write0}, {revision: 2, type: write1}]}
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {revision: 2, type: write1}]}
+    - {services: [{type: now, unnamed: true}, {type: split, unnamed: true}, {type: now8, unnamed: true}, {revision: 2, type: write1}]}
+  messages: [{name: m0, lines: [{name: m0.0, bad: producer}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: producer}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2, bad: producer}]}, {name: m3, lines: [{name: m3.0}]}, {name: m4, lines: [{name: m4.0}]}]
+  faults: 30
+  events: {3: full, 10: standby, 15: restart, 19: deploy, 59: deploy, 66: deploy, 69: full, 73: deploy, 113: correct, 117: handover, 128: deploy, 134: deploy, 136: deploy, 232: fail}
+- seed: 21576
+  source: sender
+  receiver: to_table
+  groups: true
+  settings: {pool: 1, max-takeovers: 0, window: 8, on-error: store}
+  releases: [{services: [{type: filter}]}]
+  messages: [{name: m0}, {name: m1}, {name: m2, bad: producer}, {name: m3}, {name: m4}, {name: m5, bad: producer}, {name: m6}]
+  faults: 24
+  events: {24: full, 56: full, 65: drop, 69: restart}
