@@ -19,6 +19,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -133,7 +134,12 @@ func TestMappingsConcurrently(t *testing.T) {
 				samples++
 			}
 		}
-		for _, expression := range mappingSamples[name] {
+		own := strings.TrimPrefix(name, string(exact.Benthos))
+		for _, expression := range mappingSamples[own] {
+			if own != name && own == "bytes" && strings.HasPrefix(expression, own) { // the function, not the method
+				continue
+			}
+			expression = strings.Replace(expression, own+"(", name+"(", 1)
 			samples++
 			if !strings.Contains(expression, name+"(") || !compareMapping(t, "root = "+expression, numbered(sampleDocument)) {
 				t.Errorf("the sample %s does not run %s without an error", expression, name)

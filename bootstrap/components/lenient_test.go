@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/methods"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 func TestDoubtfulZonesAndLocales(t *testing.T) {
@@ -17,8 +17,8 @@ func TestDoubtfulZonesAndLocales(t *testing.T) {
 	const script = `javascript: {code: 'message.setContent("a".localeCompare("b", "es") +
   new Date(2026, 0, 2, 3).toLocaleTimeString("fr"))'`
 	log := new(logBuffer)
-	methods.SetLogger(log.logger())
-	t.Cleanup(func() { methods.SetLogger(nil) })
+	message.SetLogger(log.logger())
+	t.Cleanup(func() { message.SetLogger(nil) })
 	made := factory(t, components.Options{Logger: log.logger()})
 	for _, c := range []struct{ step, input, want string }{
 		{date("HH:mm", ""), "12:00+02:00", "[1000]"},

@@ -44,6 +44,7 @@ type survey struct {
 	maxMirrored, memoryLimit int64
 	faults, warnings         []error
 	endpoints                loopFinder
+	xml                      xmlShape
 	// consumer is that of the current workflow, up to its producer; later producers are on-errors.
 	consumer *steptree.Step
 	// previous is the step that was visited last.
@@ -75,6 +76,7 @@ func (v *survey) visit(s *steptree.Step) {
 		v.consumer = nil
 	}
 	v.warnings = append(v.warnings, surveyOpenPaths(source, s.Node)...)
+	v.warnings = append(v.warnings, v.xml.visit(s)...)
 	for step := range s.All {
 		v.unevaluated(step)
 	}

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/backup"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/methods"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
@@ -97,7 +97,7 @@ func runOnce(ctx context.Context, options Options, restart func(error)) (err err
 		r.log.Warn(warning)
 	}
 	s.limitMemory(r.log)
-	methods.SetLogger(r.log)
+	message.SetLogger(r.log)
 	if s.adapter != nil {
 		s.adapter.Compatibility.Level.UseForMethods()
 		if err := s.level.save(); err != nil {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos/methods"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/trial"
 )
 
@@ -45,7 +45,7 @@ func (o Options) Try(ctx context.Context, adapterFile string, options trial.Opti
 	}
 	s.adapter.Compatibility.Level.UseForMethods()
 	log := s.logger(o.Stderr, func() []slog.Attr { return nil })
-	methods.SetLogger(log)
+	message.SetLogger(log)
 	return s.withComponents(ctx, func() (err error) {
 		factory, err := s.factory(s.adapter, log, nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 		defer func() { err = errors.Join(err, factory.Close(ctx)) }()

@@ -24,3 +24,9 @@ func Argument(method, parameter, base string) string {
 	}
 	return base
 }
+
+// MethodsAtLeast reports whether the level of UseForMethods is this one or a later one, which must be above Base.
+func MethodsAtLeast(other Level) bool {
+	level := methodLevel.Load()
+	return level != nil && level.AtLeast(other)
+}

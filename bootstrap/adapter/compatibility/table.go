@@ -83,6 +83,18 @@ var later = []Default{
 	{V04, Service, "jolt", "numbers", "jolt", nil},
 	{V04, Service, "unarchive", "utf8_only", "true", mayContain("format", "lines")},
 
+	// Content is neither invented nor dropped.
+	{V05, Service, "csv", "short-rows", "fail", nil},
+	{V05, Service, "csv", "if-ambiguous", "strict", nil},
+	{V05, Consumer, "fs sftp ftp s3", "csv", "{}", contains("records", "csv")},
+	{V05, Consumer, "fs sftp ftp s3", "csv.short-rows", "fail", nil},
+	{V05, Consumer, "fs sftp ftp s3", "csv.if-ambiguous", "strict", nil},
+	{V05, Service, "format_csv", "absent-columns", "fail", nil},
+	{V05, Method, "format_csv", "absent_columns", "fail", nil},
+	{V05, Service, "unarchive", "skip_folders", "true", isOwnArchive},
+	{V05, Method, "xpath xpath_all", "matches", "checked", nil},
+	{V05, Method, "ts_parse_pattern ts_format_pattern", "rules", "strict", nil},
+
 	// Exact numbers in XML.
 	{V05, Service, "xslt", "numbers", "decimal", nil},
 	{V05, Method, "xpath xpath_all", "numbers", "decimal", nil},

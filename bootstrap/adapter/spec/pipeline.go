@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 // A workflow can have a file of Benthos in place of its components. Input, processors and output become consumer, services and producer,
@@ -63,6 +65,7 @@ func (r *reader) pipeline(v values, at *yaml.Node, path string) (restoreFile fun
 		return restoreFile
 	}
 	keepVariables(root)
+	compatibility.MarkBenthos(root)
 	adapterFile := r.file
 	r.file = file
 	r.sections(v, r.expand(root), at)

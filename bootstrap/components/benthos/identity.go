@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -32,7 +33,7 @@ func ParseIdentity(source document.Source, node *yaml.Node) (*Identity, error) {
 	if strings.Contains(node.Value, "${!") {
 		return nil, source.Fault(node.Line, `message-id: %q: want an expression of Bloblang without ${! }, such as meta("id")`, node.Value)
 	}
-	query, err := bloblang.Parse("root.id = " + node.Value)
+	query, err := exact.Parse("root.id = " + node.Value)
 	if err == nil {
 		return &Identity{query: query}, nil
 	}

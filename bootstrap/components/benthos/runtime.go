@@ -28,6 +28,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -96,6 +97,7 @@ func NewRuntime(config Config, before *Runtime) *Runtime {
 		r.shared = before.shared
 	}
 	r.running = r.plain.Clone()
+	r.running.UseBloblangEnvironment(exact.Environment(Files(config.Dir)))
 	var err error
 	r.guards, err = guard.NewRewriter(r.running, Files(config.Dir), r.Handlers())
 	if err := errors.Join(err, addPlugins(r.running, r.shared.figures), native.RegisterPlaceholder(r.running), registerWithhold(r.running)); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/internal/spelling"
 	"github.com/understudy-ha/understudy/profiler"
@@ -161,7 +162,7 @@ func (t *Trial) removeEffects(options Options) error {
 		if s.Routes {
 			return fmt.Errorf("%s cannot have a mock; name a service, or a producer without branches", name)
 		}
-		if s.mock, err = bloblang.Parse(mutation); err != nil {
+		if s.mock, err = exact.Parse(mutation); err != nil {
 			return fmt.Errorf("the mock of %s: %w", name, err)
 		}
 		if s.mode = Mocked; s.Kind == profiler.KindService {

@@ -187,6 +187,12 @@ func readDateFormat(s *scope, owner, e *element, fallback string) dateFormat {
 		language = "en"
 	}
 	f := dateFormat{parse: ".ts_parse_pattern(" + arguments + ")", format: ".ts_format_pattern(" + arguments + ")"}
+	if s.imported {
+		arguments = "pattern: " + quote(source) + ", zone: " + quote(cmp.Or(zone, "Local")) + ", language: " + quote(language) + `, rules: "java")`
+		if f.parse = ".ts_parse_pattern(" + arguments; zone == "" && pattern.ClaimsUTC() {
+			f.format = ".ts_format_pattern(" + arguments
+		}
+	}
 	if pattern.HasTime() && !pattern.HasZone() {
 		f.parseLocal = ".ts_parse_pattern(" + quote(source) + ", " + quote(cmp.Or(zone, "Local")) + ", " + quote(language) + `, "ignore")`
 	}

@@ -213,6 +213,9 @@ func (g *Guard) run(ctx context.Context, p Processor, given service.MessageBatch
 	aligned := (g.overwrites || g.copies) && len(results) == 1 && len(results[0]) == len(given)
 	for _, batch := range results {
 		for i, m := range batch {
+			if g.metadataOnly && aligned && before[i] != nil && message.ExactValues() {
+				m.SetBytes(before[i])
+			}
 			message.ExplainEncoding(m)
 			reason := message.CheckPart(m)
 			if reason == nil && g.sharesConstants && m.HasStructured() && !m.HasBytes() {

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 )
 
@@ -102,7 +102,7 @@ func (r *Rewriter) StrictOutput(node *yaml.Node, catches bool, forFailed ...*yam
 func Interpolations(node *yaml.Node) *yaml.Node { return new(Rewriter).rewrite("", node, position{}) }
 
 // literalKeys are options that may have "${!" in them without being interpolated.
-var literalKeys = []string{"args", "query", "schema", "expressions", "init_values", "env", "password", "secret"}
+var literalKeys = []string{"args", "query", "schema", "expressions", "init_values", "env", "password", "secret", "code", "spec"}
 
 // rewrite rewrites the value of a key.
 func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node {
@@ -111,8 +111,10 @@ func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node 
 	}
 	at.strict = at.strict && !slices.Contains(at.forFailed, node)
 	out := *node
-	if node.Kind == yaml.ScalarNode && !isMappingKey(key) {
-		out.Value = message.CheckInterpolations(node.Value)
+	if node.Kind == yaml.ScalarNode && isMappingKey(key) {
+		out.Value = exact.DialectOf(node).Mapping(node.Value)
+	} else if node.Kind == yaml.ScalarNode {
+		out.Value = exact.DialectOf(node).Template(node.Value)
 	}
 	if isProcessorList(key, node) {
 		return r.list(node, at, false)

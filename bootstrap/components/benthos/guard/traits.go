@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"io/fs"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -28,6 +30,8 @@ type traits struct {
 	// sharesConstants says that a result may contain a list or an object of the query itself, which a later step would change for all
 	// messages.
 	sharesConstants bool
+	// metadataOnly says that the component assigns nothing but metadata. Benthos still writes JSON anew, with sorted keys.
+	metadataOnly bool
 }
 
 // ForProcessor returns the guard of a processor. files has the mappings that it imports.
@@ -54,7 +58,8 @@ func (t *traits) addProcessor(node *yaml.Node) {
 	case "mapping", "bloblang":
 		t.copies = true
 	case "mutation", "branch":
-		t.overwrites = true
+		text := cmp.Or(document.Value(options, "result_map"), options)
+		t.overwrites, t.metadataOnly = true, exact.DialectOf(text) == exact.Own && exact.SetsOnlyMetadata(text.Value)
 	case "workflow":
 		path := document.Value(options, "meta_path")
 		t.overwrites, t.readsJSON = true, path == nil || path.Value != ""

@@ -4,43 +4,25 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/datepattern"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
-// logger is global because Bloblang gives a method nothing but its arguments.
-var logger atomic.Pointer[slog.Logger]
-
-// SetLogger sets where the methods of this process warn of a doubtful result.
-func SetLogger(log *slog.Logger) {
-	logger.Store(log)
-	warned.Clear()
-}
-
-// warned has the date patterns that have had their warning. A call with computed arguments is built anew for each message.
-var warned sync.Map
-
-func warnOfEnding(pattern string, ending error) {
-	if log := logger.Load(); log != nil {
-		if _, again := warned.LoadOrStore(pattern, true); !again {
-			log.Warn(`ts_parse_pattern ignores an ending that may be a zone; set other_zone to "ignore" or "fail"`, "pattern", pattern, "error", ending)
-		}
-	}
-}
+// The values of the argument rules.
+const rulesJava, rulesStrict = "java", "strict"
 
 func dateMethods() map[string]method {
 	pattern, zone := bloblang.NewStringParam("pattern"), bloblang.NewStringParam("zone").Default("Local")
 	language := bloblang.NewStringParam("language").Default("en")
+	rules := bloblang.NewStringParam("rules").Default("")
 	return map[string]method{
-		"ts_format_pattern": {params(pattern, zone, language), formatByPattern},
-		"ts_parse_pattern":  {params(pattern, zone, language, bloblang.NewStringParam("other_zone").Default("")), parseByPattern},
+		"ts_format_pattern": {params(pattern, zone, language, rules), formatByPattern},
+		"ts_parse_pattern":  {params(pattern, zone, language, bloblang.NewStringParam("other_zone").Default(""), rules), parseByPattern},
 	}
 }
 
@@ -55,19 +37,47 @@ func patternArguments(args *bloblang.ParsedParams) (datepattern.Pattern, *time.L
 	return pattern, zone, errors.Join(err, patternErr, languageErr, zoneErr)
 }
 
+// strictness returns a function that reports whether the strict rules apply, because the level can change while a mapping is in use.
+func strictness(args *bloblang.ParsedParams) (func() bool, error) {
+	rules, err := args.GetString("rules")
+	if rules != "" && rules != rulesJava && rules != rulesStrict {
+		err = fmt.Errorf("rules is %q, but must be %s or %s", rules, rulesStrict, rulesJava)
+	}
+	return func() bool {
+		return cmp.Or(rules, compatibility.Argument("ts_parse_pattern", "rules", rulesJava)) == rulesStrict
+	}, err
+}
+
+// zoneFor returns UTC in place of the node's zone for a pattern such as HH:mm'Z', under the strict rules.
+func zoneFor(pattern datepattern.Pattern, zone *time.Location, strict bool) *time.Location {
+	if strict && zone == time.Local && pattern.ClaimsUTC() {
+		return time.UTC
+	}
+	return zone
+}
+
 func formatByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	pattern, zone, err := patternArguments(args)
-	return bloblang.TimestampMethod(func(t time.Time) (any, error) { return pattern.FormatIn(t, zone), nil }), err
+	strict, rulesErr := strictness(args)
+	return bloblang.TimestampMethod(func(t time.Time) (any, error) {
+		return pattern.FormatIn(t, zoneFor(pattern, zone, strict())), nil
+	}), errors.Join(err, rulesErr)
 }
 
 func parseByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	pattern, zone, patternErr := patternArguments(args)
+	strict, rulesErr := strictness(args)
 	choice, choiceErr := args.GetString("other_zone")
 	if choice != "" && choice != "apply" && choice != "fail" && choice != "ignore" {
 		choiceErr = fmt.Errorf("other_zone is %q, but must be apply, fail or ignore", choice)
 	}
 	return bloblang.StringMethod(func(text string) (any, error) {
-		t, err := pattern.Parse(text, time.Now().In(zone))
+		t, err := pattern.Parse(text, time.Now().In(zoneFor(pattern, zone, strict())))
+		if err == nil && choice == "" && strict() {
+			if rest := pattern.Rest(text); rest != "" {
+				return nil, fmt.Errorf(`%.60q ends with %.30q, which the date pattern does not read; extend the pattern, or set rules: "java"`, text, rest)
+			}
+		}
 		other, is := errors.AsType[*datepattern.OtherZoneError](err)
 		if !is {
 			return t, err
@@ -79,9 +89,9 @@ func parseByPattern(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			return other.Instant, nil
 		case action == "apply" && other.Plausible:
 			source, _ := args.GetString("pattern") // patternArguments has checked it
-			warnOfEnding(source, other)
+			message.WarnOnce(`ts_parse_pattern ignores an ending that may be a zone; set other_zone to "ignore" or "fail" for `+source, "error", other)
 			return t, nil
 		}
 		return nil, fmt.Errorf(`%w, or set other_zone: "ignore"`, err)
-	}), errors.Join(patternErr, choiceErr)
+	}), errors.Join(patternErr, choiceErr, rulesErr)
 }

@@ -10,9 +10,10 @@ import (
 	"strings"
 
 	"github.com/nsf/jsondiff"
-	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 )
 
 // conditions are what a test wants of an output message.
@@ -81,7 +82,7 @@ func (c *conditions) check(dir string, m *service.Message) (wrong []string) {
 
 // holds evaluates a mapping on a message, and requires the result true.
 func holds(mapping string, m *service.Message) error {
-	executor, err := bloblang.Parse(mapping)
+	executor, err := exact.Parse(mapping)
 	if err != nil {
 		return err
 	}

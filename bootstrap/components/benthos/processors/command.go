@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -63,7 +64,7 @@ func newCommand(config *component.Config, env component.Env) (native.Each, error
 		config.Errorf("name", "%v", err)
 	}
 	if config.Has("args_mapping") {
-		imports := bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) {
+		imports := exact.WithImporter(func(name string) ([]byte, error) {
 			if !filepath.IsAbs(name) {
 				name = filepath.Join(env.Dir, name)
 			}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -25,7 +26,8 @@ const (
 )
 
 func unarchiveSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(service.NewStringField("format"), csv.LineBreaksField(), service.NewBoolField("utf8_only").Default(false))
+	return service.NewConfigSpec().Fields(service.NewStringField("format"), csv.LineBreaksField(),
+		service.NewBoolField("skip_folders").Default(false), service.NewBoolField("utf8_only").Default(false))
 }
 
 // newUnarchive makes the processor that stands in for Benthos's unarchive, which has no limits, keeps a parsed copy of each JSON
@@ -39,8 +41,12 @@ func newUnarchive(parsed *service.ParsedConfig, _ *service.Resources) (service.B
 	if err != nil {
 		return nil, err
 	}
+	var files fileArchive
+	if files.skipFolders, err = parsed.FieldBool("skip_folders"); err != nil {
+		return nil, err
+	}
 	if expand, found := map[string]expander{
-		"tar": ofBytes(untar), "zip": ofBytes(unzip), "binary": ofBytes(splitBinary), "lines": ofBytes(lineSplitter{utf8Only}.split),
+		"tar": ofBytes(files.untar), "zip": ofBytes(files.unzip), "binary": ofBytes(splitBinary), "lines": ofBytes(lineSplitter{utf8Only}.split),
 		"json_documents": ofBytes(splitDocuments), "json_array": splitArray, "json_map": splitObject,
 	}[format]; found {
 		return expand, nil
@@ -135,7 +141,10 @@ func splitBinary(ctx context.Context, m *service.Message, content []byte, into *
 
 const tarBlock = 512
 
-func untar(ctx context.Context, m *service.Message, content []byte, into *expansion) error {
+// fileArchive reads the formats whose entries are files and folders.
+type fileArchive struct{ skipFolders bool }
+
+func (a fileArchive) untar(ctx context.Context, m *service.Message, content []byte, into *expansion) error {
 	source := bytes.NewReader(content)
 	archive := tar.NewReader(source)
 	for {
@@ -143,6 +152,8 @@ func untar(ctx context.Context, m *service.Message, content []byte, into *expans
 		rest := content[min((len(content)-source.Len()+tarBlock-1)/tarBlock*tarBlock, len(content)):]
 		header, err := archive.Next()
 		switch {
+		case err == nil && a.skipFolders && (header.Typeflag == tar.TypeDir || header.Typeflag == tar.TypeXGlobalHeader):
+			continue
 		case err == nil:
 		case !errors.Is(err, io.EOF):
 			return err
@@ -159,7 +170,7 @@ func untar(ctx context.Context, m *service.Message, content []byte, into *expans
 	}
 }
 
-func unzip(ctx context.Context, m *service.Message, content []byte, into *expansion) error {
+func (a fileArchive) unzip(ctx context.Context, m *service.Message, content []byte, into *expansion) error {
 	// Package zip reads the whole directory into memory first. Each entry of it begins with this signature.
 	if err := budget.CheckSize(int64(bytes.Count(content, []byte("PK\x01\x02"))) * namedPartSize); err != nil {
 		return err
@@ -176,11 +187,14 @@ func unzip(ctx context.Context, m *service.Message, content []byte, into *expans
 		}
 	}
 	for _, file := range archive.File {
+		if a.skipFolders && file.UncompressedSize64 == 0 && (file.Mode().IsDir() || strings.HasSuffix(file.Name, `\`)) {
+			continue
+		}
 		reader, err := file.Open()
 		if err != nil {
 			return fmt.Errorf("%.200q: %w", file.Name, err)
 		}
-		err = addFile(ctx, m, file.Name, int64(file.UncompressedSize64), reader, into)
+		err = addFile(ctx, m, zipName(file), int64(file.UncompressedSize64), reader, into)
 		if err = errors.Join(err, reader.Close()); err != nil {
 			return err
 		}

@@ -28,8 +28,8 @@ const (
 
 var (
 	envCall = regexp.MustCompile(`\benv\(\s*"([^"]+)"`)
-	// fromMetadata matches an expression that begins with metadata, also in the parentheses that a guard puts around it.
-	fromMetadata = regexp.MustCompile(`^\$\{![\s(]*(?:@|meta\(|metadata\()`)
+	// fromMetadata matches an expression that begins with metadata, also in the brackets that a guard puts around it.
+	fromMetadata = regexp.MustCompile(`^\$\{!(?:[\s(]|\[\()*(?:@|meta\(|metadata\()`)
 	// fromSender matches metadata that senders are known to choose: HTTP headers, parts of a request, and the names in an archive.
 	fromSender = regexp.MustCompile(`(?:@"?|\(\s*")(?:[A-Z]|http_server_|archive_filename)`)
 	literal    = regexp.MustCompile(`"([^"]*)"`)

@@ -31,6 +31,8 @@ var formatSpec = component.Spec{
 			Doc: "`true` puts `'` before a string that begins with `=`, `+`, `-`, `@`, a tab or a line break, unless it is a number. " +
 				"Set it if people open the file in a spreadsheet."},
 		{Name: "ignore-other-keys", Type: component.TypeBool, Default: "false", Doc: "`true` leaves out the keys that are not in `columns`."},
+		{Name: "absent-columns", Type: component.TypeString, Default: absentEmpty, Choices: []string{absentEmpty, absentFail},
+			Doc: "For a column whose key no row has. `fail` is the default of level 0.5."},
 	},
 }
 
@@ -44,6 +46,7 @@ func newFormatService(config *component.Config, _ component.Env) (native.Merge, 
 		quoteAll:        config.Bool("quote-all"),
 		escapeFormulas:  config.Bool("escape-formulas"),
 		ignoreOtherKeys: config.Bool("ignore-other-keys"),
+		absentColumns:   config.String("absent-columns"),
 		spell:           func(option string) string { return option },
 	}
 	err := w.prepare()

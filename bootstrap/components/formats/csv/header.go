@@ -17,6 +17,8 @@ const maxTitleRows = 30
 // findHeader returns the index of the header in a sample, or -1 if the file has none.
 func (o *options) findHeader(rows []sampleRow) (int, error) {
 	switch {
+	case len(rows) == 0 && o.strict && (len(o.columns) == 0 || o.headerRow > 0):
+		return 0, errNoHeader
 	case len(rows) == 0 || len(o.columns) > 0 && o.headerRow == 0:
 		return -1, nil
 	case o.headerRow > 0:
@@ -38,7 +40,7 @@ func (o *options) findHeader(rows []sampleRow) (int, error) {
 		return 0, fmt.Errorf("line %d has text where the rows below it have numbers: set header-row: %d if it is data, header-row: %[1]d if it "+
 			"is the header, or units-row: true to leave it out", below[0].line, head.line)
 	}
-	return at, nil
+	return at, o.checkEvidence(rows, at)
 }
 
 // hasUnits detects a row of units below the header: it has nothing but units, each above a column of figures.

@@ -31,7 +31,8 @@ func init() {
 		Param(text("decimal").Default(".")).
 		Param(flag("quote_all").Default(false)).
 		Param(flag("escape_formulas").Default(false)).
-		Param(flag("ignore_other_keys").Default(false))
+		Param(flag("ignore_other_keys").Default(false)).
+		Param(text("absent_columns").Default(""))
 	message.ReplaceMethod("parse_csv", parse, newParseMethod)
 	if err := bloblang.RegisterMethodV2("format_csv", format, newFormatMethod); err != nil {
 		panic(err) // only the constants above could be wrong
@@ -95,8 +96,14 @@ func newFormatMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	if !valid {
 		errs.add(errors.New(`columns must be an array of names, such as ["id", "price"]`))
 	}
+	absent := argument(&errs, args.GetString, "absent_columns")
+	if absent != "" && absent != absentEmpty && absent != absentFail {
+		errs.add(fmt.Errorf("absent_columns: unknown value %q; use %s or %s", absent, absentEmpty, absentFail))
+	}
 	errs.add(w.prepare())
 	return func(value any) (any, error) {
+		w := w
+		w.absentColumns = cmp.Or(absent, compatibility.Argument("format_csv", "absent_columns", absentEmpty))
 		text, err := w.write(appendRows(nil, value))
 		if err != nil {
 			return nil, fmt.Errorf("format_csv: %w", err)

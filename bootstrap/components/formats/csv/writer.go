@@ -19,9 +19,14 @@ type writer struct {
 	columns                                           []string
 	separator, lineEnding, decimal                    string
 	header, quoteAll, escapeFormulas, ignoreOtherKeys bool
+	// absentColumns is absentFail or absentEmpty.
+	absentColumns string
 	// spell returns the name of an option as the user writes it: a mapping has underscores.
 	spell func(option string) string
 }
+
+// The values of the option absent-columns.
+const absentEmpty, absentFail = "empty", "fail"
 
 // prepare checks the options, and replaces the words in them by the characters that they stand for.
 func (w *writer) prepare() error {
@@ -97,7 +102,22 @@ func (w *writer) write(rows []any) ([]byte, error) {
 			return nil, fmt.Errorf("row %d, %w", n+1, err)
 		}
 	}
-	return out, nil
+	return out, w.checkAbsent(rows)
+}
+
+// checkAbsent refuses a column that no object has, which is often misspelt or renamed.
+func (w *writer) checkAbsent(rows []any) error {
+	for _, name := range w.columns {
+		has := func(r any) bool {
+			object, isObject := r.(map[string]any)
+			_, found := object[name]
+			return found || !isObject
+		}
+		if w.absentColumns == absentFail && len(rows) > 0 && !slices.ContainsFunc(rows, has) {
+			return fmt.Errorf("no row has the key %q: correct columns, or set %s to %q if it is optional", excerpt(name), w.spell("absent-columns"), absentEmpty)
+		}
+	}
+	return nil
 }
 
 // shape checks that the rows form a table. It returns the names of the columns, which arrays may not have, and their number.

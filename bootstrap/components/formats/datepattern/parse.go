@@ -36,11 +36,9 @@ type reading struct {
 // now gives the zone of a text without an offset, and the century of a year with two digits.
 // Missing fields are those of 1 January 1970, 00:00.
 func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
-	r := &reading{rest: text, values: map[byte]int{}, zone: now.Location()}
-	for i, f := range p {
-		if !r.read(f, i+1 < len(p) && p[i+1].numeric()) {
-			return time.Time{}, fmt.Errorf("%.60q does not match the date pattern at %.20q", text, r.rest)
-		}
+	r, matches := p.read(text, now.Location())
+	if !matches {
+		return time.Time{}, fmt.Errorf("%.60q does not match the date pattern at %.20q", text, r.rest)
 	}
 	if r.shortYear {
 		earliest := now.AddDate(-80, 0, 0)
@@ -65,6 +63,17 @@ func (p Pattern) Parse(text string, now time.Time) (time.Time, error) {
 		return t, nil
 	}
 	return p.checkRest(t, text, r.rest)
+}
+
+// read consumes the fields up to the first that does not match.
+func (p Pattern) read(text string, zone *time.Location) (r *reading, matches bool) {
+	r = &reading{rest: text, values: map[byte]int{}, zone: zone}
+	for i, f := range p {
+		if !r.read(f, i+1 < len(p) && p[i+1].numeric()) {
+			return r, false
+		}
+	}
+	return r, true
 }
 
 // has reports whether the pattern has one of some letters.

@@ -124,13 +124,29 @@ func (p Pattern) FormatIn(t time.Time, zone *time.Location) string {
 }
 
 // HasZone reports whether the pattern has a zone, as a field or as text.
-func (p Pattern) HasZone() bool {
+func (p Pattern) HasZone() bool { return p.has("ZX") || literalZone.MatchString(p.texts()) }
+
+// HasTime reports whether the pattern has an hour.
+func (p Pattern) HasTime() bool { return p.has("HkKh") }
+
+var endsInUTC = regexp.MustCompile(`(?:\b(?:Z|UTC|GMT)|\+00:?00)\W*$`)
+
+// ClaimsUTC reports whether the pattern has no field for the zone, and names UTC in a text after the time, as HH:mm'Z' does.
+func (p Pattern) ClaimsUTC() bool {
+	return p.HasTime() && !p.has("ZX") && endsInUTC.MatchString(p.texts())
+}
+
+// texts returns the pattern with a space for each field.
+func (p Pattern) texts() string {
 	var texts strings.Builder
 	for _, f := range p {
 		texts.WriteString(cmp.Or(f.text, " "))
 	}
-	return p.has("ZX") || literalZone.MatchString(texts.String())
+	return texts.String()
 }
 
-// HasTime reports whether the pattern has an hour.
-func (p Pattern) HasTime() bool { return p.has("HkKh") }
+// Rest returns what Parse ignores of a text that it accepts, without white space.
+func (p Pattern) Rest(text string) string {
+	r, _ := p.read(text, time.UTC)
+	return strings.TrimSpace(r.rest)
+}

@@ -20,20 +20,31 @@ import (
 // quotientDigits is the number of decimal places of a result that has no finite decimal form.
 const quotientDigits = 16
 
+// IntegerPrefix begins a formula in which integers always divide without a remainder, as in Java.
+const IntegerPrefix = "integer:"
+
 // Formula is a compiled formula. It is safe for concurrent use.
 type Formula struct {
 	evaluate node
+	// truncates is set by IntegerPrefix.
+	truncates bool
 }
 
 // value is a number, or a truth value if number is nil. It is a fraction, so that 1.0 / 3 * 3 is 1.0.
 type value struct {
 	number *big.Rat
-	// decimal is set for a number that is written or calculated with a decimal point. Other numbers divide without a remainder.
+	// decimal is set for a number that is written or calculated with a decimal point.
 	decimal bool
 	truth   bool
 }
 
-type node func(operands []string) (value, error)
+// input is that of one evaluation. Unless exact is set, integers divide without a remainder.
+type input struct {
+	operands []string
+	exact    bool
+}
+
+type node func(input) (value, error)
 
 var (
 	// The syntax of formulas is a subset of that of Go expressions, once $1 is written as _1.
@@ -43,6 +54,7 @@ var (
 
 // Compile parses a formula in which $1 to $count stand for operands.
 func Compile(source string, count int) (*Formula, error) {
+	source, truncates := strings.CutPrefix(source, IntegerPrefix)
 	tree, err := parser.ParseExpr(strings.NewReplacer("$", "_", "\n", " ", "<-", "< -").Replace(source))
 	if err != nil || !alphabet.MatchString(source) {
 		return nil, fmt.Errorf("the formula %q is not valid: it may have numbers, $1, parentheses, round(), + - * / %%, comparisons and the operators ! && ||", source)
@@ -51,22 +63,22 @@ func Compile(source string, count int) (*Formula, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the formula %q %w", source, err)
 	}
-	return &Formula{evaluate}, nil
+	return &Formula{evaluate, truncates}, nil
 }
 
-// Evaluate returns a bool, or a number as a string. An operand must be one number, true or false.
-func (f *Formula) Evaluate(operands []string) (any, error) {
-	result, err := f.evaluate(operands)
+// Evaluate returns a bool, or a number as a string. An operand must be one number, true or false. With exact, 7 / 2 is 3.5.
+func (f *Formula) Evaluate(operands []string, exact bool) (any, error) {
+	result, err := f.evaluate(input{operands, exact && !f.truncates})
 	switch {
 	case err != nil:
 		return nil, err
 	case result.number == nil:
 		return result.truth, nil
-	case !result.decimal:
+	case !result.decimal && result.number.IsInt():
 		return result.number.RatString(), nil
 	}
-	places, exact := result.number.FloatPrec()
-	if !exact {
+	places, finite := result.number.FloatPrec()
+	if !finite {
 		places = quotientDigits
 	}
 	return result.number.FloatString(max(places, 1)), nil
@@ -101,7 +113,7 @@ func compile(tree ast.Expr, count int) (node, error) {
 		if err != nil || n > count {
 			return nil, fmt.Errorf("has no value for $%s", tree.Name[1:])
 		}
-		return func(operands []string) (value, error) { return parseValue(operands[n-1]) }, nil
+		return func(in input) (value, error) { return parseValue(in.operands[n-1]) }, nil
 	case *ast.UnaryExpr:
 		if tree.Op == token.NOT {
 			return compile(&ast.BinaryExpr{X: ast.NewIdent("false"), Op: token.EQL, Y: tree.X}, count)
@@ -120,8 +132,8 @@ func compile(tree ast.Expr, count int) (node, error) {
 // compileRound rounds to an integer, halves away from zero.
 func compileRound(argument ast.Expr, count int) (node, error) {
 	inner, err := compile(argument, count)
-	return func(operands []string) (value, error) {
-		v, err := inner(operands)
+	return func(in input) (value, error) {
+		v, err := inner(in)
 		if err != nil || v.number == nil {
 			return value{}, cmp.Or(err, errors.New("round requires a number"))
 		}
@@ -131,7 +143,7 @@ func compileRound(argument ast.Expr, count int) (node, error) {
 
 func constant(text string) (node, error) {
 	v, err := parseValue(text)
-	return func([]string) (value, error) { return v, nil }, err
+	return func(input) (value, error) { return v, nil }, err
 }
 
 func compileBinary(tree *ast.BinaryExpr, count int) (node, error) {
@@ -141,20 +153,20 @@ func compileBinary(tree *ast.BinaryExpr, count int) (node, error) {
 	}
 	left, leftErr := compile(tree.X, count)
 	right, rightErr := compile(tree.Y, count)
-	return func(operands []string) (value, error) {
-		a, err := left(operands)
+	return func(in input) (value, error) {
+		a, err := left(in)
 		if err != nil || a.number == nil && (operator == "&&" && !a.truth || operator == "||" && a.truth) {
 			return a, err
 		}
-		b, err := right(operands)
+		b, err := right(in)
 		if err != nil {
 			return b, err
 		}
-		return apply(a, operator, b)
+		return apply(a, operator, b, in.exact)
 	}, errors.Join(leftErr, rightErr)
 }
 
-func apply(a value, operator string, b value) (value, error) {
+func apply(a value, operator string, b value, exact bool) (value, error) {
 	logical, truths := operator == "&&" || operator == "||", a.number == nil && b.number == nil
 	switch {
 	case truths && logical:
@@ -180,7 +192,7 @@ func apply(a value, operator string, b value) (value, error) {
 		whole := new(big.Rat).SetInt(new(big.Int).Quo(quotient.Num(), quotient.Denom()))
 		if operator == "%" {
 			result.number.Sub(a.number, whole.Mul(whole, b.number))
-		} else if !result.decimal {
+		} else if !result.decimal && !exact {
 			result.number = whole
 		}
 	default:

@@ -18,7 +18,7 @@ func TestEvaluate(t *testing.T) {
 		var got any
 		f, err := formula.Compile(c[0], 2)
 		if err == nil {
-			got, err = f.Evaluate(c[1:3])
+			got, err = f.Evaluate(c[1:3], false)
 		}
 		if err != nil {
 			got = "error"

@@ -36,8 +36,8 @@ func init() {
 			newParseXML,
 		},
 		"format_xml": {spec().Param(text("indent").Default("")), newFormatXML},
-		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(numbers).Param(ifAmbiguous), newXPath(false)},
-		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(numbers).Param(ifAmbiguous), newXPath(true)},
+		"xpath":      {spec().Param(text("path")).Param(namespaces).Param(numbers).Param(ifAmbiguous).Param(text("matches").Optional()), newXPath(false)},
+		"xpath_all":  {spec().Param(text("path")).Param(namespaces).Param(numbers).Param(ifAmbiguous).Param(text("matches").Optional()), newXPath(true)},
 		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
 		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
 	} {
@@ -131,7 +131,8 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 		path, pathErr := compileArguments(args)
 		numbers, numbersErr := choice(args, "xpath", "numbers", numbersExact, numbersAll, numbersDecimal)
 		ifAmbiguous, ambiguousErr := choice(args, "xpath", "if_ambiguous", choiceFail, choiceGuess)
-		if err := errors.Join(pathErr, numbersErr, ambiguousErr); err != nil {
+		matches, matchesErr := choice(args, "xpath", "matches", matchesAny, matchesChecked)
+		if err := errors.Join(pathErr, numbersErr, ambiguousErr, matchesErr); err != nil {
 			return nil, err
 		}
 		return func(value any) (any, error) {
@@ -139,7 +140,7 @@ func newXPath(all bool) bloblang.MethodConstructorV2 {
 			if err != nil {
 				return nil, err
 			}
-			values, err := evaluate(path, doc, all, numbers())
+			values, err := evaluate(path, doc, all, numbers(), matches())
 			switch {
 			case err != nil:
 				return nil, err
@@ -174,7 +175,7 @@ func compileArguments(args *bloblang.ParsedParams) (*xpath.Expression, error) {
 
 // evaluate returns the value of an expression, or the text of the first or of all nodes that it selects. Strings are copied, so that they
 // do not keep the whole document in memory.
-func evaluate(path *xpath.Expression, doc *dom.Document, all bool, numbers string) ([]any, error) {
+func evaluate(path *xpath.Expression, doc *dom.Document, all bool, numbers, matches string) ([]any, error) {
 	switch numbers {
 	case numbersAll:
 		path = path.WithPlusSign()
@@ -182,6 +183,9 @@ func evaluate(path *xpath.Expression, doc *dom.Document, all bool, numbers strin
 		path = path.WithDecimals()
 	}
 	result, err := path.Evaluate(doc)
+	if err == nil && matches == matchesChecked {
+		err = checkMatches(path, doc, result, all)
+	}
 	if err != nil {
 		return nil, err
 	}

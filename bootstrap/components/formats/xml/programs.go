@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/xml/program"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -121,7 +122,7 @@ func newXSLT(options *component.Config, env component.Env) (native.Each, error) 
 	}
 	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter, wrong: wrongNumbers[options.String("numbers")]}
 	if source := options.String("parameters-from"); source != "" {
-		if t.more, err = bloblang.Parse(source); err != nil {
+		if t.more, err = exact.Parse(source); err != nil {
 			return nil, fmt.Errorf("parameters-from: %w", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -95,7 +96,7 @@ func parseTemplate(text string, notNull bool) (*service.InterpolatedString, erro
 			text = strict
 		}
 	}
-	return service.NewInterpolatedString(message.CheckInterpolations(text))
+	return service.NewInterpolatedString(exact.Own.Template(text))
 }
 
 func templateEvaluator(option string, template *service.InterpolatedString) evaluator {
@@ -130,7 +131,7 @@ func parseExpressions(expressions []string) (*bloblang.Executor, error) {
 	if len(invalid) > 0 {
 		return nil, fmt.Errorf("%s", strings.Join(invalid, "\n"))
 	}
-	return bloblang.Parse(all.String())
+	return exact.Parse(all.String())
 }
 
 // query returns the values that such a mapping yields for a message. A missing value is nil.

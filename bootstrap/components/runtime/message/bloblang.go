@@ -109,11 +109,11 @@ func (r replacement) run(original *bloblang.Executor, length int, values []any) 
 			err = fmt.Errorf("%s: %v", r.name, fault)
 		}
 	}()
-	return query(original, values)
+	return QueryValue(original, values)
 }
 
-// query runs a mapping of this package.
-func query(original *bloblang.Executor, value any) (any, error) {
+// QueryValue runs a mapping that calls an original method on this.index(0).
+func QueryValue(original *bloblang.Executor, value any) (any, error) {
 	result, err := original.Query(value)
 	if reason := errors.Unwrap(err); reason != nil {
 		err = reason // without the line, which is not one that the user has written

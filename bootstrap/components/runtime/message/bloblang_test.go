@@ -13,6 +13,8 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	_ "github.com/understudy-ha/understudy/bootstrap/components/runtime/exact" // its methods must pass these tests too
 )
 
 // Nothing that a message can have in it makes Bloblang panic: each function, method and operator is called with odd values. What shows

@@ -186,15 +186,15 @@ func newJoin(_ string, arguments []any) (bloblang.Method, error) {
 
 func newFormat(_ string, arguments []any) (bloblang.Method, error) {
 	return bloblang.StringMethod(func(format string) (any, error) {
-		if err := budget.CheckSize(formatSize(format, arguments)); err != nil {
+		if err := budget.CheckSize(FormatSize(format, arguments)); err != nil {
 			return nil, err
 		}
 		return fmt.Sprintf(format, formattable(format, arguments)...), nil
 	}), nil
 }
 
-// formatSize estimates the size of a formatted text from the widths of its verbs, and from the arguments that they repeat by index.
-func formatSize(format string, arguments []any) int64 {
+// FormatSize estimates the size of a formatted text from the widths of its verbs, and from the arguments that they repeat by index.
+func FormatSize(format string, arguments []any) int64 {
 	const maxWidth = 1e6 // of package fmt
 	size, indexes := int64(len(format)), int64(0)
 	for at := 0; at < len(format); at++ {
@@ -251,7 +251,7 @@ func checkedBy(originals *bloblang.Environment, newCheck sizeCheck) func(string,
 			if err != nil {
 				return nil, err
 			}
-			return query(original, target)
+			return QueryValue(original, target)
 		}, nil
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // PrepareJSON gets a part ready for a component that may parse it as JSON. JSON after a byte order mark is parsed now. The result is an
-// error if the content is JSON in another encoding than UTF-8, has a lone surrogate, or would need too much memory: the component must not
+// error if the content is JSON in another encoding than UTF-8, has a lone surrogate or a repeated key, or would need too much memory: the component must not
 // parse that. All other content, binary or not, gives nil.
 func PrepareJSON(m *service.Message) error {
 	if !m.HasBytes() {
@@ -31,6 +31,9 @@ func PrepareJSON(m *service.Message) error {
 		if err := CheckParsedSize(body); err != nil {
 			return err
 		}
+	}
+	if err := checkKeys(body); err != nil {
+		return err
 	}
 	_, err := charset.JSON(content)
 	switch {

@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 )
@@ -62,8 +63,22 @@ func (n numeric) less(other numeric) bool {
 	if n.float != other.float || n.digits == other.digits {
 		return n.float < other.float
 	}
-	return n.integer().Cmp(other.integer()) < 0
+	a, _ := new(big.Rat).SetString(n.text())
+	b, _ := new(big.Rat).SetString(other.text())
+	return a.Cmp(b) < 0
 }
+
+// withDecimals keeps the digits of a long decimal too, if the level asks for exact values. The result is only for comparisons.
+func (n numeric) withDecimals(value any) numeric {
+	if number, is := value.(json.Number); is && n.digits == "" && ExactValues() && longDecimal.MatchString(string(number)) {
+		if _, fits := ExactFloat(string(number)); !fits {
+			n.digits = strings.TrimRight(string(number), "0")
+		}
+	}
+	return n
+}
+
+var longDecimal = regexp.MustCompile(`^-?\d+\.\d{1,1000}$`)
 
 // value returns a float64, as the methods of Benthos do, unless that would change an integer.
 func (n numeric) value() any {
@@ -95,7 +110,7 @@ func toNumber(value any) (any, error) {
 func newNumber(args *bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
 	fallback, err := args.GetOptionalFloat64("default")
 	return func(ctx *bloblang.ExecContext, target *bloblang.ExecFunction) (any, error) {
-		value, failure := call(ctx, target, toNumber)
+		value, failure := Target{ctx, target}.Call(toNumber)
 		if failure != nil && fallback != nil {
 			value, failure = *fallback, nil
 		}

@@ -1,7 +1,6 @@
 package message
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -23,7 +22,7 @@ func Interpolations(text string) (found []Span) {
 			if text[end] != '}' {
 				continue
 			}
-			if inside := text[at:end]; !strings.ContainsAny(inside, `{"#`) || isExpression(inside) {
+			if inside := text[at:end]; !strings.ContainsAny(inside, `{"#`) || IsExpression(inside) {
 				found, at = append(found, Span{at, end}), end
 				break
 			}
@@ -31,25 +30,8 @@ func Interpolations(text string) (found []Span) {
 	}
 }
 
-func isExpression(text string) bool {
+// IsExpression reports whether a text is one expression of Bloblang.
+func IsExpression(text string) bool {
 	_, err := bloblang.GlobalEnvironment().Deactivated().Parse("root = (" + text + ")")
 	return err == nil
-}
-
-// plainValue matches an expression that only names a field or one metadata value. The step that has made the value has checked it.
-var plainValue = regexp.MustCompile(`^\s*(@?[\w.]+|\w+\(("[^"]+")\)|(content|error|uuid_v4|now|timestamp_\w+|counter|batch_index)\(\))\s*$`)
-
-// CheckInterpolations returns a text whose interpolations fail for a value that JSON cannot hold. Benthos would write NaN, or null in
-// place of a whole object.
-func CheckInterpolations(text string) string {
-	var out strings.Builder
-	done := 0
-	for _, at := range Interpolations(text) {
-		inside := text[at.Start:at.End]
-		if replaced := "(" + inside + ")." + CheckedMethod + "()"; !plainValue.MatchString(inside) && isExpression(replaced) {
-			out.WriteString(text[done:at.Start] + replaced)
-			done = at.End
-		}
-	}
-	return out.String() + text[done:]
 }

@@ -85,7 +85,7 @@ func init() {
 				if err != nil {
 					return nil, err
 				}
-				return query(original(), append([]any{target}, args.AsSlice()...))
+				return QueryValue(original(), append([]any{target}, args.AsSlice()...))
 			}, nil
 		})
 	}

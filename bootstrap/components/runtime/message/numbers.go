@@ -44,6 +44,9 @@ func ParseJSON(content []byte, floats bool) (any, error) {
 	if err := CheckParsedSize(text); err != nil {
 		return nil, err
 	}
+	if err := checkKeys(text); err != nil {
+		return nil, err
+	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	var value any

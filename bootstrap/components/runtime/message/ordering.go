@@ -26,7 +26,7 @@ func registerWithQuery(name, parameter string, optional bool, method func([]any,
 			if argument != nil {
 				each = func(value any) (any, error) { return withThis(*ctx, value).Exec(argument) }
 			}
-			return call(ctx, target, bloblang.ArrayMethod(func(values []any) (any, error) { return method(values, each) }))
+			return Target{ctx, target}.Call(bloblang.ArrayMethod(func(values []any) (any, error) { return method(values, each) }))
 		}, err
 	}))
 }
@@ -67,6 +67,7 @@ func keysOf(values []any, emit elementQuery, timestamps bool) ([]elementKey, err
 			if keys[i].number, err = asNumeric(value); err != nil {
 				return nil, fmt.Errorf("index %d is neither a string nor a number: %w", i, err)
 			}
+			keys[i].number = keys[i].number.withDecimals(value)
 		}
 	}
 	return keys, nil

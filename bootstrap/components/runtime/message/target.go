@@ -14,7 +14,7 @@ func ReplaceMethod(name string, spec *bloblang.PluginSpec, construct bloblang.Me
 	must(0, bloblang.RegisterAdvancedMethod(name, spec, func(args *bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
 		method, err := construct(args)
 		return func(ctx *bloblang.ExecContext, target *bloblang.ExecFunction) (any, error) {
-			return call(ctx, target, method)
+			return Target{ctx, target}.Call(method)
 		}, err
 	}))
 }
@@ -25,7 +25,7 @@ func ConvertFunction(name string, convert func(string) string) {
 	original := sync.OnceValue(func() *bloblang.Executor { return must(originals.Parse("root = " + name + "()")) })
 	must(0, bloblang.RegisterAdvancedFunction(name, bloblang.NewPluginSpec(), func(*bloblang.ParsedParams) (bloblang.AdvancedFunction, error) {
 		return func(ctx *bloblang.ExecContext) (any, error) {
-			value, err := execute(*original(), ctx)
+			value, err := Execute(*original(), ctx)
 			if text, is := value.(string); is {
 				value = convert(text)
 			}
@@ -34,32 +34,64 @@ func ConvertFunction(name string, convert func(string) string) {
 	}))
 }
 
-// execute runs a mapping or an expression in the context of a call.
-func execute[T bloblang.Executor | bloblang.ExecFunction](query T, ctx *bloblang.ExecContext) (any, error) {
+// Execute runs a mapping in the context of a call.
+func Execute(query bloblang.Executor, ctx *bloblang.ExecContext) (any, error) {
 	results := wrappedBy(query).MethodByName("Exec").Call([]reflect.Value{wrappedBy(*ctx)})
 	err, _ := results[1].Interface().(error)
 	return results[0].Interface(), err
 }
 
-// call runs a method on its target.
-func call(ctx *bloblang.ExecContext, target *bloblang.ExecFunction, method bloblang.Method) (any, error) {
-	value, err := ctx.Exec(target)
+// Target is the expression on which a method is called.
+type Target struct {
+	Context  *bloblang.ExecContext
+	Function *bloblang.ExecFunction
+}
+
+// These mappings give the values that the rest of Bloblang recognizes, and that ExecContext.Exec replaces.
+var (
+	deleted = sync.OnceValue(func() *bloblang.Executor { return must(bloblang.Parse("root = deleted()")) })
+	nothing = sync.OnceValue(func() *bloblang.Executor { return must(bloblang.Parse("root = nothing()")) })
+)
+
+// Value evaluates the target.
+func (t Target) Value() (any, error) {
+	value, err := t.Context.Exec(t.Function)
 	switch value.(type) {
-	case bloblang.ExecResultDelete, bloblang.ExecResultNothing: // Exec has replaced the values that the rest of Bloblang recognizes
-		value, err = execute(*target, ctx)
+	case bloblang.ExecResultDelete:
+		return Execute(*deleted(), t.Context)
+	case bloblang.ExecResultNothing:
+		return Execute(*nothing(), t.Context)
 	}
+	return value, err
+}
+
+// Call runs a method on the value.
+func (t Target) Call(method bloblang.Method) (any, error) {
+	value, err := t.Value()
 	if err != nil {
 		return nil, err
 	}
-	if value, err = method(value); err == nil {
-		return value, nil
+	if value, err = method(value); err != nil {
+		return nil, t.Blame(err)
 	}
-	from := wrappedBy(*target).MethodByName("Annotation").Call(nil)[0].String()
-	if reflect.TypeOf(err) == typeError {
-		reflect.ValueOf(err).Elem().FieldByName("From").SetString(from)
-		return nil, err
+	return value, nil
+}
+
+// Blame names the target in an error, which may be nil.
+func (t Target) Blame(err error) error {
+	switch reflect.TypeOf(err) {
+	case nil:
+		return nil
+	case typeError:
+		reflect.ValueOf(err).Elem().FieldByName("From").SetString(t.String())
+		return err
 	}
-	return nil, fmt.Errorf("%s: %w", from, err)
+	return fmt.Errorf("%s: %w", t, err)
+}
+
+// String returns a description such as "field `this.amount`".
+func (t Target) String() string {
+	return wrappedBy(*t.Function).MethodByName("Annotation").Call(nil)[0].String()
 }
 
 // typeError is the type of Benthos's "expected string value, got null".

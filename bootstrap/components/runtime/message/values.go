@@ -28,6 +28,9 @@ func Structured(m *service.Message) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := checkKeys(text); err != nil {
+			return nil, err
+		}
 		if m.HasStructured() {
 			return m.AsStructured()
 		}
@@ -87,7 +90,7 @@ func checkValue(value any) *valueError {
 	case string:
 		if !utf8.ValidString(value) {
 			return &valueError{cause: charset.ErrNotUTF8, reason: "the string is not UTF-8; " + charset.Remedy + `; for binary data use encode("base64"); ` +
-				`slice() counts bytes and can cut a character, so use split("").slice(0, 35).join() for text`}
+				`below compatibility level 0.5, slice() counts bytes and can cut a character`}
 		}
 	case float64:
 		if math.IsNaN(value) || math.IsInf(value, 0) {

@@ -10,6 +10,8 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/io"
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // What WritesInside says of Bloblang, for all that it documents: with the replacements of merge, assign and squash in methods.go, nothing
@@ -43,7 +45,7 @@ func TestWhatBloblangWritesTo(t *testing.T) {
 		}
 	}
 	bloblang.GlobalEnvironment().WalkFunctions(func(name string, v *bloblang.FunctionView) { try(name, v.TemplateData().Examples) })
-	bloblang.GlobalEnvironment().WalkMethods(func(name string, v *bloblang.MethodView) {
+	message.BenthosMethods.WalkMethods(func(name string, v *bloblang.MethodView) {
 		data := v.TemplateData()
 		try(name, data.Examples)
 		for _, category := range data.Categories {

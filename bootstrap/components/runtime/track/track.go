@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -54,7 +55,7 @@ func New(source document.Source, consumer ports.Spec, hide func(string) string) 
 			faults = append(faults, source.Fault(node.Line, "track.%s: %q: want an expression of Bloblang without ${! }, such as this.order.id", name.Value, node.Value))
 			continue
 		}
-		query, err := bloblang.Parse("root.value = " + node.Value)
+		query, err := exact.Parse("root.value = " + node.Value)
 		if err != nil {
 			reason, _, _ := strings.Cut(err.Error(), "\n")
 			faults = append(faults, source.Fault(node.Line, "track.%s: %q: %s", name.Value, node.Value, strings.TrimRight(reason, ": ")))

@@ -21,6 +21,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -47,7 +48,7 @@ func NewSwitch(step *steptree.Step, members bridge.Members, needsChecks bool, fi
 		needsMatch: document.Flag(step.Options, "strict_mode"), needsChecks: needsChecks,
 		untilSuccess: document.Flag(step.Options, "retry_until_success"),
 	}
-	environment := bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) { return iofs.ReadFile(files, name) })
+	environment := exact.Environment(files)
 	var nodes []*yaml.Node
 	for i, branch := range step.Branches {
 		check := branch.Case.Check
@@ -55,7 +56,7 @@ func NewSwitch(step *steptree.Step, members bridge.Members, needsChecks bool, fi
 			continue
 		}
 		var err error
-		if s.checks[i], err = environment.Parse(check.Value); err != nil {
+		if s.checks[i], err = environment.Parse(exact.DialectOf(check).Mapping(check.Value)); err != nil {
 			return nil, step.Fault(check.Line, "check: %v", err)
 		}
 		nodes, s.sortsDuplicates = append(nodes, check), s.sortsDuplicates || strings.Contains(check.Value, ports.MetaPossibleDuplicate)

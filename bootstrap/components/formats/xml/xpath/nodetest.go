@@ -57,6 +57,8 @@ func (p *parser) nameTest(principal dom.Kind) func(dom.Name) bool {
 	prefix, local := name.Prefix(), name.Local()
 	uri, bound := p.namespaces[prefix]
 	switch {
+	case prefix == "" && !bound && principal == dom.Element && p.anyPrefix:
+		return func(n dom.Name) bool { return n.Local() == local }
 	case prefix == "" && (!bound || principal != dom.Element):
 		return func(n dom.Name) bool { return n.Qualified == local }
 	case prefix == "xml":

@@ -20,15 +20,17 @@ type parser struct {
 	source     string
 	rest       string
 	namespaces map[string]string
-	nesting    int
-	err        error
+	// anyPrefix makes a name without a namespace match elements with any prefix.
+	anyPrefix bool
+	nesting   int
+	err       error
 }
 
-func parse(source string, namespaces map[string]string) (*expr, error) {
+func parse(source string, namespaces map[string]string, anyPrefix bool) (*expr, error) {
 	if len(source) > maxLength {
 		return nil, fmt.Errorf("the expression is longer than %d bytes", maxLength)
 	}
-	p := &parser{source: source, rest: source, namespaces: namespaces}
+	p := &parser{source: source, rest: source, namespaces: namespaces, anyPrefix: anyPrefix}
 	p.advance(0)
 	x := p.expression()
 	if p.rest != "" {

@@ -17,11 +17,12 @@ const maxSteps = 1 << 30
 
 // Expression is a compiled expression. It is safe for concurrent use.
 type Expression struct {
-	source   string
-	root     *expr
-	maxSteps int
-	plus     bool
-	decimal  bool
+	namespaces map[string]string
+	source     string
+	root       *expr
+	maxSteps   int
+	plus       bool
+	decimal    bool
 }
 
 // WithPlusSign returns the expression for which a text such as +5 is a number, as in XML Schema. In XPath 1.0 it is NaN.
@@ -31,16 +32,23 @@ func (x *Expression) WithPlusSign() *Expression {
 	return &lenient
 }
 
+// IgnoringPrefixes returns the expression in which an element name without a namespace matches that name with any prefix.
+func (x *Expression) IgnoringPrefixes() *Expression {
+	loose := *x
+	loose.root, _ = parse(x.source, x.namespaces, true) // it has been parsed before
+	return &loose
+}
+
 // Compile parses an expression. namespaces binds its prefixes.
 //
 // An element name without a prefix matches the elements that are written without one, in any default namespace. If namespaces has the
 // key "", it matches the elements of that namespace instead; {"": ""} gives the rule of XPath 1.0.
 func Compile(source string, namespaces map[string]string) (*Expression, error) {
-	root, err := parse(source, namespaces)
+	root, err := parse(source, namespaces, false)
 	if err != nil {
 		return nil, fmt.Errorf("XPath %.200s: %w", source, err)
 	}
-	return &Expression{source: source, root: root, maxSteps: maxSteps}, nil
+	return &Expression{source: source, namespaces: namespaces, root: root, maxSteps: maxSteps}, nil
 }
 
 // String returns the source of the expression.

@@ -1,0 +1,76 @@
+package exact
+
+import (
+	"regexp"
+	"strings"
+)
+
+var (
+	fixedPositions = regexp.MustCompile(`^\((?:[\d\s,]|low:|high:)+\)$`)
+	fixedPath      = regexp.MustCompile(`^\(\s*(?:path: *)?"[^"]+"\s*\)$`)
+	takesSeconds   = regexp.MustCompile(`^(?:ts_(?:format|strftime|tz|round|..._iso8601)|format_timestamp)`)
+	notCode        = regexp.MustCompile(`"""(?s:.*?)"""|` + quoted + `|#.*`)
+	// otherContext matches code in which "this" may be another value.
+	otherContext = regexp.MustCompile(`\bmatch\b|\.\w*\([^)]*\bthis\b`)
+)
+
+// methodCall returns the rewritten call of a method, without its target.
+func (d Dialect) methodCall(target, name string, arguments expression) string {
+	switch _, revised := revisions[name]; {
+	case d == Benthos && revised:
+		name = string(d) + name
+	case d == Benthos:
+	case name == "slice" && fixedPositions.MatchString(arguments.source) && !strings.HasSuffix(target, ".bytes()"):
+		name = columnsMethod
+	case (name == "map_each" || name == "filter") && readsFields(arguments.source):
+		name = listMethod + "()." + name
+	case takesSeconds.MatchString(name):
+		name = secondsMethod + "()." + name
+	}
+	return name + arguments.text
+}
+
+func (d Dialect) functionCall(name string, arguments expression) string {
+	switch {
+	case name == "random_int": // its bounds must be literals
+		return name + arguments.source
+	case name == "range":
+		name = string(d) + name
+	case name == "json" && d == Own && fixedPath.MatchString(arguments.source):
+		return "(" + digitsFunction + strings.ReplaceAll(arguments.source, "\n", "") + " | json" + arguments.source + ")"
+	}
+	return name + arguments.text
+}
+
+// readsFields reports whether the argument of map_each or filter reads a field of an element other than key and value.
+func readsFields(arguments string) bool {
+	code := notCode.ReplaceAllStringFunc(arguments, func(text string) string {
+		if text == `"key"` || text == `"value"` {
+			return strings.Trim(text, `"`)
+		}
+		return "text"
+	})
+	element := "this"
+	if lambda := lambdaToken.FindStringSubmatch(strings.TrimLeft(code, "( \t\r\n")); lambda != nil {
+		element = lambda[1]
+	} else if strings.Contains(code, "->") || otherContext.MatchString(code) {
+		return false
+	}
+	for _, use := range regexp.MustCompile(`[^\w.$@]`+element+`\.(\w+\(?)`).FindAllStringSubmatch(code, -1) {
+		if field := use[1]; field != "key" && field != "value" && !strings.HasSuffix(field, "(") {
+			return true
+		}
+	}
+	return false
+}
+
+var (
+	assignment      = regexp.MustCompile(`[ \t]=[ \t]`)
+	otherAssignment = regexp.MustCompile(`(?m)(?:^|\{)[ \t]*(?:meta|let)[ \t]+(?:\w+[ \t]+)?=[ \t]`)
+)
+
+// SetsOnlyMetadata reports whether a mapping certainly assigns nothing but metadata and variables.
+func SetsOnlyMetadata(mapping string) bool {
+	code := notCode.ReplaceAllString(mapping, "text")
+	return otherAssignment.MatchString(code) && !assignment.MatchString(otherAssignment.ReplaceAllString(code, ""))
+}

@@ -1,0 +1,130 @@
+// Package exact makes Bloblang calculate with decimals instead of binary floats, and count characters instead of bytes. Below compatibility
+// level 0.5, and in a file of Benthos, each call keeps its former result and logs a warning if the exact one differs.
+//
+//   - Methods are replaced in the global environment: methods.go has the list, and number.go, text.go and format.go the results.
+//   - Operators cannot be replaced, so rewrite.go turns them into calls before Benthos parses a mapping. operators.go and hooks.go have
+//     the methods that it calls. Configuration errors come from the original text.
+package exact
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"reflect"
+	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// Dialect says whose results a mapping has. Its value is the prefix of the methods that give them.
+type Dialect string
+
+const (
+	// Own follows the compatibility level.
+	Own Dialect = ""
+	// Benthos keeps the former results at every level.
+	Benthos Dialect = "benthos_"
+)
+
+// DialectOf returns the dialect of a value in a configuration.
+func DialectOf(value *yaml.Node) Dialect {
+	if compatibility.IsBenthos(value) {
+		return Benthos
+	}
+	return Own
+}
+
+// benthosImport is appended to the path of a file that a mapping in the dialect Benthos imports.
+const benthosImport = "#benthos"
+
+// originals has the methods as they are without this package.
+var originals = bloblang.NewEnvironment()
+
+// init uses the global Bloblang environment, the only one that interpolations use.
+func init() {
+	for _, d := range []Dialect{Own, Benthos} {
+		for name, r := range revisions {
+			r.register(d, name)
+		}
+		registerResult(d)
+		registerRange(d)
+	}
+	registerOperand()
+	registerHooks()
+}
+
+// Environment returns the global environment with an importer that rewrites the mappings in files.
+func Environment(files fs.FS) *bloblang.Environment {
+	return WithImporter(func(name string) ([]byte, error) { return fs.ReadFile(files, name) })
+}
+
+// WithImporter is Environment for a function that reads a file.
+func WithImporter(read func(name string) ([]byte, error)) *bloblang.Environment {
+	return bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) {
+		d := Own
+		if path, marked := strings.CutSuffix(name, benthosImport); marked {
+			d, name = Benthos, path
+		}
+		text, err := read(name)
+		return []byte(d.Mapping(string(text))), err
+	})
+}
+
+// Parse is bloblang.Parse with exact operators.
+func Parse(mapping string) (*bloblang.Executor, error) {
+	if _, err := bloblang.Parse(mapping); err != nil {
+		return nil, err
+	}
+	return bloblang.Parse(Own.Mapping(mapping))
+}
+
+func (d Dialect) isExact() bool { return d == Own && message.ExactValues() }
+
+// errUnaffected is the exact result for values that the original handles correctly, or refuses.
+var errUnaffected = errors.New("the original applies")
+
+// choose returns the exact or the former result of a call, and whether it has returned a former one that differs.
+func (d Dialect) choose(exact, former func() (any, error)) (result any, differs bool, err error) {
+	right, refusal := exact()
+	unaffected := errors.Is(refusal, errUnaffected)
+	if !unaffected && d.isExact() {
+		return right, false, refusal
+	}
+	result, err = former()
+	return result, !unaffected && err == nil && (refusal != nil || !same(result, right)), err
+}
+
+// same compares two results, numbers by their value.
+func same(a, b any) bool {
+	if reflect.DeepEqual(a, b) {
+		return true
+	}
+	x, errA := fractionOf(a)
+	y, errB := fractionOf(b)
+	return errA == nil && errB == nil && x.Cmp(y) == 0
+}
+
+// warn reports a result that is not exact. It names the source of the value, because the value itself may be confidential.
+func (d Dialect) warn(call string, source message.Target, effect string) {
+	message.WarnOnce(fmt.Sprintf("%s on %s %s; %s", call, source, effect, d.remedy()))
+}
+
+func (d Dialect) remedy() string {
+	if d == Benthos {
+		return "for exact values, move the mapping from the Benthos file into the adapter file"
+	}
+	return `for exact values, set adapter.compatibility to "0.5"`
+}
+
+// mustParse is for the mappings of this package.
+func mustParse(mapping string) *bloblang.Executor {
+	parsed, err := originals.Parse(mapping)
+	if err != nil {
+		panic(err)
+	}
+	return parsed
+}

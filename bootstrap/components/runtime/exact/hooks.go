@@ -1,0 +1,93 @@
+package exact
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// The calls that rewriting adds in the dialect Own.
+const (
+	// plainMethod follows a value that Benthos may write as text: an interpolation, or metadata.
+	plainMethod = "understudy_plain"
+	// listMethod precedes a map_each or filter that reads fields of its elements. For an object, Benthos would pass pairs of key and
+	// value, in which those fields are null.
+	listMethod = "understudy_list"
+	// secondsMethod precedes a method of timestamps.
+	secondsMethod = "understudy_seconds"
+	// digitsFunction precedes json(path), which makes a float of a number. It returns the number if that would change it, and else null.
+	digitsFunction = "understudy_digits"
+)
+
+func registerHook(name string, hook func(value any, source message.Target) (any, error)) {
+	bloblang.MustRegisterAdvancedMethod(name, bloblang.NewPluginSpec(), func(*bloblang.ParsedParams) (bloblang.AdvancedMethod, error) {
+		return func(ctx *bloblang.ExecContext, function *bloblang.ExecFunction) (any, error) {
+			source := message.Target{Context: ctx, Function: function}
+			value, err := source.Value()
+			if err != nil {
+				return nil, err
+			}
+			return hook(value, source)
+		}, nil
+	})
+}
+
+func registerHooks() {
+	registerHook(plainMethod, plainNumber)
+	registerHook(listMethod, requireList)
+	registerHook(secondsMethod, func(value any, _ message.Target) (any, error) {
+		if _, err := fractionOf(value); err == nil && Own.isExact() {
+			return timeOf(value)
+		}
+		return value, nil
+	})
+	bloblang.MustRegisterAdvancedFunction(digitsFunction, bloblang.NewPluginSpec().Param(bloblang.NewStringParam("path")), newDigits)
+}
+
+func plainNumber(value any, source message.Target) (any, error) {
+	if plain, err := withoutExponent(value); err == nil && Own.isExact() {
+		return plain, nil
+	} else if err == nil {
+		Own.warn("an interpolation or metadata", source, "has a number whose text has an exponent")
+	}
+	return value, nil
+}
+
+func requireList(value any, source message.Target) (any, error) {
+	const advice = "is one object, but the mapping reads it as a list; name an XML element in the option lists, or call array() first"
+	switch object, isObject := value.(map[string]any); {
+	case !isObject:
+		list, err := bloblang.ArrayMethod(func([]any) (any, error) { return value, nil })(value)
+		return list, source.Blame(err)
+	case len(object) == 0:
+	case Own.isExact():
+		return nil, fmt.Errorf("%s %s", source, advice)
+	default:
+		message.WarnOnce(source.String() + " " + advice)
+	}
+	return value, nil
+}
+
+func newDigits(args *bloblang.ParsedParams) (bloblang.AdvancedFunction, error) {
+	path := args.AsSlice()[0]
+	field, err := originals.Parse(fmt.Sprintf("root = json().get(%q)", path))
+	return func(ctx *bloblang.ExecContext) (any, error) {
+		value, err := message.Execute(*field, ctx)
+		number, is := value.(json.Number)
+		if !is {
+			return nil, err
+		}
+		_, notInteger := number.Int64()
+		switch _, fits := message.ExactFloat(string(number)); {
+		case fits || notInteger == nil:
+		case Own.isExact():
+			return number, nil
+		default:
+			message.WarnOnce(fmt.Sprintf("json(%q) has rounded a number to a binary float, unlike this.%[1]s; %s", path, Own.remedy()))
+		}
+		return nil, nil
+	}, err
+}

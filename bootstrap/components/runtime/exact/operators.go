@@ -1,0 +1,215 @@
+package exact
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// A calculation such as a * b + c runs as
+//
+//	[(a).understudy_operand(), (b).understudy_operand(), (c).understudy_operand()].operator_result("push push times push plus")
+//
+// The operands are in the target, where the processor workflow finds the fields that a branch needs. Results inside of a calculation are
+// fractions, so 100 / 3 * 3 is 100.
+const operandMethod, resultMethod, push = "understudy_operand", "operator_result", "push"
+
+// operator is an arithmetic operator, or a comparison if it has holds.
+type operator struct {
+	symbol, name string
+	calculate    func(result, a, b *big.Rat) *big.Rat
+	// holds has the results of cmp.Compare for which a comparison is true.
+	holds    []int
+	original func() *bloblang.Executor
+}
+
+// operators is constant.
+var operators = func() []*operator {
+	all := []*operator{
+		{symbol: "+", name: "plus", calculate: (*big.Rat).Add},
+		{symbol: "-", name: "minus", calculate: (*big.Rat).Sub},
+		{symbol: "*", name: "times", calculate: (*big.Rat).Mul},
+		{symbol: "/", name: "over", calculate: (*big.Rat).Quo},
+		{symbol: "%", name: "modulo", calculate: remainder},
+		{symbol: "==", name: "eq", holds: []int{0}},
+		{symbol: "!=", name: "ne", holds: []int{-1, 1}},
+		{symbol: "<", name: "lt", holds: []int{-1}},
+		{symbol: "<=", name: "le", holds: []int{-1, 0}},
+		{symbol: ">", name: "gt", holds: []int{1}},
+		{symbol: ">=", name: "ge", holds: []int{0, 1}},
+	}
+	for _, o := range all {
+		o.original = sync.OnceValue(func() *bloblang.Executor { return mustParse("root = this.0 " + o.symbol + " this.1") })
+	}
+	return all
+}()
+
+// findOperator returns the operator with a symbol or a name, or nil.
+func findOperator(word string) *operator {
+	if at := slices.IndexFunc(operators, func(o *operator) bool { return o.symbol == word || o.name == word }); at >= 0 {
+		return operators[at]
+	}
+	return nil
+}
+
+// remainder has the sign of a.
+func remainder(result, a, b *big.Rat) *big.Rat {
+	times := new(big.Rat).Quo(a, b)
+	times.SetInt(new(big.Int).Quo(times.Num(), times.Denom()))
+	return result.Sub(a, times.Mul(times, b))
+}
+
+// operand is a value of Bloblang or a *big.Rat, with its source for errors.
+type operand struct {
+	value  any
+	source message.Target
+}
+
+// plain returns the value for Bloblang.
+func (o operand) plain() any {
+	if n, is := o.value.(*big.Rat); is {
+		return valueOf(n)
+	}
+	return o.value
+}
+
+// smallInteger returns an integer that cannot overflow in one operation.
+func smallInteger(value any) (n int64, is bool) {
+	n, is = value.(int64)
+	if text, isJSON := value.(json.Number); isJSON && !strings.Contains(string(text), ".") {
+		parsed, err := text.Int64()
+		n, is = parsed, err == nil
+	}
+	return n, is && n == int64(int32(n))
+}
+
+// shortcut returns the result for the most common operands, where it is the same at all levels, or else nil.
+func (o *operator) shortcut(a, b any) any {
+	x, smallA := smallInteger(a)
+	y, smallB := smallInteger(b)
+	s, textA := a.(string)
+	t, textB := b.(string)
+	switch {
+	case textA && textB && o.holds != nil:
+		return slices.Contains(o.holds, cmp.Compare(s, t))
+	case textA && textB && o.symbol == "+":
+		return s + t
+	case !smallA || !smallB:
+	case o.holds != nil:
+		return slices.Contains(o.holds, cmp.Compare(x, y))
+	case o.symbol == "+":
+		return x + y
+	case o.symbol == "-":
+		return x - y
+	case o.symbol == "*":
+		return x * y
+	}
+	return nil
+}
+
+func (o *operator) former(a, b operand) (any, error) {
+	result, err := message.QueryValue(o.original(), []any{a.plain(), b.plain()})
+	if err != nil {
+		return nil, errors.New(strings.NewReplacer("field `this.0`", a.source.String(), "field `this.1`", b.source.String()).Replace(err.Error()))
+	}
+	return result, nil
+}
+
+func (o *operator) exact(a, b operand) (any, error) {
+	x, errA := fractionOf(a.value)
+	y, errB := fractionOf(b.value)
+	switch {
+	case errors.Is(errA, errUnaffected) || errors.Is(errB, errUnaffected):
+		result, err := o.former(a, b)
+		if equal := o.symbol == "=="; (equal || o.symbol == "!=") && result == equal && !sameDigits(a.value, b.value, true) {
+			return !equal, nil
+		}
+		return result, err
+	case errA != nil:
+		return nil, fmt.Errorf("%s: %w", a.source, errA)
+	case errB != nil:
+		return nil, fmt.Errorf("%s: %w", b.source, errB)
+	case o.holds != nil:
+		return slices.Contains(o.holds, x.Cmp(y)), nil
+	case y.Sign() == 0 && (o.symbol == "/" || o.symbol == "%"):
+		return nil, fmt.Errorf("%s: attempted to divide by zero", b.source)
+	}
+	return o.calculate(x, x, y), nil
+}
+
+// program is a calculation in postfix order. nil pushes the next operand.
+type program []*operator
+
+var errInternal = errors.New(resultMethod + " is for internal use; write operators instead")
+
+func (p program) run(operands []any, apply func(*operator, operand, operand) (any, error)) (result operand, err error) {
+	stack := make([]operand, 0, 4)
+	for _, o := range p {
+		valid := false
+		if top := len(stack) - 1; o != nil && top > 0 {
+			a, b := stack[top-1], stack[top]
+			if result = (operand{o.shortcut(a.value, b.value), b.source}); result.value == nil {
+				result.value, err = apply(o, a, b)
+			}
+			stack, valid = stack[:top-1], err == nil
+		} else if o == nil && len(operands) > 0 {
+			result, valid = operands[0].(operand)
+			operands = operands[1:]
+		}
+		if !valid {
+			return result, cmp.Or(err, errInternal)
+		}
+		stack = append(stack, result)
+	}
+	return result, nil
+}
+
+// isAffected reports whether a former result is wrong. If places is not negative, the mapping rounds the result to that many.
+func isAffected(former, right any, places int64) bool {
+	n, isNumber := right.(*big.Rat)
+	old, err := fractionOf(former)
+	if !isNumber || err != nil {
+		return !same(former, right)
+	}
+	if _, finite := n.FloatPrec(); !finite && places < 0 {
+		places = 6 // neither is exact
+	}
+	digits := int(min(places, maxPlaces))
+	return old.Cmp(n) != 0 && (places < 0 || old.FloatString(digits) != n.FloatString(digits))
+}
+
+func registerOperand() {
+	registerHook(operandMethod, func(value any, source message.Target) (any, error) { return operand{value, source}, nil })
+}
+
+func registerResult(d Dialect) {
+	spec := bloblang.NewPluginSpec().Param(bloblang.NewStringParam("program")).Param(bloblang.NewInt64Param("places").Default(-1))
+	bloblang.MustRegisterMethodV2(string(d)+resultMethod, spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+		words, wordsErr := args.GetString("program")
+		places, placesErr := args.GetInt64("places")
+		var p program
+		for word := range strings.FieldsSeq(words) {
+			p = append(p, findOperator(word))
+		}
+		return bloblang.ArrayMethod(func(operands []any) (any, error) {
+			right, refusal := p.run(operands, (*operator).exact)
+			if d.isExact() {
+				return right.plain(), refusal
+			}
+			result, err := p.run(operands, (*operator).former)
+			if err == nil && refusal == nil && isAffected(result.value, right.value, places) {
+				d.warn("an operator", operands[0].(operand).source, "has rounded or overflowed, unlike plus(), minus(), times() and divided_by()")
+			}
+			return result.value, err
+		}), errors.Join(wordsErr, placesErr)
+	})
+}

@@ -1,0 +1,4 @@
+package message
+
+// BenthosMethods has the originals, with the examples that their replacements lack.
+var BenthosMethods = benthosMethods

@@ -1,0 +1,127 @@
+package components_test
+
+import (
+	"archive/zip"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// valueCase has the results of a service before level 0.5 and at it. A part of an error follows a !.
+type valueCase struct{ step, input, former, right string }
+
+func (c valueCase) check(t *testing.T, made *components.Factory, level compatibility.Level, inBenthosFile bool) {
+	t.Helper()
+	node, want := parse(t, c.step), c.former
+	if inBenthosFile {
+		compatibility.MarkBenthos(node)
+	} else if level == compatibility.V05 {
+		want = c.right
+	}
+	level.UseForMethods()
+	defer compatibility.Base.UseForMethods()
+	level.Apply(compatibility.Service, node)
+	step, err := made.Service(specOf(profiler.KindService, node))
+	must(t, err)
+	texts, failures := outcomes(t, step, c.input)
+	must(t, step.Close(within(t)))
+	got, failure := strings.Join(texts, "|"), errors.Join(failures...)
+	if reason, fails := strings.CutPrefix(want, "!"); fails != (failure != nil) || fails && !strings.Contains(failure.Error(), reason) || !fails && got != want {
+		t.Errorf("%s of %q at %s (Benthos: %t): got %q, %v; want %q", c.step, c.input, level, inBenthosFile, got, failure, want)
+	}
+}
+
+func TestExactValuesInEveryPlace(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "triple.blobl")
+	must(t, os.WriteFile(file, []byte("root = this * 3"), 0o600))
+	var archive strings.Builder
+	packer := zip.NewWriter(&archive)
+	for _, name := range []string{"in/", "in/M\x81ller.csv"} {
+		_, err := packer.Create(name)
+		must(t, err)
+	}
+	must(t, packer.Close())
+	const rounded = "0.30000000000000004"
+	made := factory(t, components.Options{})
+	for _, c := range []valueCase{
+		{`mapping: root = this * 3`, "0.1", rounded, "0.3"},
+		{fmt.Sprintf(`mapping: 'from %q'`, file), "0.1", rounded, "0.3"},
+		{`switch: [{check: this * 3 == 0.3, processors: [{mapping: root = 1}]}]`, "0.1", "0.1", "1"},
+		{`insert_part: {content: '${! this * 3 } ${! json() * 20000000 } ${! 1000000.5 }'}`, "0.1", "0.1|" + rounded + " 2e+06 1.0000005e+06", "0.1|0.3 2000000 1000000.5"},
+		{`try: [{mapping: meta n = this.float64()}, {mapping: root = meta("n")}]`, "1000000", "1e+06", "1000000"},
+		{`workflow: {meta_path: '', branches: {a: {request_map: root = 3 * this.b, processors: [{noop: {}}], result_map: root.a = this},
+			b: {processors: [{noop: {}}], result_map: root.b = 0.1}}}`, "{}", `{"a":` + rounded + `,"b":0.1}`, `{"a":0.3,"b":0.1}`},
+		{`mutation: meta b = this.b`, `{"b":1,"a":2}`, `{"a":2,"b":1}`, `{"b":1,"a":2}`},
+		{`mutation: "meta b = this.b\nmeta.c = 3"`, `{"b":1}`, `{"b":1,"meta":{"c":3}}`, `{"b":1,"meta":{"c":3}}`},
+		{`try: [{unarchive: {format: zip}}, {mapping: root = @archive_filename}]`, archive.String(), "in/|in/Müller.csv", "in/Müller.csv"},
+	} {
+		c.check(t, made, compatibility.V04, false)
+		c.check(t, made, compatibility.V05, false)
+		c.check(t, made, compatibility.V05, true)
+	}
+}
+
+func TestContentIsNotGuessed(t *testing.T) {
+	same := func(step, input, want string) valueCase { return valueCase{step, input, want, want} }
+	const date = `mapping: root = content().string().ts_parse_pattern("dd.MM.yyyy").ts_format("2.1.")`
+	made := factory(t, components.Options{Logger: new(logBuffer).logger()})
+	for _, c := range []valueCase{
+		{`csv: {}`, "id,n,x\n2,12", `[{"id":"2","n":"12","x":""}]`, "!2 of 3 columns"},
+		{`csv: {}`, "", "[]", "!is empty"},
+		{`csv: {}`, "Anna,Ulm\nBob,Bonn\n", `[{"Anna":"Bob","Ulm":"Bonn"}]`, "!header or data"},
+		{`csv: {}`, "name\nBolt,large\nNut,5\n", `[{"Bolt":"Nut","large":"5"}]`, "!could be the header"},
+		same(`csv: {}`, "Vorname,Wohnort\nBob,Bonn\n", `[{"Vorname":"Bob","Wohnort":"Bonn"}]`),
+		same(`csv: {}`, "Stock list\nPart,Left\nBolt,2\nNut,3\nTotal,5\n", `[{"Left":"2","Part":"Bolt"},{"Left":"3","Part":"Nut"}]`),
+		same(`csv: {}`, "id,n\n", "[]"),
+		same(`csv: {columns: [id]}`, "", "[]"),
+		{`format_csv: {columns: [a, b]}`, `{"a":1}`, "a,b\n1,\n", `!no row has the key "b"`},
+		{`mapping: root = this.format_csv(["a", "b"])`, `{"a":1}`, "a,b\n1,\n", "!absent_columns"},
+		same(`format_csv: {columns: [a, b]}`, `[{"a":1},{"b":null}]`, "a,b\n1,\n,\n"),
+		{`mapping: root = this.0.a`, `[{"a":1,"b":{"a":0},"\u0061":2}]`, "2", `!"a" twice`},
+		{`mapping: root = this.parse_json().a`, `"{\"a\":1,\"a\":2}"`, "2", `!"a" twice`},
+		same(`mapping: root = this.a`, `{"a":1,"b":[{"a":2},{"a":"\"a\":"}],"a": 1}`, "1"),
+		same(`mapping: root = content()`, `{"a":1,"a":2}`, `{"a":1,"a":2}`),
+		{`mapping: root = content().xpath("//b")`, "<a><b>1</b><b>2</b></a>", "1", "!2 nodes"},
+		{`mapping: root = [content().xpath("/a")]`, `<p:a xmlns:p="u">1</p:a>`, "[null]", "!have a prefix"},
+		{`mapping: root = content().xpath("count(//b)")`, `<a xmlns="u" xmlns:p="u"><b/><p:b/></a>`, "1", "!have a prefix"},
+		same(`mapping: root = [content().xpath("//b"), content().xpath("//c")]`, `<a xmlns:p="u"><b>1</b><b>1</b><p:b/></a>`, `["1",null]`),
+		same(`mapping: 'root = {"a": this.float64()}.format_xml().split("\n").1'`, "1234567.5", "<a>1234567.5</a>"),
+		{date, "01.03.2024 - 05.03.2024", "1.3.", "!does not read"},
+		same(date, "01.03.2024 \n", "1.3."),
+		{`mapping: root = calculate("7 / 2") + " " + calculate("8 / 2")`, "", "3 4", "3.5 4"},
+		same(`mapping: 'root = calculate("integer: 7 / 2")'`, "", "3"),
+	} {
+		c.check(t, made, compatibility.V04, false)
+		c.check(t, made, compatibility.V05, false)
+	}
+}
+
+func TestWarningsAboutTheShapeOfXML(t *testing.T) {
+	const count, back = "; mapping: root.n = this.order.item.length()", "; xml: {operator: from_json}"
+	for steps, want := range map[string]string{
+		"xml: {}" + count: "a single <item>",
+		"mapping: root = content().parse_xml().o.line.map_each(l -> l.sku)": "a single <line>",
+		"xml: {lists: [item]}" + count + back:                               "sorted the elements",
+		"xml: {lists: []}" + count:                                          "",
+		"xml: {form: ordered}" + count + back:                               "",
+		"xml: {}; mapping: root = this.order.item.array().length()":         "",
+		"xml: {}; mapping: meta id = this.order.id" + back:                  "",
+	} {
+		var specs []ports.Spec
+		for step := range strings.SplitSeq(steps, "; ") {
+			specs = append(specs, spec(t, profiler.KindService, step))
+		}
+		if _, got := factory(t, components.Options{}).Survey(slices.Values(specs)); len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("%s: got %v, want %q", steps, got, want)
+		}
+	}
+}
