@@ -107,7 +107,7 @@ func (l *Log) Announce(files ...File) error {
 		e := entry{staged: filepath.Base(file.Staged), key: digest(file.Key), name: file.Name, sum: crc32.ChecksumIEEE(file.Content), time: time.Now().Unix()}
 		l.pending[file.Staged], text = e, e.appendTo(text)
 	}
-	return l.appendLocked(dir, text)
+	return l.appendLocked(dir, text, len(files) > 1) // a power cut may repeat one file, but no group
 }
 
 // Confirm is called when a staged file has been renamed. It is safe for nil.
@@ -140,13 +140,13 @@ func (l *Log) Withdraw(staged ...string) error {
 	if text == nil {
 		return nil
 	}
-	return l.appendLocked(filepath.Dir(staged[0]), text)
+	return l.appendLocked(filepath.Dir(staged[0]), text, true)
 }
 
-func (l *Log) appendLocked(dir string, text []byte) error {
+func (l *Log) appendLocked(dir string, text []byte, sync bool) error {
 	isNew := l.size == 0
 	l.size += len(text)
-	err := write(filepath.Join(dir, l.owner+logSuffix), os.O_APPEND, text, l.sync)
+	err := write(filepath.Join(dir, l.owner+logSuffix), os.O_APPEND, text, l.sync && sync)
 	if err == nil && isNew && l.sync {
 		err = durable.SyncFolder(dir)
 	}
