@@ -75,7 +75,8 @@ func TestMissingMount(t *testing.T) {
 	mount := fs.NewMount(join(share, "in"), state)
 	for range 2 {
 		must(t, unix.Mount("share", share, "tmpfs", 0, ""))
-		must(t, mount.Open())
+		must(t, fs.NewMount(join(share, "in"), state).Test()) // as a standby does
+		must(t, mount.Check())
 		must(t, unix.Unmount(share, 0))
 		if mount.Check() == nil || fs.NewMount(join(share, "in"), state).Open() == nil {
 			t.Error("the folder underneath is used, at once or after a restart")

@@ -76,7 +76,7 @@ func (c *ConsumerConfig) ensureFolders() error {
 
 // TestConnection implements component.ConnectionTester.
 func (c *Consumer) TestConnection(context.Context) error {
-	return cmp.Or(c.config.mount.Check(), Usable(c.config.Directory, c.config.Create))
+	return cmp.Or(c.config.mount.Test(), Usable(c.config.Directory, c.config.Create))
 }
 
 // Restrict implements component.Restricter. Only in a folder that all nodes share does the next master find the files, under the same ids.
@@ -120,9 +120,10 @@ func (k *keeper) ensureFolder(ctx context.Context) error {
 
 // TestConnection checks that the folder can be read. It need not be writable.
 func (k *keeper) TestConnection(context.Context) error {
-	if err := k.config.mount.Check(); err != nil {
-		return err
-	}
+	return cmp.Or(k.config.mount.Test(), k.readable())
+}
+
+func (k *keeper) readable() error {
 	folder, err := os.Open(k.config.Directory)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s must be able to read the folder: %w", thisUser(), err)
@@ -139,7 +140,7 @@ func (k *keeper) TestConnection(context.Context) error {
 // Survey reports a folder that cannot be read now, and a filter that is probably a mistake.
 func (k *keeper) Survey() []component.Finding {
 	found := k.Consumer.Survey()
-	if err := k.TestConnection(context.Background()); err != nil {
+	if err := k.readable(); err != nil {
 		found = append(found, component.Finding{Option: "directory", Message: err.Error()})
 	}
 	return found

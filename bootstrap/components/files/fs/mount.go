@@ -14,7 +14,7 @@ import (
 // Mount detects that the file system of a folder is no longer mounted. The folder would then look empty, and files would be written to the
 // disk underneath. The mount point is noted on the node's disk, so that this also holds after a reboot. A nil Mount detects nothing.
 type Mount struct {
-	dir, note string
+	dir, stateDir, note string
 	// point is "" if none is known, and nil until the note has been read.
 	point atomic.Pointer[string]
 }
@@ -26,7 +26,7 @@ func NewMount(dir, stateDir string) *Mount {
 		return nil
 	}
 	host, _ := os.Hostname()
-	return &Mount{dir: dir, note: filepath.Join(stateDir, "files", fmt.Sprintf("%.16x.mount", sha256.Sum256([]byte(host+"\x00"+dir))))}
+	return &Mount{dir: dir, stateDir: stateDir, note: filepath.Join(stateDir, "files", fmt.Sprintf("%.16x.mount", sha256.Sum256([]byte(host+"\x00"+dir))))}
 }
 
 // Check returns an error while the mount is missing.
@@ -37,9 +37,8 @@ func (m *Mount) Check() error {
 	if point := m.point.Load(); point != nil && (*point == "" || isMountPoint(*point)) {
 		return nil
 	}
-	noted, _ := os.ReadFile(m.note) // without a note nothing is expected
-	point := string(noted)
-	if m.point.Store(&point); point == "" || isMountPoint(point) {
+	point := m.read()
+	if point == "" || isMountPoint(point) {
 		return nil
 	}
 	return fmt.Errorf("%s, which has the folder %s, is no longer mounted: mount it or, if the folder has moved for good, remove %s", point, m.dir, m.note)
@@ -47,7 +46,11 @@ func (m *Mount) Check() error {
 
 // Open is Check, and notes the present mount point.
 func (m *Mount) Open() error {
-	if err := m.Check(); err != nil || m == nil {
+	if m == nil {
+		return nil
+	}
+	noted := m.read() // another component may have noted it
+	if err := m.Check(); err != nil {
 		return err
 	}
 	for point := m.dir; point != filepath.Dir(point); point = filepath.Dir(point) {
@@ -58,10 +61,25 @@ func (m *Mount) Open() error {
 			continue
 		}
 		// A full data disk has a health reason of its own, and must not keep the folder from being used.
-		if point != *m.point.Load() && errors.Join(os.MkdirAll(filepath.Dir(m.note), 0o700), durable.WriteFile(m.note, []byte(point))) == nil {
+		if point != noted && errors.Join(os.MkdirAll(filepath.Dir(m.note), 0o700), durable.WriteFile(m.note, []byte(point))) == nil {
 			m.point.Store(&point)
 		}
 		break
 	}
 	return nil
+}
+
+// Test is Open for a connection test, so that a standby knows the mount before it takes over. A command that another user runs, such as
+// root, creates nothing in the node's data folder.
+func (m *Mount) Test() error {
+	if m != nil && isOwn(filepath.Dir(m.stateDir)) {
+		return m.Open()
+	}
+	return m.Check()
+}
+
+func (m *Mount) read() string {
+	noted, _ := os.ReadFile(m.note) // without a note nothing is expected
+	m.point.Store(new(string(noted)))
+	return string(noted)
 }

@@ -11,3 +11,5 @@ func (*renames) forget(string)   {}
 
 // isMountPoint detects none on this system. On Windows and macOS a share takes its folder with it.
 func isMountPoint(string) bool { return false }
+
+func isOwn(string) bool { return false }

@@ -105,3 +105,9 @@ func isMountPoint(dir string) bool {
 	return own.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 ||
 		unix.Statx(unix.AT_FDCWD, filepath.Dir(dir), unix.AT_STATX_DONT_SYNC, 0, &above) == nil && (own.Dev_major != above.Dev_major || own.Dev_minor != above.Dev_minor)
 }
+
+// isOwn reports whether a folder belongs to the user of this process.
+func isOwn(dir string) bool {
+	var stat unix.Stat_t
+	return unix.Stat(dir, &stat) == nil && int(stat.Uid) == os.Geteuid()
+}

@@ -115,6 +115,9 @@ func (p *producer) Open(context.Context) error {
 // TestConnection implements component.ConnectionTester. It times out on a share that hangs, so that the role can move. An answer proves
 // nothing, because the first write creates the folder and the file.
 func (p *producer) TestConnection(context.Context) error {
+	if err := p.mount.Test(); err != nil {
+		return err
+	}
 	_, _ = diskspace.Of(p.folder) // unlike a stat, this is not answered from a cache
 	return fmt.Errorf("%w: only a write shows whether %s can be used", component.ErrNoConnectionTest, p.folder)
 }
