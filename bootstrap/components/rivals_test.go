@@ -89,6 +89,8 @@ func TestColumnsOfCSVInSQL(t *testing.T) {
 		{rows, "this.amount.number()", "7 <nil>"},
 		{rows, `this."order no".or("this.x")`, `"a" <nil>`},
 		{rows, "this.keys().length()", "2 <nil>"},
+		{rows, "(this.amount.number() + 1) * 100", "800 <nil>"},
+		{rows, "this.total | 0", "0 <nil>"},
 		{files + ", services: [{csv: {}}, {unarchive: {format: json_array}}]", "this.total", fails},
 		{files + ", services: [{unarchive: {format: csv}}, {mutation: root.n = 1}]", "this.total", fails},
 		{rows + ", services: [{mutation: 'root.total = if false { 1 }'}]", "this.total", "null <nil>"},
