@@ -7,7 +7,6 @@ package httpclient
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -42,22 +41,12 @@ const (
 )
 
 func newClient(c config, shared *Shared, log *slog.Logger) (*Client, error) {
+	stamp := c.security.stamp()
 	settings, sign, err := c.security.load()
 	if err != nil {
 		return nil, err
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, idleConnections
-	if settings != nil {
-		transport.TLSClientConfig = settings
-	}
-	if c.proxy != nil {
-		transport.Proxy = http.ProxyURL(c.proxy)
-	}
-	if c.http1 {
-		transport.ForceAttemptHTTP2 = false
-		transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
-	}
+	transport := newConnections(&c, settings, stamp, log)
 	client := &Client{config: c, shared: shared, sign: sign, log: log, http: &http.Client{Transport: transport}}
 	client.http.CheckRedirect = client.checkRedirect
 	client.tokens = newTokens(&c, transport, shared, log)
@@ -193,6 +182,8 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 	}
 	if !c.isSuccess(response.StatusCode) {
 		err = c.refusal(address, request, response, got.body)
+	} else if c.tokens != nil {
+		c.tokens.doubted.Store(nil)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
@@ -75,6 +77,8 @@ type tokens struct {
 	client *http.Client
 	holds  *holds
 	log    *slog.Logger
+	// doubted is when a 403 last caused a new token, or nil if a request has succeeded since.
+	doubted atomic.Pointer[time.Time]
 	// One of these two is used. Each remembers the style of authentication that the server accepts.
 	byCredentials func(context.Context) (*oauth2.Token, error)
 	byRefresh     *oauth2.Config
@@ -109,6 +113,9 @@ func (t *tokens) login(request *http.Request) (err error) {
 	if !t.access.Valid() {
 		if t.access, err = t.fetch(request.Context()); err != nil {
 			return err
+		}
+		if strings.Contains(strings.ToLower(t.access.TokenType), "bearer") { // Apigee reports BearerToken
+			t.access.TokenType = "Bearer"
 		}
 	}
 	if t.store != nil {
@@ -154,6 +161,13 @@ func (t *tokens) explain(err error, refresh string) error {
 	}
 	err = errors.New(text)
 	return cmp.Or(t.holds.postpone(refused.Response.Request.URL, err), err)
+}
+
+// mayHaveExpired reports whether a 403 should cause a new token, because some receivers answer so to an expired one. A permission that is
+// really missing costs one token a minute.
+func (t *tokens) mayHaveExpired() bool {
+	last := t.doubted.Load()
+	return (last == nil || time.Since(*last) >= time.Minute) && t.doubted.CompareAndSwap(last, new(time.Now()))
 }
 
 // refused forgets the token of a request that the receiver has not let in, unless there is a newer one.

@@ -112,7 +112,7 @@ var contentStatuses = []int{
 // refusal returns the error for a response that is no success, and notes what it means for later requests.
 func (c *Client) refusal(address *url.URL, request *http.Request, response *http.Response, content []byte) error {
 	status := response.StatusCode
-	if c.tokens != nil && status == http.StatusUnauthorized {
+	if c.tokens != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden && c.tokens.mayHaveExpired()) {
 		c.tokens.refused(request)
 	}
 	text := "the receiver answers " + response.Status

@@ -18,6 +18,8 @@ import (
 type security struct {
 	options map[string]any
 	files   directory
+	// certificates are the paths of the files that tls names.
+	certificates []string
 }
 
 func readSecurity(options *component.Config, dir string) security {
@@ -27,7 +29,23 @@ func readSecurity(options *component.Config, dir string) security {
 			s.options[name] = object.Node().Value()
 		}
 	}
+	if settings := options.Object("tls"); settings.Bool("enabled") {
+		s.certificates = []string{settings.Path("root_cas_file")}
+		for _, pair := range settings.Objects("client_certs") {
+			s.certificates = append(s.certificates, pair.Path("cert_file"), pair.Path("key_file"))
+		}
+	}
 	return s
+}
+
+// stamp returns a text that changes when a certificate is renewed.
+func (s security) stamp() (text string) {
+	for _, path := range s.certificates {
+		if info, err := os.Stat(path); err == nil {
+			text += fmt.Sprintln(info.Size(), info.ModTime())
+		}
+	}
+	return text
 }
 
 // load reads the certificates. sign adds OAuth 1, basic and JWT credentials to a request.
