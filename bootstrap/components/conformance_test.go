@@ -55,6 +55,7 @@ func skipSuiteIfShort(t *testing.T) {
 func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 	var mu sync.Mutex
 	var received [][]byte
+	var arrivals []componenttest.Arrival
 	var limited atomic.Bool
 	headers := map[string]string{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,6 +70,7 @@ func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 		default:
 			mu.Lock()
 			received = append(received, body)
+			arrivals = append(arrivals, componenttest.Arrival{Content: body, Key: r.Header.Get("Idempotency-Key"), Marked: r.Header.Get("Possible-Duplicate") == "true"})
 			for name, values := range r.Header {
 				headers[strings.ToLower(name)] = values[0]
 			}
@@ -91,6 +93,11 @@ func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 			mu.Lock()
 			defer mu.Unlock()
 			return maps.Clone(headers), nil
+		},
+		Arrivals: func() ([]componenttest.Arrival, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			return slices.Clone(arrivals), nil
 		},
 		Received: func() ([][]byte, error) {
 			mu.Lock()
@@ -120,20 +127,30 @@ func httpSenderFixture(t *testing.T) componenttest.Fixture {
 		response, err := client.Do(request)
 		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
 	}
-	put := func(content []byte, parameters map[string]string) error { // unlike headers, parameters keep their spelling
+	var lastKey string
+	send := func(key string, content []byte, parameters map[string]string) { // unlike headers, parameters keep their spelling
 		query := url.Values{}
 		for name, value := range parameters {
 			query.Set(name, value)
 		}
 		senders.Go(func() {
-			for key, i := rand.Text(), 0; t.Context().Err() == nil && !accepted(t.Context(), addresses[i%len(addresses)]+"/post?"+query.Encode(), key, content); i++ {
+			for i := 0; t.Context().Err() == nil && !accepted(t.Context(), addresses[i%len(addresses)]+"/post?"+query.Encode(), key, content); i++ {
 				time.Sleep(5 * time.Millisecond)
 			}
 		})
+	}
+	put := func(content []byte, parameters map[string]string) error {
+		lastKey = rand.Text()
+		send(lastKey, content, parameters)
 		return nil
 	}
 	return componenttest.Fixture{
 		Options: options(1), SharedBy: options, Secrets: []string{rightToken},
+		Forbidden: []string{"{cors: {enabled: true}}", "{max_size: 0}"},
+		Amend: func(content []byte) error {
+			send(lastKey, content, nil)
+			return nil
+		},
 		PutHeaders: put, Put: func(content []byte) error { return put(content, nil) },
 	}
 }

@@ -49,6 +49,9 @@ func defineModel(kind component.Kind) component.Definition {
 		component.KindProducer: {RemovesDuplicates: true, Fences: true},
 	}[kind]
 	return component.Definition{Spec: spec, New: func(config *component.Config, env component.Env) (component.Component, error) {
+		if !config.Has("dir") && config.String("flaw") != "checks nothing" {
+			config.Errorf("dir", "want a folder")
+		}
 		return &model{dir: config.String("dir"), flaw: config.String("flaw"), login: config.String("login"), log: env.Logger, second: make(chan struct{})}, nil
 	}}
 }
@@ -92,6 +95,16 @@ func modelFixture(t *testing.T, kind component.Kind, flaw string) Fixture {
 		}
 		return contents, err
 	}
+	fixture.Amend = func(content []byte) error { return server.store(fmt.Sprintf("%04d", puts), content) }
+	fixture.PutUnusable = func() error { return os.Mkdir(filepath.Join(dir, "data", "folder"), 0o700) }
+	fixture.Arrivals = func() (arrivals []Arrival, err error) {
+		contents, err := fixture.Received()
+		for _, content := range contents {
+			arrivals = append(arrivals, Arrival{Content: content})
+		}
+		return arrivals, err
+	}
+	fixture.Forbidden = []string{fmt.Sprintf("{flaw: %q}", flaw)}
 	return fixture
 }
 
@@ -169,7 +182,7 @@ func (m *model) Backlog() (component.Backlog, bool) {
 	if m.flaw == "constant backlog" {
 		return component.Backlog{Messages: 3}, true
 	}
-	return component.Backlog{Messages: int64(len(m.files())), Oldest: time.Unix(1000, 0)}, true
+	return component.Backlog{Messages: int64(len(m.files())), Oldest: time.Unix(1000, 0)}, m.flaw != "no backlog"
 }
 
 func (m *model) Receive(ctx context.Context) (*component.Delivery, error) {
@@ -200,8 +213,10 @@ func (m *model) Receive(ctx context.Context) (*component.Delivery, error) {
 
 func (m *model) deliver(file string, content []byte) *component.Delivery {
 	part := component.NewMessage(content)
-	delivery := &component.Delivery{ID: filepath.Base(file), Parts: []*component.Message{part}}
+	delivery := &component.Delivery{ID: filepath.Base(file), Digest: hex.EncodeToString(content), Parts: []*component.Message{part}}
 	switch m.flaw {
+	case "no digest":
+		delivery.Digest = ""
 	case "random ids":
 		delivery.ID = rand.Text()
 	case "ids from content":
@@ -226,6 +241,7 @@ func (m *model) deliver(file string, content []byte) *component.Delivery {
 			m.held.Delete(file)
 			return nil
 		}
+		defer m.held.Delete(file)
 		return os.Remove(file)
 	}
 	delivery.Defer = func() { m.done.Add(file) }

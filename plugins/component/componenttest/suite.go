@@ -88,12 +88,29 @@ type Fixture struct {
 	PutHeaders func(content []byte, headers map[string]string) error
 	Headers    func() (map[string]string, error)
 
+	// Amend offers other content under the name, key or id of the last Put, whose message has been acknowledged. Optional.
+	Amend func(content []byte) error
+	// PutUnusable adds something to the source that the consumer cannot take, such as a file above its size limit. Optional.
+	PutUnusable func() error
+	// Arrivals is Received for a receiver that gets keys and marks, but keeps repeats. Optional.
+	Arrivals func() ([]Arrival, error)
+	// Forbidden are options that the documentation of the component rules out. Optional.
+	Forbidden []string
+
 	// Secrets are the credentials in Options and Denied. Each check fails if one of them would be visible to a user of the node.
 	Secrets []string
 	// Denied are options with a login that the server refuses. Optional.
 	Denied string
 	// ConnectsOnly is set if TestConnection sends nothing, so that it detects neither Denied nor the Outage of a [Proxy].
 	ConnectsOnly bool
+}
+
+// Arrival is a write as its receiver has seen it.
+type Arrival struct {
+	Content []byte
+	// Key is the idempotency key, or "" if the protocol has none. Marked is the mark of a possible duplicate.
+	Key    string
+	Marked bool
 }
 
 // check is one test of the suite.
@@ -114,6 +131,7 @@ func checks() []check {
 		{"secrets", all, checkSecrets},
 		{"connection test", all, checkConnectionTest},
 		{"server limit", all, checkLimit},
+		{"forbidden options", all, checkForbidden},
 
 		{"delivery", consumers, checkReceiving},
 		{"crash", consumers, checkRedelivery},
@@ -125,6 +143,8 @@ func checks() []check {
 		{"backlog", consumers, checkBacklog},
 		{"shared work", consumers, checkSharedWork},
 		{"removed messages", consumers, checkRemoved},
+		{"amended message", consumers, checkAmended},
+		{"unusable message", consumers, checkUnusable},
 		{"metadata", consumers, checkConsumedMetadata},
 		{"group acknowledgement", consumers, checkDeferring},
 		{"group revocation", consumers, checkRevoking},
@@ -132,6 +152,7 @@ func checks() []check {
 		{"delivery", writers, checkWriting},
 		{"crash", writers, checkRepeatAfterCrash},
 		{"lost answer", writers, checkLostAnswer},
+		{"marked repeat", writers, checkMarkedRepeat},
 		{"old master", writers, checkFencing},
 		{"outage", writers, checkReceiverOutage},
 		{"bad content", writers, checkBadContent},

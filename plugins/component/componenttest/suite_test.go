@@ -71,6 +71,11 @@ var wrongComponents = []struct {
 	{consumer, "constant backlog", "backlog", "until the backlog of an empty source is 0"},
 	{consumer, "removes early", "shared work", "until the other nodes get all messages, also that of a node that has crashed"},
 
+	{consumer, "no digest", "amended message", "so the node would drop it"},
+	{consumer, "no backlog", "unusable message", "until the unusable message has a Fault or counts as backlog"},
+	{producer, "no keys", "marked repeat", "twice without a mark"},
+	{producer, "checks nothing", "forbidden options", "accepted without a finding"},
+
 	{consumer, "ids from content", "delivery", "has been used for a message that was acknowledged"},
 	{consumer, "never removes", "delivery", "has been used for a message that was acknowledged"},
 	{consumer, "trims", "delivery", "is missing or changed"},

@@ -35,13 +35,17 @@ func TestConsumerConformance(t *testing.T) {
 	}
 	componenttest.Run(t, fs.Components()[0], func(t *testing.T) componenttest.Fixture {
 		dir, files := t.TempDir(), 0
+		write := func(content []byte) error {
+			hidden := filepath.Join(dir, ".partial")
+			return errors.Join(os.WriteFile(hidden, content, 0o600), os.Rename(hidden, filepath.Join(dir, fmt.Sprintf("%03d", files))))
+		}
 		return componenttest.Fixture{
-			Options: fmt.Sprintf("{directory: %q, quiet: 0s, poll: 5ms}", dir),
-			Outage:  unmounted(t, dir),
+			Options: fmt.Sprintf("{directory: %q, quiet: 0s, poll: 5ms, max-size: 4KiB}", dir),
+			Outage:  unmounted(t, dir), Amend: write,
+			PutUnusable: func() error { return write(make([]byte, 5000)) },
 			Put: func(content []byte) error {
 				files++
-				hidden := filepath.Join(dir, ".partial")
-				return errors.Join(os.WriteFile(hidden, content, 0o600), os.Rename(hidden, filepath.Join(dir, fmt.Sprintf("%03d", files))))
+				return write(content)
 			},
 		}
 	})
