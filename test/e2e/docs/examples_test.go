@@ -38,6 +38,7 @@ func TestExamples(t *testing.T) {
 	}
 	pages := manual(t)
 	s := newStage(t, pages[0])
+	t.Run("configcheck", s.checkExampleFolders)
 	t.Run("tutorial", s.followTutorial)
 	for _, page := range pages {
 		t.Run(strings.TrimSuffix(filepath.Base(page.name), ".md"), func(t *testing.T) {
