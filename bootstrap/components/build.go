@@ -44,7 +44,7 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 	if err = errors.Join(err, wrongID); err != nil {
 		return nil, err
 	}
-	named := s.Definition != nil || identity == nil && b.namesByKey(s)
+	named := s.Definition != nil || identity == nil && (b.namesByKey(s) || resumesPaging(s))
 	if instance != nil {
 		instance.Unnamed = !named
 		consumer = instance.Consumer(b.memory)
@@ -96,7 +96,7 @@ func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Type == typeHTTP:
+	case s.Type == typeHTTP || s.Type == "command":
 		return native.Once{Service: outer}, nil
 	case len(inside) == 0:
 		return outer, nil

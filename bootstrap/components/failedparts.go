@@ -1,6 +1,9 @@
 package components
 
 import (
+	"slices"
+	"strings"
+
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -36,4 +39,71 @@ func (a *analyzer) failedParts(s *steptree.Step, node *yaml.Node) guard.Failed {
 		return guard.FailedHandled
 	}
 	return guard.FailedWritten
+}
+
+// uncaughtErrors warns of the places in a workflow at which a failed part may be delivered. steps are its services and its producer.
+func (v *survey) uncaughtErrors(steps []*steptree.Step) {
+	rule := steps[0].Errors
+	if rule == ports.ErrorsPass {
+		return
+	}
+	remedy := `set adapter.compatibility to "0.5", at which an uncaught error fails the message`
+	if rule == ports.ErrorsAsBenthos {
+		remedy = "give the workflow on-error: store to keep failed messages, or on-error: pass to confirm this"
+	}
+	passes := rule == ports.ErrorsAsBenthos ||
+		rule == ports.ErrorsByStep && steps[0].Marked && slices.ContainsFunc(steps, func(s *steptree.Step) bool { return v.traits(s).Catches })
+	if failing := v.failingBefore(steps, func(s *steptree.Step) bool { return s.Kind == profiler.KindProducer && !v.traits(s).Catches }); passes && failing != nil {
+		v.advise(failing, true, "a message that fails here is delivered all the same, because no catch follows; "+remedy)
+	}
+	v.wideCatch(steps)
+	for _, root := range steps {
+		for s := range root.All {
+			if v.wideCatch(s.Services); rule == ports.ErrorsStrict {
+				continue
+			}
+			endless := s.Type == "while" && hasValue(s.Options, "max_loops", "", "0") && !v.runtime.Catches(s.Node) && !v.isSelfContained(s)
+			v.advise(s, endless, "the loop repeats a failed request without a pause or an end; begin its check with !errored() &&, or set max_loops")
+			writes := func(inner *steptree.Step) bool { return sendsKeys(inner) && inner.Case == s.Services[0].Case }
+			if failing := v.failingBefore(s.Services, writes); !passes && failing != nil && s.Type != "try" && s.Type != "subflow" && validates(failing) {
+				v.advise(failing, true, "a later processor of this step writes a part that has failed here; put both into a try, or "+remedy)
+			}
+		}
+	}
+}
+
+// failingBefore returns a step whose failed parts reach a later one that writes, with no handler in between, or nil. It prefers a validation.
+func (v *survey) failingBefore(steps []*steptree.Step, writes func(*steptree.Step) bool) (failing *steptree.Step) {
+	for _, s := range steps {
+		switch {
+		case failing != nil && writes(s):
+			return failing
+		case v.handles(s), s.Type == "processors" && endsInCatch(s):
+			failing = nil
+		case endsInCatch(s), slices.Contains([]string{"log", "noop", "sleep", "metric", "split"}, s.Type):
+		case failing == nil || validates(s):
+			failing = s
+		}
+	}
+	return nil
+}
+
+func endsInCatch(s *steptree.Step) bool {
+	return len(s.Services) > 0 && s.Services[len(s.Services)-1].Type == "catch"
+}
+
+// validates reports whether it is the purpose of a service to fail invalid messages.
+func validates(s *steptree.Step) bool {
+	return s.Type == "json_schema" || s.Type == "xsd" || strings.Contains(s.Options.Value, "throw(")
+}
+
+// wideCatch warns of a catch that looks as if it belonged to the try before it, but also removes the error of an earlier validation.
+func (v *survey) wideCatch(steps []*steptree.Step) {
+	validated := false
+	for i, s := range steps {
+		validated = validated && s.Case == steps[i-1].Case
+		v.advise(s, validated && s.Type == "catch" && steps[i-1].Type == "try" && (s.Marked || s.Parent != nil),
+			"it also catches the validation before the try; put the try and the catch into one processors, or move the validation into the try")
+		validated = validates(s) || validated && s.Type != "catch"
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbenthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -89,4 +90,13 @@ func (a *analyzer) optionsOf(name string, node *yaml.Node) (options []*yaml.Node
 		options = append(options, benthos.OptionsOf(name, configuration)...)
 	}
 	return options
+}
+
+// resumesPaging reports whether a consumer is an http_client that saves its position, and so has ids for its pages.
+func resumesPaging(s *steptree.Step) bool {
+	return s.Type == "http_client" && document.Flag(s.Options, httpbenthos.ResumeOption) && !isStream(s.Options)
+}
+
+func isStream(client *yaml.Node) bool {
+	return document.Flag(document.Value(client, "stream"), "enabled")
 }

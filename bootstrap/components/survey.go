@@ -13,6 +13,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
@@ -27,8 +28,16 @@ import (
 // Survey checks valid components against this machine, and changes nothing. A missing or inaccessible folder is an error. Settings that may
 // be intended get a warning.
 func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
-	v := survey{analyzer: f.analyzer, maxMirrored: f.options.MaxMirrored, memoryLimit: f.options.MemoryLimit}
+	v := survey{analyzer: f.analyzer, level: f.options.Level, maxMirrored: f.options.MaxMirrored, memoryLimit: f.options.MemoryLimit}
+	var steps []*steptree.Step // of the current workflow, from its consumer on; nil in an on-error
 	for spec := range specs {
+		if spec.Kind == profiler.KindConsumer || steps != nil {
+			steps = append(steps, f.Steps(spec))
+		}
+		if spec.Kind == profiler.KindProducer && steps != nil {
+			v.uncaughtErrors(steps[1:])
+			steps = nil
+		}
 		for _, leaf := range f.Steps(spec).Leaves() {
 			v.visit(leaf)
 		}
@@ -41,6 +50,7 @@ func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) 
 // survey collects the findings about steps, which it visits in the order of the file.
 type survey struct {
 	*analyzer
+	level                    compatibility.Level
 	maxMirrored, memoryLimit int64
 	faults, warnings         []error
 	endpoints                loopFinder
@@ -68,6 +78,7 @@ func (v *survey) visit(s *steptree.Step) {
 		warn(before.Type == "pgp_encrypt" && hasOption(s, "collect"), adviceOnEncrypting)
 	}
 	v.previous = s
+	v.risks(s)
 	if s.Kind == profiler.KindConsumer {
 		v.consumer, v.warnings = s, append(v.warnings, v.sizes(s)...)
 	}
@@ -131,7 +142,7 @@ func (v *survey) inVain(spec ports.Spec, node *yaml.Node) string {
 	switch {
 	case spec.Kind == profiler.KindService && spec.Type == "catch":
 		return "catch never runs as a service of its own: a message that a service before it has failed goes to the on-error, and does not come " +
-			"here; set on-error: pass for this workflow, or make them one service, processors: [..., {catch: [...]}]"
+			"here; make them one service, processors: [..., {catch: [...]}]"
 	case spec.Kind == profiler.KindProducer && v.runtime.Has(node, "reject_errored") && !v.runtime.Has(node, "processors"):
 		return "reject_errored rejects nothing here: a message that a service has failed does not come to the producer but to the on-error, " +
 			"without Benthos's mark; leave it out"

@@ -104,6 +104,7 @@ var later = []Default{
 	{V05, Consumer | InAdapterFile, "http_server", "decompress", "true", nil},
 	{V05, Consumer | InAdapterFile, "http http_server", "ws_path", `""`, nil},
 	{V05, Consumer | InAdapterFile, "http http_server", "repeated_names", "all", nil},
+	{V05, Consumer | InAdapterFile, "http_client", "resume", "true", nil},
 	{V05, OuterService | Producer | Retried, "http http_client", "retries", "0", nil},
 	{V05, Consumer | Service | Producer, "sql", "strict", "true", nil},
 	{V05, Consumer, "sql", "track-marks", "true", nil},

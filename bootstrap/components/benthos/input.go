@@ -13,7 +13,9 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/subprocess"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -27,8 +29,10 @@ type Consumer struct {
 	config  *streamConfig
 	// answers says that the sender of a message waits for its result.
 	answers bool
-	traits  inputTraits
-	log     *slog.Logger
+	// single says that the input contains no others, which would share its saved state.
+	single bool
+	traits inputTraits
+	log    *slog.Logger
 
 	mu    sync.Mutex
 	input *stream // guarded by mu; nil when not open
@@ -40,6 +44,7 @@ var _ ports.Consumer = (*Consumer)(nil)
 // NewConsumer takes a resolved configuration that has been checked. strict applies the rule of package uncaught.
 func NewConsumer(runtime *Runtime, path string, node *yaml.Node, strict bool) (*Consumer, error) {
 	c := &Consumer{runtime: runtime, path: path, answers: runtime.Forgets(node), log: runtime.config.Logger.With("component", path)}
+	c.single = wrappers[KindInput][onlyKey(node)] == ""
 	if !c.answers {
 		c.traits.pushed = runtime.reads(node, isPushed)
 		c.traits.processes = c.traits.pushed && runtime.Has(node, "processors")
@@ -53,11 +58,14 @@ func NewConsumer(runtime *Runtime, path string, node *yaml.Node, strict bool) (*
 }
 
 // Open builds the input, which then connects in the background.
-func (c *Consumer) Open(context.Context) error {
+func (c *Consumer) Open(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.input != nil {
 		return fmt.Errorf("%s: already open", c.path)
+	}
+	if c.single {
+		c.config.place.Memory = ports.CallOf(ctx).Memory
 	}
 	input, err := c.runtime.open(c.path, c.config) //nolint:contextcheck // What it starts outlives the opening.
 	if err != nil {
@@ -111,6 +119,8 @@ func (c *Consumer) Close(ctx context.Context) error {
 	if input == nil {
 		return nil
 	}
+	// Benthos closes an input as soon as it has ended, so the input cannot clear this problem itself.
+	defer problem.For(component.Env{Path: c.path, Process: c.runtime.config.Env.Process}).Clear(subprocess.ProblemCode)
 	connected, end := input.unconnected() == nil, input.giveBack(ctx)
 	defer func() { c.reportLoss(end(), connected && input.forced.Load()) }()
 	timeout := closeTimeout

@@ -155,3 +155,10 @@ func outputWrites(node *yaml.Node) message.Writes {
 	}
 	return writes
 }
+
+// RepeatsUnmarked reports whether an output may give a receiver a part again, or pass it on after a failure, without the duplicate mark.
+func (r *Runtime) RepeatsUnmarked(node *yaml.Node) bool {
+	return r.Has(node, "fallback") || slices.ContainsFunc(r.WithResources(node), func(n *yaml.Node) bool {
+		return retriesForEver(n) && r.receiptUse(node) < message.HideRefusals || hasValue(n, "fan_out_sequential")
+	})
+}

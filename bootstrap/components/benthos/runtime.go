@@ -148,6 +148,7 @@ func build[T any](r *Runtime, path string, node *yaml.Node, from func(*service.P
 	if err != nil {
 		return component, err
 	}
+	native.Place{Path: path}.SetIn(r.host.parsed.Resources())
 	field.(map[string]any)[path] = node
 	defer delete(field.(map[string]any), path)
 	if component, err = from(r.host.parsed); err != nil {
@@ -238,6 +239,7 @@ func (r *Runtime) component(section, path string, node *yaml.Node, strict bool) 
 	if err != nil {
 		return nil, r.config.Source.Fault(node.Line, "%s: %v", path, err)
 	}
+	d.place.Path = path
 	return d, nil
 }
 

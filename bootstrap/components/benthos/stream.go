@@ -72,6 +72,7 @@ func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 	s.abandoned, s.abandon = context.WithCancel(context.Background())
 	resources := s.running.Resources()
 	resources.SetGeneric(streamKey{}, s)
+	d.place.SetIn(resources)
 	for _, need := range d.needs {
 		if err := instantiate(resources, need.key()); err != nil {
 			return nil, err

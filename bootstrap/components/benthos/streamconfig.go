@@ -8,6 +8,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 )
 
@@ -28,6 +29,7 @@ type streamConfig struct {
 	builder *service.StreamBuilder
 	section string
 	line    int
+	place   native.Place
 	// needs are the resources that the component names.
 	needs []resource
 	// servesReady: the component has a path /ready of its own.

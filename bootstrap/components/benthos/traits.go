@@ -94,3 +94,13 @@ func OptionsOf(name string, node *yaml.Node) (options []*yaml.Node) {
 	}
 	return options
 }
+
+// Contains returns the first of some types that an input or an output is, or has inside of it; "" if there is none.
+func (r *Runtime) Contains(node *yaml.Node, types ...string) string {
+	for _, name := range types {
+		if r.uses(node, "processors", func(key string) bool { return key == name }) {
+			return name
+		}
+	}
+	return ""
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -16,6 +17,8 @@ type Job struct {
 	Args []string
 	// Dir is the working directory; empty for that of the node.
 	Dir string
+	// Env has additional environment variables, as NAME=value.
+	Env []string
 	// The standard streams must all be set. The caller closes them when Launch has returned.
 	Stdin, Stdout, Stderr *os.File
 	// Drains is for a program whose input holds acknowledged messages. When the term ends, it gets time to read its input to the end and to
@@ -74,7 +77,7 @@ func (d Direct) Launch(ctx context.Context, job Job) (Process, error) {
 	running, kill := context.WithCancel(context.WithoutCancel(ctx))
 	cmd := exec.CommandContext(running, job.Name, job.Args...)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = job.Dir, job.Stdin, job.Stdout, job.Stderr
-	cmd.Env = append(cmd.Environ(), d.Env...)
+	cmd.Env = slices.Concat(cmd.Environ(), d.Env, job.Env)
 	release, err := startAsGroup(cmd)
 	if err != nil {
 		kill()

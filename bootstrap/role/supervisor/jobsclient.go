@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os/exec"
+	"slices"
 	"sync"
 	"time"
 
@@ -146,7 +147,7 @@ func (c *jobsClient) spawn(job Job, env []string, until time.Duration) (*shimJob
 	if err := checkArguments(cmd.Path, job.Args); err != nil {
 		return nil, err
 	}
-	spawn := &spawnOrder{Path: []byte(cmd.Path), Args: [][]byte{[]byte(job.Name)}, Dir: job.Dir, Env: env, Drains: job.Drains}
+	spawn := &spawnOrder{Path: []byte(cmd.Path), Args: [][]byte{[]byte(job.Name)}, Dir: job.Dir, Env: slices.Concat(env, job.Env), Drains: job.Drains}
 	for _, arg := range job.Args {
 		spawn.Args = append(spawn.Args, []byte(arg))
 	}

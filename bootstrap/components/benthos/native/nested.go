@@ -69,8 +69,8 @@ func getsPartsOnce(s *steptree.Step) bool {
 	return true
 }
 
-// WithPlaceholders returns a copy of node, the configuration of a step, with a placeholder for each registered service. An http service
-// stays in Benthos, because it may stand in a loop, and gets its key from its guard.
+// WithPlaceholders returns a copy of node, the configuration of a step, with a placeholder for each registered service. An http or command
+// service stays in Benthos, because it may stand in a loop, and gets its key from its guard.
 func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
 	contents := map[*yaml.Node][]*yaml.Node{}
 	for i, site := range step.Registered() {
@@ -87,7 +87,7 @@ func WithPlaceholders(node *yaml.Node, step *steptree.Step) *yaml.Node {
 			contents[s.Node] = slices.Clip(s.Node.Content)
 		}
 		contents[s.Node] = append(contents[s.Node], &yaml.Node{Kind: yaml.ScalarNode, Value: StepField}, &yaml.Node{Kind: yaml.ScalarNode, Value: s.ID})
-		if s.Type == "http" {
+		if s.Type == "http" || s.Type == "command" {
 			contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: KeyField}, &yaml.Node{Value: s.Key})
 			if getsPartsOnce(s) {
 				contents[s.Node] = append(contents[s.Node], &yaml.Node{Value: OnceField}, &yaml.Node{Value: "true"})

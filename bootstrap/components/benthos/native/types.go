@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -168,7 +169,14 @@ func (t Type) inStream(parsed *service.ParsedConfig, resources *service.Resource
 		env.Logger = slog.New(newLogHandler(resources.Logger()))
 	}
 	instance, err := t.Build(parsed, env)
-	if err == nil && t.Prepare != nil {
+	if err != nil {
+		return nil, err
+	}
+	if reporter, is := instance.Component.(interface{ ReportTo(problem.Reporter) }); is {
+		env.Path = cmp.Or(PlaceOf(resources).Path, "a resource")
+		reporter.ReportTo(problem.For(env))
+	}
+	if t.Prepare != nil {
 		err = t.Prepare(instance, parsed, resources)
 	}
 	return instance, err

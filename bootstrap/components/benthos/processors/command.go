@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -100,6 +101,7 @@ func (c *command) process(ctx context.Context, m *service.Message) (service.Mess
 	if err != nil {
 		return nil, &component.ContentError{Err: err}
 	}
+	run.Env = attemptEnv(ctx, m, run)
 	result, err := run.Run(ctx)
 	if err != nil {
 		return nil, c.failure(ctx, result, err)
@@ -112,6 +114,22 @@ func (c *command) process(ctx context.Context, m *service.Message) (service.Mess
 		m.MetaSet("command_stderr", string(result.Stderr))
 	}
 	return service.MessageBatch{m}, nil
+}
+
+// attemptEnv returns the variables by which a program recognises a repeat. There are none inside of an input or an output.
+func attemptEnv(ctx context.Context, m *service.Message, run child.Command) []string {
+	attempt, index := ports.CallOf(ctx).Attempt, 0
+	if attempt.MessageID == "" {
+		return nil
+	}
+	if attempt.Scope.IsZero() || len(attempt.Names) > 1 { // the only part of a step may still have its index from an earlier step
+		index = message.IndexOf(m)
+	}
+	key := attempt.Key(attempt.Before + index)
+	if !native.IsOnce(ctx) || attempt.Scope.IsZero() { // one part may cause several runs
+		key += "+" + ports.DigestOf(append([]string{run.Name, string(run.Input)}, run.Args...)...).String()
+	}
+	return []string{"UNDERSTUDY_KEY=" + component.HeaderID(key, true), "UNDERSTUDY_POSSIBLE_DUPLICATE=" + strconv.FormatBool(attempt.Repeated)}
 }
 
 func (c *command) commandFor(m *service.Message) (run child.Command, err error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -74,6 +75,12 @@ func (c *consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	// A program that its shim has killed had not reached the end of its output.
 	if c.restart || running.waitErr != nil {
 		return nil, errNotRunning
+	}
+	if running.readErr != nil || running.exit.Code != 0 {
+		c.problems.Set(problem.Problem{
+			Code: ProblemCode, Text: "has lost its input, because the program has failed (" + running.exit.String() + ")",
+			Remedy: "Correct the cause that the log shows, and then stop and start the workflow.",
+		})
 	}
 	c.ended = true
 	return nil, component.ErrEndOfInput

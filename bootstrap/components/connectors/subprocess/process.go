@@ -29,7 +29,7 @@ type process struct {
 	readers   sync.WaitGroup
 }
 
-func (c command) start(ctx context.Context, split bufio.SplitFunc, maxBuffer int) (*process, error) {
+func (c *command) start(ctx context.Context, split bufio.SplitFunc, maxBuffer int) (*process, error) {
 	piped, err := child.Start(ctx, c.launcher, c.job)
 	if err != nil {
 		return nil, err

@@ -6,8 +6,10 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -26,6 +28,8 @@ type pipe struct {
 	// ended is closed when the program has exited, or the producer has closed.
 	ended chan struct{}
 	end   func()
+	// used is set by the first line.
+	used atomic.Bool
 }
 
 type line struct {
@@ -73,6 +77,12 @@ func (p *producer) pipe(ctx context.Context) (*pipe, error) {
 		} else if exit.Code != 0 {
 			p.log.Error(p.about(exit.String() + lost))
 		}
+		if (err != nil || exit.Code != 0) && in.used.Load() {
+			p.problems.Set(problem.Problem{
+				Code: ProblemCode, Text: "may have lost messages, because its program has failed after they were written to it", Until: time.Now().Add(reportTime),
+				Remedy: "Check which messages the program has processed, and send the others again. The service command confirms each message.",
+			})
+		}
 	}()
 	return in, nil
 }
@@ -83,6 +93,7 @@ func (in *pipe) feed(to io.WriteCloser) {
 	for {
 		select {
 		case next := <-in.lines:
+			in.used.Store(true)
 			_, err := to.Write(next.data)
 			next.written <- err
 		case <-in.ended:

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -32,6 +33,8 @@ type service struct {
 	retry bool
 	// turn holds the process while no message is using it. The value is nil if no program runs.
 	turn chan *process
+	// endWatch is the result of watch for the process in turn. Only the holder of the turn uses it.
+	endWatch func() bool
 }
 
 func newService(config *component.Config, env component.Env) (*service, error) {
@@ -69,16 +72,19 @@ func (s *service) ask(ctx context.Context, content []byte) (result []byte, err e
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { s.turn <- running }()
+	defer func() {
+		if running != nil {
+			s.endWatch = s.watch(running)
+		}
+		s.turn <- running
+	}()
+	if running != nil && s.endWatch() {
+		_ = running.stop(ctx) // it exits without being waited for
+		running = nil
+	}
 	if running != nil && running.hasExited() {
 		s.log.Warn(fmt.Sprintf("%s has exited (%s), and is started again", s.job.Name, running.exit))
 		_ = running.stop(ctx) // it has exited
-		running = nil
-	}
-	if running != nil && running.takeOutput() {
-		s.log.Warn(s.job.Name + " has written to standard output without a request, and is started again; check the results of the " +
-			"last messages, and let the program answer each request exactly once")
-		_ = running.stop(ctx) // it exits without being waited for
 		running = nil
 	}
 	if running == nil {
@@ -100,6 +106,38 @@ func (s *service) ask(ctx context.Context, content []byte) (result []byte, err e
 		return result, err
 	}
 	return result, component.Content(err)
+}
+
+// reportStrayOutput reports an answer without a request, which shows that earlier ones may have been matched to the wrong messages.
+func (s *service) reportStrayOutput() {
+	s.log.Warn(s.job.Name + " has written to standard output without a request, and is started again; check the results of the " +
+		"last messages, and let the program answer each request exactly once")
+	s.problems.Set(problem.Problem{
+		Code: ProblemCode, Text: "may have given messages each other's results, because its program has written an additional line",
+		Remedy: "Check the last results. Keep other text off the program's standard output, or use the service command.", Until: time.Now().Add(reportTime),
+	})
+}
+
+// watch reports stray output at once, because no further message may come. It runs until the returned function is called, whose result is
+// whether there was any.
+func (s *service) watch(running *process) (end func() bool) {
+	ended, stray := make(chan struct{}), make(chan bool, 1)
+	go func() {
+		found := false
+		select {
+		case _, found = <-running.stdout:
+		case <-ended:
+			found = running.takeOutput()
+		}
+		if found {
+			s.reportStrayOutput()
+		}
+		stray <- found
+	}()
+	return func() bool {
+		close(ended)
+		return <-stray
+	}
 }
 
 // exchange returns the answer to a message. With the codec lines, each line of the message is a request, and a final line break is kept.
@@ -176,10 +214,11 @@ func readRejection(running *process, reason []byte) error {
 func (s *service) Close(ctx context.Context) error {
 	select {
 	case running := <-s.turn:
-		s.turn <- nil
+		defer func() { s.turn <- nil }()
 		if running == nil {
 			return nil
 		}
+		s.endWatch()
 		return running.stop(ctx)
 	case <-ctx.Done():
 		return ctx.Err()

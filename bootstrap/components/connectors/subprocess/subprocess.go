@@ -7,8 +7,10 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -66,11 +68,21 @@ type command struct {
 	launcher child.Launcher
 	job      supervisor.Job
 	log      *slog.Logger
+	problems problem.Reporter
 }
 
 func newCommand(config *component.Config, env component.Env) command {
 	return command{launcher: child.LauncherOf(env), job: supervisor.Job{Name: config.String("name"), Args: config.Strings("args")}, log: env.Logger}
 }
 
+// ProblemCode is the health reason for a program that has misbehaved without failing a message.
+const ProblemCode = "program-failed"
+
+// reportTime is how long health shows a problem that a restart of the program has ended.
+const reportTime = time.Hour
+
+// ReportTo is called before Open.
+func (c *command) ReportTo(problems problem.Reporter) { c.problems = problems }
+
 // about returns a line for the log.
-func (c command) about(text string) string { return c.job.Name + ": " + text }
+func (c *command) about(text string) string { return c.job.Name + ": " + text }

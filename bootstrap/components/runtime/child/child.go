@@ -21,6 +21,8 @@ type Command struct {
 	Launcher Launcher
 	Name     string
 	Args     []string
+	// Env has additional environment variables, as NAME=value.
+	Env []string
 	// Dir is the working directory; "" is that of the node.
 	Dir   string
 	Input []byte
@@ -48,7 +50,7 @@ var errOutputOpen = errors.New("the program has exited, but a process that it st
 func (c Command) Run(ctx context.Context) (Result, error) {
 	running, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
-	p, err := Start(running, c.Launcher, supervisor.Job{Name: c.Name, Args: c.Args, Dir: c.Dir})
+	p, err := Start(running, c.Launcher, supervisor.Job{Name: c.Name, Args: c.Args, Dir: c.Dir, Env: c.Env})
 	if err != nil {
 		return Result{Killed: context.Cause(running)}, err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Request is the identity that a waiting sender has given to its message. ID is empty if it has given none. It is kept in the
-// contexts of the parts, where it passes through the inputs of Benthos.
+// Request is the identity that a waiting sender has given to its message. ID is empty if it has given none. A polled page has one
+// too. It is kept in the contexts of the parts, where it passes through the inputs of Benthos.
 type Request struct {
 	ID, Digest string
 	// Reply is ports.Delivery.Reply.

@@ -11,6 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"github.com/redpanda-data/benthos/v4/public/service/codec"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
@@ -24,6 +25,7 @@ func pollerFields() []*service.ConfigField {
 	}, codec.DeprecatedCodecFields("lines")...)
 	return []*service.ConfigField{
 		service.NewObjectField("stream", stream...).Description("Read the answer piece by piece, as long as it lasts.").Optional(),
+		service.NewBoolField(ResumeOption).Description("Continue paging after the last finished response, also on the next master.").Default(false),
 		service.NewAutoRetryNacksToggleField(),
 	}
 }
@@ -35,16 +37,18 @@ type poller struct {
 	// previous is what the expressions of the next request read: the last messages, or an empty one. Benthos connects and reads from one
 	// goroutine.
 	previous service.MessageBatch
+	// position is nil unless the input resumes its paging.
+	position *position
 }
 
 func newPoller(instance *bridge.Instance, parsed *service.ParsedConfig) (made service.BatchInput, err error) {
 	p := &poller{instance: instance, previous: service.MessageBatch{service.NewMessage(nil)}}
 	p.client, _ = instance.Component.(*httpclient.Poller)
-	if err := p.client.Open(context.Background()); err != nil || !parsed.Contains("stream") { // it only reads files
+	if err := p.client.Open(context.Background()); err != nil { // it only reads files
 		return p, err
 	}
-	if streams, err := parsed.FieldBool("stream", "enabled"); err != nil || !streams {
-		return p, err
+	if streams, _ := parsed.FieldBool("stream", "enabled"); !streams { // stream is optional
+		return p, p.resume(parsed)
 	}
 	s := &streamer{poller: p, dropEmpty: instance.Config.Bool("drop_empty_bodies")}
 	if s.reconnect, err = parsed.FieldBool("stream", "reconnect"); err != nil {
@@ -54,8 +58,24 @@ func newPoller(instance *bridge.Instance, parsed *service.ParsedConfig) (made se
 	return s, err
 }
 
-// Connect has nothing to do.
-func (p *poller) Connect(context.Context) error { return nil }
+func (p *poller) resume(parsed *service.ParsedConfig) error {
+	resumes, err := parsed.FieldBool(ResumeOption)
+	if resumes {
+		p.position, err = loadPosition(p.instance.Config, native.PlaceOf(parsed.Resources()))
+	}
+	if p.position != nil {
+		p.previous = p.position.previous()
+	}
+	return err
+}
+
+// Connect implements service.BatchInput.
+func (p *poller) Connect(ctx context.Context) error {
+	if p.position == nil {
+		return nil
+	}
+	return p.position.begin(ctx)
+}
 
 // ReadBatch waits for the next message. Benthos pauses after an error.
 func (p *poller) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
@@ -65,7 +85,11 @@ func (p *poller) ReadBatch(ctx context.Context) (service.MessageBatch, service.A
 		return nil, nil, err
 	}
 	p.previous = bridge.Import(delivery.Parts)
-	return p.previous.Copy(), func(context.Context, error) error { return nil }, nil
+	messages := p.previous.Copy()
+	if p.position != nil {
+		return messages, p.position.add(delivery.Parts, messages), nil
+	}
+	return messages, func(context.Context, error) error { return nil }, nil
 }
 
 // Close ends the connections.

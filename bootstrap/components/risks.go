@@ -1,0 +1,126 @@
+package components
+
+import (
+	"cmp"
+	"math/bits"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbenthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// This file warns of components that can lose, repeat or confuse messages without a failure. Each warning ends when the file states the choice.
+
+// advise adds a warning about a step. An adapter.xml gets none: it cannot state a choice, and its translation reports what differs.
+func (v *survey) advise(s *steptree.Step, applies bool, advice string) {
+	if applies && filepath.Ext(s.File) != ".xml" {
+		v.warnings = append(v.warnings, s.Fault(s.Node.Line, "%s", advice))
+	}
+}
+
+// risk is advise for a risk that the workflow can accept.
+func (v *survey) risk(s *steptree.Step, risk ports.Risk, applies bool, advice string) {
+	v.advise(s, applies && s.Accepted&risk == 0, advice+", or set accept: ["+ports.RiskNames()[bits.TrailingZeros8(uint8(risk))]+"] for the workflow")
+}
+
+// risks warns of those of a leaf.
+func (v *survey) risks(s *steptree.Step) {
+	switch {
+	case s.Definition != nil:
+	case s.Kind == profiler.KindConsumer:
+		v.inputRisks(s)
+	case s.Kind == profiler.KindProducer:
+		v.outputRisks(s)
+	}
+	for inner := range s.All {
+		if inner.Kind == profiler.KindService {
+			v.serviceRisks(inner)
+		}
+	}
+	if v.consumer != nil && v.consumer != s && v.runtime.Forgets(v.consumer.Node) {
+		v.advise(s, slices.ContainsFunc(slices.Concat(v.optionsOf(typeHTTP, s.Node), v.optionsOf("http_client", s.Node)), dropsCredentials),
+			"metadata selects all names, but the sender's cookies and names that end in token, secret, signature and the like are left out; "+
+				"name those that the receiver needs in headers, and set forward_credentials: false, or true to forward all")
+	}
+}
+
+func (v *survey) inputRisks(s *steptree.Step) {
+	clients, pushed := v.optionsOf("http_client", s.Node), v.runtime.Contains(s.Node, "socket", "socket_server", "websocket")
+	if slices.ContainsFunc(clients, isStream) {
+		pushed = "a stream of http_client"
+	}
+	v.risk(s, ports.RiskUnconfirmed, pushed != "", pushed+" confirms nothing to its sender, so data in transit is lost at a stop or a takeover; "+
+		"let the sender write to http, a broker or a folder")
+	if s.MessageID != nil {
+		return
+	}
+	v.risk(s, ports.RiskDuplicates, !resumesPaging(s) && slices.ContainsFunc(clients, pages),
+		"paging begins at the first page after each start and takeover, under new keys; set resume: true if http_client is the consumer itself, "+
+			"or give the workflow a message-id")
+	// Below level 0.5 the name http_server is the choice.
+	ignoresKey := func(options *yaml.Node) bool {
+		return document.Flag(options, httpserver.KeyOption) || v.level.AtLeast(compatibility.V05) && document.Value(options, httpserver.KeyOption) == nil
+	}
+	v.risk(s, ports.RiskDuplicates, !v.namesByKey(s) && slices.ContainsFunc(v.optionsOf("http_server", s.Node), ignoresKey),
+		"the Idempotency-Key is ignored, so a request that its sender repeats is delivered twice; set idempotency_key: true, "+
+			"without batching or processors in the input")
+}
+
+func pages(options *yaml.Node) bool {
+	return httpbenthos.Pages(options.Value) || slices.ContainsFunc(options.Content, pages)
+}
+
+func (v *survey) outputRisks(s *steptree.Step) {
+	unconfirmed := v.runtime.Contains(s.Node, "subprocess", "socket", "websocket")
+	v.risk(s, ports.RiskUnconfirmed, unconfirmed != "", unconfirmed+" counts a message as delivered before its receiver has read it, so a receiver "+
+		"that fails loses messages; use a step that confirms each one, such as http or the service command")
+	delivers := unconfirmed != "" || v.runtime.Contains(s.Node, "http_client", "file") != ""
+	v.risk(s, ports.RiskDuplicates, delivers && v.runtime.RepeatsUnmarked(s.Node), "after a failure Benthos repeats or reroutes parts here without the mark "+
+		"possible-duplicate; use all, switch or fallback as the producer itself, and the workflow's retry")
+	regroups := v.runtime.Has(s.Node, "unarchive") && (v.runtime.Has(s.Node, "split") || v.runtime.Has(s.Node, "group_by") ||
+		v.runtime.Has(s.Node, "group_by_value") || v.runtime.Contains(s.Node, "switch", "batching", "fallback") != "")
+	v.advise(s, regroups && v.runtime.Contains(s.Node, "http_client") != "", "identical pieces of an unarchive inside an output can get the same "+
+		"Idempotency-Key, so that the receiver keeps only one; move the unarchive to the services")
+}
+
+func (v *survey) serviceRisks(s *steptree.Step) {
+	own := func(name string) []*yaml.Node {
+		if s.Type != name && s.Type != "resource" {
+			return nil
+		}
+		return v.optionsOf(name, s.Node)
+	}
+	v.risk(s, ports.RiskStrayLines, slices.ContainsFunc(own("subprocess"), func(options *yaml.Node) bool { return hasValue(options, "codec_recv", "", "lines") }),
+		"responses are matched to messages by their order, so one additional line gives later messages each other's results; "+
+			"use command, or codec_recv: netstring")
+	forgets := s.Type == "memory_cache" && hasValue(s.Options, "operation", "exists") || v.runtime.Contains(s.Node, "memory", "lru", "ttlru") != "" &&
+		slices.ContainsFunc(own("cache"), func(options *yaml.Node) bool { return hasValue(options, "operator", "add", "exists") })
+	v.risk(s, ports.RiskEmptyCache, forgets, "the cache is empty after a takeover, and then reports known keys as absent; "+
+		"use the workflow's message-id to drop duplicates, or keep the keys in a database")
+	v.advise(s, isStrict(s) && slices.ContainsFunc(own("workflow"), func(options *yaml.Node) bool { return document.Value(options, "meta_path") == nil }),
+		`the failure of a branch is only noted in the content, which is then delivered; set meta_path: "" to fail the message, or name the path`)
+}
+
+// dropsCredentials reports whether an HTTP client forwards all metadata, without a choice about the credentials in it.
+func dropsCredentials(client *yaml.Node) bool {
+	patterns := document.Value(document.Value(client, "metadata"), "include_patterns")
+	return patterns != nil && document.Value(client, credential.ForwardOption) == nil &&
+		slices.ContainsFunc(patterns.Content, func(p *yaml.Node) bool {
+			return slices.Contains([]string{"", ".", ".*", ".+"}, strings.Trim(p.Value, "^$"))
+		})
+}
+
+// hasValue reports whether an option has one of some values. "" stands for an option that is not set.
+func hasValue(options *yaml.Node, name string, values ...string) bool {
+	return slices.Contains(values, cmp.Or(document.Value(options, name), &yaml.Node{}).Value)
+}

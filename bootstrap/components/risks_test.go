@@ -1,0 +1,92 @@
+package components_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Each workflow gets one warning, which ends when the text between < and > is added.
+func TestWarningsEndWithAChoice(t *testing.T) {
+	const from, to = "consumer: {generate: {mapping: root = 1}}, ", "producer: {drop: {}}, "
+	const post, validate = "{http: {url: 'http://127.0.0.1:1'}}", "{json_schema: {schema: '{}'}}"
+	for _, test := range []struct{ level, workflow, want string }{
+		{"", "consumer: {socket: {network: tcp, address: '127.0.0.1:1'}}, " + to + "<accept: [unconfirmed]>", "socket confirms nothing"},
+		{"", from + "producer: {all: [{subprocess: {name: x}}]}, <accept: [duplicates, unconfirmed]>", "before its receiver has read it"},
+		{"", from + "producer: {retry: {output: {fallback: [" + post + ", {drop: {}}]}}}, <accept: [duplicates]>", "without the mark"},
+		{"", from + to + "services: [{try: [{subprocess: {name: x}}]}], <accept: [stray-lines]>", "each other's results"},
+		{"", from + to + "services: [{memory_cache: {name: a, operation: exists, key: a}}], <accept: [empty-cache]>", "as absent"},
+		{"", from + to + "services: [{workflow: {<meta_path: '',> branches: {a: {processors: [" + validate + "]}}}}]", "only noted"},
+		{"", from + to + "services: [" + validate + ", <{processors: [>{try: [" + post + "]}, {catch: []}<]}>]", "also catches the validation"},
+		{"", "consumer: {http: {address: '127.0.0.1:1'}}, producer: {http: {url: 'http://127.0.0.1:1', metadata: {include_patterns: [.*]}, <forward_credentials: false>}}", "are left out"},
+		{"", "benthos: mapping.yaml, <on-error: pass>", "delivered all the same"},
+		{"", "benthos: server.yaml, <accept: [duplicates]>", "Idempotency-Key is ignored"},
+		{"0.4", from + to + "services: [{catch: []}, " + validate + "], <on-error: pass>", "delivered all the same"},
+		{"0.4", from + to + "services: [{processors: [<{try: [>" + validate + ", " + post + "<]}>]}]", "writes a part that has failed"},
+		{"0.4", from + to + "services: [{while: {check: this.next, <max_loops: 9,> processors: [" + post + "]}}]", "without a pause"},
+		{"0.4", "consumer: {http_client: {url: 'http://127.0.0.1:1/${! this.next | 1 }', <resume: true>}}, " + to, "first page"},
+	} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{
+			"mapping.yaml": "{input: {stdin: {}}, pipeline: {processors: [{mapping: root = this}]}, output: {drop: {}}}",
+			"server.yaml":  "{input: {http_server: {address: '127.0.0.1:1'}}, output: {drop: {}}}",
+		} {
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		}
+		survey := func(choice string) []error {
+			text := regexp.MustCompile(`<(.*?)>`).ReplaceAllString(test.workflow, choice)
+			text = fmt.Sprintf("adapter: {id: a, compatibility: %q, channels: [{workflows: [{%s}]}]}", cmp.Or(test.level, "0.5"), text)
+			cfg, made, err := configure(t, dir, text, components.Options{})
+			must(t, err)
+			_, warnings := made.Survey(cfg.Specs)
+			return warnings
+		}
+		if before, after := survey(""), survey("$1"); len(before) != 1 || !strings.Contains(before[0].Error(), test.want) || len(after) > 0 {
+			t.Errorf("%s:\nwithout the choice %v, want %q\nwith it %v", test.workflow, before, test.want, after)
+		}
+	}
+}
+
+// The first master finishes page 1, and crashes with page 2.
+func TestPagingResumes(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = fmt.Fprint(w, r.FormValue("page")) }))
+	defer server.Close()
+	saved := make(chan ports.Entry, 16)
+	master := func(entries ...ports.Entry) (first, second *ports.Delivery) {
+		memory := ports.NewMemory(entries, func() ports.FormatVersion { return component.FormatNewest }, func(_ context.Context, id, text string) error {
+			var entry ports.Entry
+			entry.MessageID, entry.Payload = id, []byte(text)
+			saved <- entry
+			return nil
+		})
+		input := consumer(t, factory(t, components.Options{}), "http_client: {resume: true, url: '"+server.URL+"?page=${! (this + 1) | 1 }'}")
+		must(t, input.Open(ports.WithCall(t.Context(), func(call *ports.Call) { call.Memory = memory })))
+		first, err := input.Receive(within(t))
+		must(t, err)
+		second, err = input.Receive(within(t))
+		must(t, err)
+		must(t, first.Settle(within(t), nil))
+		t.Cleanup(func() {
+			must(t, second.Settle(within(t), nil))
+			must(t, input.Close(within(t)))
+		})
+		return first, second
+	}
+	done, unfinished := master()
+	<-saved // the start of the series
+	again, next := master(<-saved)
+	if again.MessageID != unfinished.MessageID || again.MessageID == done.MessageID || contents(t, next.Batch)[0] != "3" {
+		t.Errorf("after %q and %q came %q, and then page %s", done.MessageID, unfinished.MessageID, again.MessageID, contents(t, next.Batch))
+	}
+}
