@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/entryops"
 )
 
 // Adoption. A former master that ran in isolation has a diverged log: it may hold messages that no other node has, namely those received
@@ -245,33 +246,10 @@ func (r *Replicator) notifyAdopted(g *masterState, id string, index uint64) {
 	}
 }
 
-// adoptionOps returns the changes that recreate a message in its current state. A possible duplicate with no completed service ends in the
-// producing state, unless an operator has released it. Timestamps in the future, from a node whose clock was ahead, are clamped to now:
+// adoptionOps returns the changes that recreate a message. Timestamps in the future, from a node whose clock was ahead, are clamped to now:
 // they would expire finished ids from the dedupe window.
 func adoptionOps(e *cluster.Entry) []cluster.Op {
-	ops := []cluster.Op{{
-		Kind: cluster.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Time: e.Received, Receipt: e.Receipt,
-	}}
-	if e.PossibleDuplicate {
-		ops = append(ops, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID, Time: e.Changed})
-	}
-	if e.Step != "" {
-		ops = append(ops, cluster.Op{Kind: cluster.OpStepped, MessageID: e.MessageID, Step: e.Step, Time: e.Changed})
-	}
-	if e.FinishedElsewhere {
-		ops = append(ops, cluster.Op{Kind: cluster.OpElsewhere, MessageID: e.MessageID, Time: e.Changed, Receipt: e.Receipt})
-	}
-	if e.Released {
-		ops = append(ops, cluster.Op{Kind: cluster.OpResumed, MessageID: e.MessageID, Time: e.Changed})
-	}
-	switch e.State {
-	case cluster.EntryReceived:
-	case cluster.EntryProducing:
-		ops = append(ops, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID, Time: e.Changed})
-	case cluster.EntryHeld:
-		ops = append(ops, cluster.Op{Kind: cluster.OpHeld, MessageID: e.MessageID, Reason: e.Reason, Time: e.Changed})
-	}
-	now := time.Now()
+	ops, now := entryops.Of(e), time.Now()
 	for i := range ops {
 		if ops[i].Time.After(now) {
 			ops[i].Time = now

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/entryops"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -66,7 +67,7 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 			continue
 		}
 		e.PossibleDuplicate = !ports.IsMark(e.MessageID) // the lost cluster may have delivered it after the backup
-		entries, ops = append(entries, e), append(ops, entryOps(&e)...)
+		entries, ops = append(entries, e), append(ops, entryops.Of(&e)...)
 	}
 	for _, done := range chunk.GetDone() {
 		if !l.ids[done.GetMessageId()] { // otherwise the id has expired, and a later message has it; a snapshot has its entries first
@@ -80,22 +81,6 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 		}
 	}
 	return err
-}
-
-// entryOps returns the changes that lead to an entry.
-func entryOps(e *contract.Entry) []contract.Op {
-	ops := []contract.Op{{Kind: contract.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Receipt: e.Receipt, Time: e.Received}}
-	add := func(needed bool, op contract.Op) {
-		if op.MessageID, op.Time = e.MessageID, e.Changed; needed {
-			ops = append(ops, op)
-		}
-	}
-	add(e.PossibleDuplicate, contract.Op{Kind: contract.OpProducing})
-	add(e.Step != "", contract.Op{Kind: contract.OpStepped, Step: e.Step})
-	add(e.Released, contract.Op{Kind: contract.OpResumed})
-	add(e.State == cluster.EntryProducing, contract.Op{Kind: contract.OpProducing})
-	add(e.State == cluster.EntryHeld, contract.Op{Kind: contract.OpHeld, Reason: e.Reason})
-	return ops
 }
 
 // finishedOps returns the changes that put an id into the dedupe window.

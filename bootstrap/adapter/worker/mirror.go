@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/entryops"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -110,12 +111,11 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 	}
 	first := e
 	first.State, first.Step = cluster.EntryReceived, ""
-	ops := []cluster.Op{ports.Received(e)}
-	if e.PossibleDuplicate {
-		ops = append(ops, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID})
-	}
+	begun := e.Entry
+	begun.State, begun.Released, begun.FinishedElsewhere = cluster.EntryReceived, false, false
+	ops := entryops.Of(&begun)
 	if e.Step != "" {
-		ops = append(ops, cluster.Op{Kind: cluster.OpStepped, MessageID: e.MessageID, Step: e.Step, Payload: payload})
+		ops[len(ops)-1].Payload = payload
 	}
 	progress := func(ctx context.Context) error {
 		switch {

@@ -3,10 +3,12 @@ package host
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster/entryops"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -40,12 +42,7 @@ func (n *Node) AdoptFailed(ctx context.Context, failed ports.Failed) (adopted bo
 // added is false without an error if the message is done.
 func (m *mirror) addHeld(ctx context.Context, e ports.Entry) (added bool, err error) {
 	mark := flow.InsertionMark(&e)
-	ops := []contract.Op{ports.Received(mark), ports.Received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
-	if e.Step != "" {
-		ops = append(ops, contract.Op{Kind: contract.OpStepped, MessageID: e.MessageID, Step: e.Step})
-	}
-	ops = append(ops, contract.Op{Kind: contract.OpHeld, MessageID: e.MessageID, Reason: e.Reason},
-		contract.Op{Kind: contract.OpReleased, MessageID: mark.MessageID})
+	ops := slices.Concat(entryops.Of(&mark.Entry), entryops.Of(&e.Entry), []contract.Op{{Kind: contract.OpReleased, MessageID: mark.MessageID}})
 	results := m.Commit(ctx, ops)(ctx)
 	if received := results[1]; received.Err != nil || received.Done {
 		return false, received.Err
