@@ -173,3 +173,58 @@ func TestUngroupedSourceIsNotReadAhead(t *testing.T) {
 		stop(t, a)
 	})
 }
+
+// noting builds producers that set a note for each message of a group before they write it.
+type noting struct{ *factory }
+
+func (f noting) Producer(spec ports.Spec) (ports.Producer, error) {
+	p, err := f.factory.Producer(spec)
+	return noter{appender{p}}, err
+}
+
+type noter struct{ appender }
+
+func (p noter) Produce(ctx context.Context, b ports.Batch) error {
+	time.Sleep(time.Second) // the next messages become a group
+	return p.appender.Produce(ctx, b)
+}
+
+func (p noter) ProduceGroup(ctx context.Context, g ports.Group) []error {
+	var notes []ports.Note
+	for _, write := range g.Writes {
+		notes = append(notes, ports.Note{Of: ports.CallOf(write.Context).Notes, Key: "key", Text: "text"})
+	}
+	if err := g.SetNotes(notes); err != nil || notes[1].Of.Get("key") != "text" {
+		return slices.Repeat([]error{errContent}, len(notes))
+	}
+	return p.appender.ProduceGroup(ctx, g)
+}
+
+func TestNotesOfAGroup(t *testing.T) {
+	const noted = `mirror received understudy//note/"c"key`
+	for commits, failures := range map[int][]error{1: nil, 2: {errDisk}} {
+		scenario(t, func(t *testing.T, w *world) {
+			w.failed = newFailedStore(w)
+			w.plan(noted, failures...)
+			cfg, err := load(t, workflowText("window: 4"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.source().put("a")
+			time.AfterFunc(time.Millisecond, func() { w.source().put("b", "c") })
+			a, err := adapter.New(cfg, noting{w.factory}, nil, slog.New(slog.DiscardHandler), w.options())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: eager{mirror{w}}})); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			stop(t, a)
+			calls := w.calls()
+			if w.number(noted) != commits || slices.Index(calls, noted) > slices.Index(calls, "produce files/w/producer b as b") || len(w.entries) > 0 {
+				t.Error(calls, w.entries)
+			}
+		})
+	}
+}

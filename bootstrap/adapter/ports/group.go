@@ -37,6 +37,14 @@ func GroupingOf(p Producer) Grouping {
 // Group is the messages of one call of ProduceGroup.
 type Group struct {
 	Writes []Write
+	// SetNotes is Notes.Set for several of the messages, with one commit. It is nil if they have no Notes.
+	SetNotes func([]Note) error
+}
+
+// Note is a change of the Notes of one message.
+type Note struct {
+	Of        Notes
+	Key, Text string
 }
 
 // Write is one message of a Group.

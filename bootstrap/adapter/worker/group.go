@@ -186,7 +186,7 @@ func (g group) call(ctx context.Context) (results []error) {
 	if !slices.ContainsFunc(g, func(p produceCall) bool { return !p.order.MayLeave }) {
 		ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Stopping = l.waiting })
 	}
-	results = l.Workflow.Producer.Producer.(ports.GroupProducer).ProduceGroup(ctx, ports.Group{Writes: writes})
+	results = l.Workflow.Producer.Producer.(ports.GroupProducer).ProduceGroup(ctx, ports.Group{Writes: writes, SetNotes: l.setNotes})
 	if len(results) != len(g) {
 		return slices.Repeat([]error{fmt.Errorf("the producer returned %d results for %d messages", len(results), len(g))}, len(g))
 	}

@@ -123,21 +123,26 @@ func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	return finished
 }
 
-// ForgetNotes removes the notes that only a finished message has read. The function that it returns, if any, removes them from the mirror.
-func (t *Term) ForgetNotes(id string) (release func()) {
-	t.notes.mu.Lock()
-	defer t.notes.mu.Unlock()
-	delete(t.notes.returns, id)
-	var marks []string
+// forget removes the notes that only a finished message has read, and returns their marks.
+func (n *noteTable) forget(id string) (marks []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.returns, id)
 	for _, owner := range lineage(id) {
-		set := t.notes.byMessage[owner]
+		set := n.byMessage[owner]
 		if delete(set.readers, id); set.readers != nil && len(set.readers) == 0 {
-			delete(t.notes.byMessage, owner)
+			delete(n.byMessage, owner)
 			for _, key := range slices.Sorted(maps.Keys(set.texts)) {
 				marks = append(marks, noteMark(owner, key))
 			}
 		}
 	}
+	return marks
+}
+
+// ForgetNotes removes the notes that only a finished message has read. The function that it returns, if any, removes them from the mirror.
+func (t *Term) ForgetNotes(id string) (release func()) {
+	marks := t.notes.forget(id)
 	if len(marks) == 0 || t.Unmirrored {
 		return nil
 	}
@@ -163,7 +168,11 @@ func (t *task) endNotes(outcome flow.Outcome) {
 	}
 	withParent := t.parent != nil && (kind == flow.Returned || kind == flow.Repeated)
 	if withParent || kind == flow.Done || kind == flow.OnError || kind == flow.Dropped || t.loop.Workflow.Policy.AllNodes {
-		if release := t.loop.term.ForgetNotes(t.id); release != nil {
+		if t.place != nil && t.loop.term.Mirror.Pipelines() {
+			for _, mark := range t.loop.term.notes.forget(t.id) {
+				t.mirror.deferred = append(t.mirror.deferred, cluster.Op{Kind: cluster.OpReleased, MessageID: mark})
+			}
+		} else if release := t.loop.term.ForgetNotes(t.id); release != nil {
 			t.loop.term.Background.Go(release)
 		}
 	}
@@ -179,6 +188,27 @@ func (m messageNotes) Get(key string) string {
 // Set writes with the context of the workflow: a write that retry.timeout has cut off could leave a note that this node does not know of.
 func (m messageNotes) Set(key, text string) error {
 	return m.loop.term.setNote(m.loop.ctx, m.loop.writer, m.id, key, text)
+}
+
+// setNotes implements ports.Group.SetNotes. Only new notes share the commit. The others, and all after a failure, are set one by one.
+func (l *Loop) setNotes(notes []ports.Note) error {
+	var ops []cluster.Op
+	term, shared := l.term, make([]string, len(notes))
+	together := term.Mirror.Pipelines() && term.Understood() > component.FormatInitial && l.halted() == nil
+	for i, n := range notes {
+		if of, is := n.Of.(messageNotes); is && together && n.Text != "" && !term.notes.reserve(of.id, n.Key) {
+			shared[i], ops = of.id, append(ops, cluster.Op{Kind: cluster.OpReceived, MessageID: noteMark(of.id, n.Key), Payload: []byte(n.Text)})
+		}
+	}
+	committed := len(ops) > 0 && firstError(term.Mirror.Commit(l.ctx, ops)(l.ctx)) == nil
+	for i, n := range notes {
+		if committed && shared[i] != "" {
+			term.notes.put(shared[i], n.Key, n.Text)
+		} else if err := n.Of.Set(n.Key, n.Text); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *Term) setNote(ctx context.Context, writer Writer, id, key, text string) (err error) {

@@ -223,6 +223,7 @@ func (p *pipeline) finish(w *worker) {
 		}
 		w.scope.Set("", "")
 		acks.flush()
+		_ = p.loop.commitDeferred(group...) // the next term removes the notes that are left
 		for _, t := range group {
 			t.release()
 		}

@@ -132,6 +132,13 @@ func (c *choices) commit() error {
 	if !c.dirty || c.notes == nil {
 		return nil
 	}
+	err := c.notes.Set(c.key, c.text())
+	c.dirty = err != nil
+	return err
+}
+
+// text returns the note.
+func (c *choices) text() string {
 	parts := map[reference][]byte{}
 	for place, one := range c.byPlace {
 		for _, branch := range one.branches {
@@ -142,7 +149,5 @@ func (c *choices) commit() error {
 	for branch, list := range parts {
 		fmt.Fprintf(&text, "%s %s%s\n", branch.names, branch.receiver, list)
 	}
-	err := c.notes.Set(c.key, text.String())
-	c.dirty = err != nil
-	return err
+	return text.String()
 }

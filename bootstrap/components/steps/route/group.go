@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -25,7 +23,7 @@ func (s *Switch) Grouping() ports.Grouping {
 //
 //nolint:contextcheck // each message has its own
 func (s *Switch) ProduceGroup(ctx context.Context, group ports.Group) []error {
-	attempts, err := s.chooseAll(group.Writes)
+	attempts, err := s.chooseAll(group)
 	if err != nil { // Produce reports it
 		return component.NotAttempted(len(group.Writes))
 	}
@@ -38,27 +36,28 @@ func (s *Switch) ProduceGroup(ctx context.Context, group ports.Group) []error {
 		for to < len(attempts) && attempts[to].onlyBranch() == branch {
 			to++
 		}
-		return s.forward(ctx, branch, attempts[from:to], slices.Clone(group.Writes[from:to]))
+		return s.forward(ctx, branch, attempts[from:to], ports.Group{Writes: slices.Clone(group.Writes[from:to]), SetNotes: group.SetNotes})
 	})
 }
 
-// chooseAll commits the choices for the messages of a group. The commits share their round trips to the standbys.
-func (s *Switch) chooseAll(writes []ports.Write) (attempts []*attempt, _ error) {
-	for _, write := range writes {
+// chooseAll commits the choices for the messages of a group.
+func (s *Switch) chooseAll(group ports.Group) (attempts []*attempt, _ error) {
+	var notes []ports.Note
+	for _, write := range group.Writes {
 		a, err := s.begin(write.Context, write.Batch)
 		if err != nil {
 			return nil, err
 		}
 		s.choose(a)
+		if c := a.choices; c.dirty && c.notes != nil {
+			notes, c.dirty = append(notes, ports.Note{Of: c.notes, Key: c.key, Text: c.text()}), false
+		}
 		attempts = append(attempts, a)
 	}
-	var committing errgroup.Group
-	for _, a := range attempts {
-		if a.choices.dirty {
-			committing.Go(a.choices.commit)
-		}
+	if len(notes) == 0 {
+		return attempts, nil
 	}
-	return attempts, committing.Wait()
+	return attempts, group.SetNotes(notes)
 }
 
 // onlyBranch returns the branch that all parts go to, or -1 if they need several or none.
@@ -72,16 +71,16 @@ func (a *attempt) onlyBranch() int {
 	return a.progress[0].chosen[0]
 }
 
-// forward gives whole messages to a branch as one group. It changes writes.
-func (r *router) forward(ctx context.Context, branch int, attempts []*attempt, writes []ports.Write) []error {
+// forward gives whole messages to a branch as one group. It changes its Writes.
+func (r *router) forward(ctx context.Context, branch int, attempts []*attempt, group ports.Group) []error {
 	for i, a := range attempts {
 		parts := make([]int, len(a.progress))
 		for part := range parts {
 			parts[part] = part
 		}
-		writes[i].Batch = a.batchFor(branch, parts)
+		group.Writes[i].Batch = a.batchFor(branch, parts)
 	}
-	results := bridge.ForwardGroup(ctx, r.Members[branch].Producer, ports.Group{Writes: writes}, len(writes))
+	results := bridge.ForwardGroup(ctx, r.Members[branch].Producer, group, len(attempts))
 	for i, a := range attempts {
 		if errors.Is(results[i], ports.ErrNotAttempted) {
 			continue
