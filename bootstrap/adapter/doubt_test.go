@@ -128,3 +128,18 @@ func restartWorkflow(t *testing.T, _ *world, a *adapter.Adapter) *adapter.Adapte
 	}
 	return a
 }
+
+func TestDoubtSurvivesARestartWithoutAMirror(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.failed, w.unmirrored, w.factory.idempotent["files/w/producer"] = newFailedStore(w), true, true
+		w.plan(produceFirst, errContent, errUnanswered)
+		w.deliverText("m", "first")
+		a := w.start(t, workflowText("on-error: store"))
+		expectArrival(t, a, false)
+		retryFor(t, a, adapter.RetryUnderWay)
+		_ = a.Stop(oneSecond(t)) // it reports the unfinished message
+		a = w.start(t, workflowText("on-error: store"))
+		expectArrival(t, a, true)
+		stop(t, a)
+	})
+}

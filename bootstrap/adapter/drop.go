@@ -68,7 +68,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 	case absent && !found:
 		return Dropped{}, fmt.Errorf("%w: %q; it has just come to its end, or gone back to its source", ErrNoSuchInFlight, id)
 	}
-	out := Dropped{Workflow: w.WorkflowID, PossibleDuplicate: w.MayHaveArrived()}
+	out := Dropped{Workflow: w.WorkflowID, PossibleDuplicate: w.Exposure() > flow.NotSent}
 	if with.FinishedBy != "" {
 		// Only a produce of this node makes a duplicate. For a stored message it is not known which node tried that.
 		out.PossibleDuplicate = w.SentHere || w.Status == flow.InStore && w.PossibleDuplicate

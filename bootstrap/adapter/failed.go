@@ -69,7 +69,7 @@ func indexOf(ctx context.Context, store ports.FailedStore) (ports.FailedIndex, e
 
 // storedMessage completes a message of the store with what the master knows. The store does not learn of a retry that was interrupted.
 func storedMessage(f *ports.Failed, w *inflight.Waiting) FailedMessage {
-	if w.MayHaveArrived() && !f.MayHaveArrived() {
+	if w.Exposure() > flow.NotSent && !f.MayHaveArrived() {
 		f = new(*f)
 		f.PossibleDuplicate = true
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -85,7 +84,7 @@ func flightOf(id string, w *inflight.Waiting, owner inflight.Owner) Flight {
 		return Flight{
 			MessageID: id, Workflow: w.WorkflowID, Activity: activities[w.Status], Producing: w.State == cluster.EntryProducing, Step: w.Step,
 			Reason: w.Reason, Received: w.Received, Bytes: int64(len(w.Payload)), Unmirrored: w.StoreOnly,
-			PossibleDuplicate: w.PossibleDuplicate || ports.IsInDoubt(w.Reason),
+			PossibleDuplicate: w.Exposure() > flow.NotSent,
 		}
 	}
 	return Flight{MessageID: id, Activity: ActivityQueued}

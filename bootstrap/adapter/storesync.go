@@ -198,11 +198,11 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 	}
 	s.countLeft(was, flow.PartStored)
 	if mirrored && was.Status == flow.InStore { // storeAdopted merges the two
-		was.PossibleDuplicate = was.PossibleDuplicate || f.PossibleDuplicate
+		was.Merge(&record)
 		s.Table.Put(was)
 		return true
 	}
-	record.InheritDoubt(&was.Record)
+	record.Merge(&was.Record)
 	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored, Interrupted: mirrored && !was.HasFailed()})
 	return true
 }
@@ -236,9 +236,8 @@ func (s *storeSync) remirror(ctx context.Context, claim *inflight.Claim, id stri
 		s.Log.Error("a message of the failed-message store cannot be read", "workflow", known.WorkflowID, "message-id", id, "error", err)
 		return
 	}
-	whole.PossibleDuplicate = known.PossibleDuplicate
 	record := flow.RecordOf(&whole)
-	record.InheritDoubt(&known.Record)
+	record.Merge(&known.Record)
 	done, mirrored, err := s.writer().InsertFailed(ctx, record.Entry)
 	switch {
 	case err != nil: // this node stops leading, and tries again in its next term

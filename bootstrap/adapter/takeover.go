@@ -225,7 +225,7 @@ func (t *takeover) holdOnTrial(ctx context.Context) error {
 		if err := t.writer().Hold(ctx, e.MessageID, reason); err != nil {
 			return err
 		}
-		e.PossibleDuplicate = flow.MayBeSent(e)
+		t.records[i].Expose(flow.ExposureOf(e))
 		e.State, e.Reason = cluster.EntryHeld, reason
 		t.recordEnd(&t.records[i], ports.OutcomeHeld, reason)
 	}

@@ -85,8 +85,8 @@ func (r *run) takeUp(ctx context.Context, e ports.Entry, trialMark string) error
 	record := flow.Record{Entry: e}
 	r.corrections.apply(&record)
 	if known, found := claim.Take(flow.Awaited, flow.OnHold, flow.InStore, flow.Leftover, flow.Undecided); found {
-		record.Parts, record.PossibleDuplicate = known.Parts, flow.MayBeSent(&known.Entry.Entry)
-		record.InheritDoubt(&known.Record)
+		record.Parts = known.Parts
+		record.Merge(&known.Record)
 	}
 	d := r.decide(record)
 	if d.verdict == flow.Replay {

@@ -75,6 +75,33 @@ func (e Envelope) PastAfter(step string) Past {
 	return e.With(Past{Passed: passed})
 }
 
+// ApplyEdit reports whether the digests of the parts differ from those that were stored after a step. If so, it gives the message a new
+// Edit, and the changed parts new names.
+func (e *Envelope) ApplyEdit(step string, stored, now []ports.Digest, names []ports.PartName) bool {
+	if slices.Equal(now, stored) {
+		return false
+	}
+	e.Edit, e.EditedAfter = ports.DigestOf(e.Edit, Combine(now).String()).String(), step
+	for i, name := range names {
+		if name != 0 && (i >= len(stored) || now[i] != stored[i]) {
+			names[i] = ports.DigestOf(name.String(), now[i].String())
+		}
+	}
+	return true
+}
+
+// Combine returns one digest for several.
+func Combine(digests []ports.Digest) ports.Digest {
+	if len(digests) == 1 {
+		return digests[0]
+	}
+	var all ports.Digest
+	for _, d := range digests {
+		all = ports.DigestOf(all.String(), d.String())
+	}
+	return all
+}
+
 // ParseEnvelope is the inverse of Envelope.Encode. Versions up to 0.3.0 record none.
 func ParseEnvelope(data []byte) (e Envelope, err error) {
 	if len(data) > 0 && json.Unmarshal(data, &e) != nil {

@@ -1,6 +1,10 @@
 package flow
 
-import "github.com/understudy-ha/understudy/internal/cluster"
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
 
 // Exposure answers the question whether a receiver may have a message already. It only rises, and it alone decides the mark
 // possible-duplicate. A split-off part has an Exposure of its own.
@@ -33,21 +37,43 @@ func (m *Message) reach(toOnError bool) Exposure {
 	return MaybeSent
 }
 
-// exposureOf returns the exposure of a message that continues from an entry. The mirror does not record a produce to a receiver that
-// removes duplicates, so with such a producer every entry may have been sent.
-func exposureOf(e *cluster.Entry, idempotent bool) Exposure {
+// ExposureOf decodes the exposure of an entry. Expirable is a notice in its reason, which operators read and older versions pass on.
+func ExposureOf(e *cluster.Entry) Exposure {
 	switch {
-	case MayBeSent(e):
+	case e.PossibleDuplicate, e.State == cluster.EntryProducing:
 		return MaybeSent
-	case idempotent:
-		return Deduplicated
+	case ports.IsInDoubt(e.Reason):
+		return Expirable
 	}
 	return NotSent
 }
 
-// MayBeSent reports whether the message of an entry has the exposure MaybeSent.
-func MayBeSent(e *cluster.Entry) bool {
-	return e.PossibleDuplicate || e.State == cluster.EntryProducing
+// Exposure is ExposureOf the entry.
+func (r *Record) Exposure() Exposure { return ExposureOf(&r.Entry.Entry) }
+
+// Expose raises the exposure of a record to at least e. The result survives a change of its state.
+func (r *Record) Expose(e Exposure) {
+	switch f, failed := ParseReason(r.Reason); {
+	case e == NotSent:
+	case e == MaybeSent, r.Reason == "":
+		r.PossibleDuplicate = true
+	case failed:
+		f.Text = withNotice(f.Text)
+		r.Reason = f.String()
+	default:
+		r.Reason = withNotice(r.Reason)
+	}
+}
+
+// Merge adds to a record what another record of the same message knows about its receivers.
+func (r *Record) Merge(other *Record) { r.Expose(other.Exposure()) }
+
+// withNotice returns an error text that ends with ports.InDoubtNotice.
+func withNotice(text string) string {
+	if ports.IsInDoubt(text) {
+		return text
+	}
+	return redact.Shorten(text+ports.InDoubtNotice, redact.MaxError)
 }
 
 // keptAsSent reports whether a message that is kept for an operator is recorded as MaybeSent. That includes one whose content a producer

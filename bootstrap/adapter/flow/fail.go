@@ -153,7 +153,9 @@ func (m *Message) holdFailed(f *Failure, reason FailedReason) {
 
 // hold keeps the message for an operator: in the mirror and, if a delivery is open, at the source.
 func (m *Message) hold(reason string) {
-	reason = redact.Shorten(reason, maxReason)
+	if reason = redact.Shorten(reason, maxReason); m.exposure == Expirable && m.origin.isFromStore() { // it replaces the reason that had the notice
+		reason = withNotice(reason)
+	}
 	m.emit(Note{Kind: NoteHeld, Text: reason})
 	m.await(Hold{Reason: reason}, func(Event) {
 		status := OnHold

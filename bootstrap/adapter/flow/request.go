@@ -110,7 +110,7 @@ type (
 		insert
 		Reason string
 	}
-	// RecordDoubt applies Record.Doubt to what remains of a failed message if its retry is interrupted.
+	// RecordDoubt gives the exposure Expirable to what remains of a failed message if its retry is interrupted.
 	RecordDoubt struct{ commit }
 	// Resume commits that the hold of the message has ended. Step is its last finished service.
 	Resume struct {

@@ -88,7 +88,10 @@ func (m *Message) reinserted(e Event, r *Record) {
 // resume continues after the last service of a record.
 func (m *Message) resume(r *Record) {
 	m.note(NoteResumed, nil)
-	m.expose(exposureOf(&r.Entry.Entry, m.facts.Idempotent))
+	m.expose(r.Exposure())
+	if m.facts.Idempotent { // the mirror does not record a produce to such a receiver
+		m.expose(Deduplicated)
+	}
 	if m.policy.AllNodes { // another node may have delivered it, whatever the mirror has recorded
 		m.expose(MaybeSent)
 	}
@@ -155,11 +158,11 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	// An edit may have moved other parts to the known positions, so the steps get new numbers. The next service records them. That also
 	// holds when a takeover has interrupted the retry; a message that was stored with such parts has the mark.
 	editedHere := c.Envelope.Edit != "" && c.Envelope.EditedAfter == r.Step
-	if editedHere && len(m.children.known) > 0 && (failed || MayBeSent(&r.Entry.Entry)) {
+	if editedHere && len(m.children.known) > 0 && (failed || r.Exposure() == MaybeSent) {
 		m.at.route = m.at.route.renumber(m.at.next, m.at.route.unusedNumber(c.Envelope.Edit))
 	}
 	m.expose(m.children.check(m.at.route, p))
-	m.keys.exact = m.keys.exact || failed && (!MayBeSent(&r.Entry.Entry) || !slices.ContainsFunc(p.Services, varies))
+	m.keys.exact = m.keys.exact || failed && (r.Exposure() < MaybeSent || !slices.ContainsFunc(p.Services, varies))
 	return nil
 }
 

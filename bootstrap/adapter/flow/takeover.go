@@ -67,7 +67,7 @@ func RepairPart(part *Record, id PartID, parent *ports.Entry) (whole bool) {
 	if part.Step != "" || part.State == cluster.EntryHeld {
 		return true
 	}
-	part.PossibleDuplicate = part.PossibleDuplicate || MayBeSent(&parent.Entry)
+	part.Expose(ExposureOf(&parent.Entry))
 	return id.Step <= 1
 }
 
@@ -99,7 +99,7 @@ const ProvisionalTrial = "in a group: "
 // IsSuspect reports whether a message may be poison: by the workflow's max-takeovers, or because it was held for that reason before.
 func (p *Policy) IsSuspect(r *Record) bool {
 	return p.MaxTakeovers > 0 &&
-		(r.Suspect || r.Retrial || r.State != cluster.EntryHeld && r.Takeovers >= p.MaxTakeovers || strings.HasSuffix(r.Reason, PoisonReason))
+		(r.Suspect || r.Retrial || r.State != cluster.EntryHeld && r.Takeovers >= p.MaxTakeovers || strings.Contains(r.Reason, PoisonReason))
 }
 
 // beginTrial is called before a component gets the message.

@@ -205,7 +205,8 @@ func (t *Table) HasWorker(id string) (has bool) {
 func (t *Table) MarkSent(id string) (found bool) {
 	t.editKnown(id, func(r *row) {
 		if r.waiting != nil {
-			r.waiting.PossibleDuplicate, found = true, true
+			r.waiting.Expose(flow.MaybeSent)
+			found = true
 		}
 		if r.claim != nil {
 			r.claim.sentElsewhere.Store(true)

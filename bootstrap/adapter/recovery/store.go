@@ -132,9 +132,9 @@ func Retry(waiting *flow.Record, stored *ports.Failed) flow.Record {
 	if stored != nil {
 		r = flow.RecordOf(stored)
 		r.Correction, r.Receipt = waiting.Correction, cmp.Or(waiting.Receipt, stored.Receipt)
-		r.InheritDoubt(waiting)
 	}
 	// The mirror has the entry as held, so the next produce has to be recorded again.
-	r.State, r.PossibleDuplicate = cluster.EntryHeld, r.PossibleDuplicate || flow.MayBeSent(&waiting.Entry.Entry)
+	r.State = cluster.EntryHeld
+	r.Merge(waiting)
 	return r
 }

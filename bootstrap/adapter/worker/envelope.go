@@ -18,7 +18,7 @@ func (t *task) identify() flow.Content {
 	r := flow.Reception{
 		Digest: t.digest, Amendable: d.Amendable, Redelivered: d.Redelivered, Cluster: term.Cluster(), Earlier: t.earlier(),
 		Generated: len(t.id) == 36 && uuid.Validate(t.id) == nil, Chosen: t.digest != "" || w.Config.Consumer.MessageID != nil,
-		Content: func() ports.Digest { return combine(digestsOf(d.Batch)) },
+		Content: func() ports.Digest { return flow.Combine(digestsOf(d.Batch)) },
 	}
 	r.HasSplits, _ = term.Table.HasSplits(t.id)
 	return w.Policy.Identify(&r, t.facts())
@@ -59,15 +59,9 @@ func (c *content) applyEdit(stored []ports.Digest) (edited bool, err error) {
 	if stored == nil {
 		return false, nil
 	}
-	names, now := namesOf(c.batches...), digestsOf(c.batches...)
-	if slices.Equal(now, stored) {
+	names := namesOf(c.batches...)
+	if !c.envelope.ApplyEdit(c.step, stored, digestsOf(c.batches...), names) {
 		return false, nil
-	}
-	c.envelope.Edit, c.envelope.EditedAfter = ports.DigestOf(c.envelope.Edit, combine(now).String()).String(), c.step
-	for i, name := range names {
-		if name != 0 && (i >= len(stored) || now[i] != stored[i]) {
-			names[i] = ports.DigestOf(name.String(), now[i].String())
-		}
 	}
 	setNames(c.batches, names)
 	c.saved, err = c.snapshot()

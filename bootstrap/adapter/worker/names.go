@@ -36,18 +36,6 @@ func setNames(batches []ports.Batch, names []ports.PartName) {
 	}
 }
 
-// combine returns one digest for several.
-func combine(digests []ports.Digest) ports.Digest {
-	if len(digests) == 1 {
-		return digests[0]
-	}
-	var all ports.Digest
-	for _, d := range digests {
-		all = ports.DigestOf(all.String(), d.String())
-	}
-	return all
-}
-
 // nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
 // A merged part is named after all given parts.
 func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flow.Naming) {
@@ -60,7 +48,7 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flo
 	if !merged && !splits && isSubsequence(names, given) {
 		return
 	}
-	heirs, all := map[ports.PartName]int{}, combine(given)
+	heirs, all := map[ports.PartName]int{}, flow.Combine(given)
 	for i := range names {
 		if merged || names[i] == 0 {
 			names[i] = all

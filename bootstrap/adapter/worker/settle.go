@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
 
@@ -93,7 +94,17 @@ func (t *task) rest(e *flow.Rest) {
 // have. A mirror that refuses the change does not prevent the retry.
 func (t *task) recordDoubt() flow.Event {
 	l, was := t.loop, &t.retry.Was
-	if was.Doubt(); was.StoreOnly || was.Interrupted || !was.HasFailed() {
+	if was.Expose(flow.Expirable); l.term.Unmirrored && t.retry.Order.Stored { // only the store outlives this process
+		f, err := l.term.Store.Get(l.ctx, t.id)
+		if err == nil {
+			f.Error, f.Term = f.Cause()+ports.InDoubtNotice, l.term.name
+			_, err = l.term.StoreFailed(l.ctx, f)
+		}
+		if err != nil {
+			t.log(&flow.Note{Kind: flow.NoteNotUpdated, Err: err})
+		}
+	}
+	if was.StoreOnly || was.Interrupted || !was.HasFailed() {
 		return flow.Event{}
 	}
 	ctx, cancel := outlasting(l.ctx, l.term.Grace/4) // the next retry does not repeat this write
