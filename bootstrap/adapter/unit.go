@@ -62,6 +62,9 @@ func (u *unit) stop(ctx context.Context, r *run) error {
 	select {
 	case <-l.Finished():
 	case <-ctx.Done():
+		if r.Receiving.Err() != nil {
+			return ports.ErrStopping
+		}
 	case <-r.Receiving.Done():
 		return ports.ErrStopping // the whole adapter stops, with a deadline of its own
 	}
