@@ -146,7 +146,7 @@ func (l *Log) Withdraw(staged ...string) error {
 func (l *Log) appendLocked(dir string, text []byte, sync bool) error {
 	isNew := l.size == 0
 	l.size += len(text)
-	err := write(filepath.Join(dir, l.owner+logSuffix), os.O_APPEND, text, l.sync && sync)
+	err := write(filepath.Join(dir, logPrefix+l.owner), os.O_APPEND, text, l.sync && sync)
 	if err == nil && isNew && l.sync {
 		err = durable.SyncFolder(dir)
 	}

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// A log is STAGING/OWNER.log, and a retired one published-OWNER-DIGEST beside the staging folders.
-	logSuffix, retiredPrefix = ".log", "published-"
+	// A log is STAGING/.log-OWNER, and a retired one .published-OWNER-DIGEST beside the staging folders. Both are hidden, for recipients
+	// that search subfolders.
+	logPrefix, retiredPrefix = ".log-", ".published-"
 	// UntrustedPrefix begins the name of a staging folder that is cleared without regard to its logs, as by versions up to 0.4.0.
 	UntrustedPrefix = "fenced-"
 	// The newest retired logs of a producer are kept up to this size and age.
@@ -59,7 +60,7 @@ func parse(text []byte) (entries []entry, withdrawn map[string]bool) {
 func Retire(staging string) error {
 	files, err := os.ReadDir(staging)
 	for _, file := range files {
-		if owner, is := strings.CutSuffix(file.Name(), logSuffix); is {
+		if owner, is := strings.CutPrefix(file.Name(), logPrefix); is {
 			err = cmp.Or(err, unlessMissing(retire(staging, owner)))
 		}
 	}
@@ -68,7 +69,7 @@ func Retire(staging string) error {
 
 // retire may run in several producers at once. An entry counts if the log had it both before and after the listing.
 func retire(staging, owner string) error {
-	path, root := filepath.Join(staging, owner+logSuffix), filepath.Dir(staging)
+	path, root := filepath.Join(staging, logPrefix+owner), filepath.Dir(staging)
 	before, err := os.ReadFile(path)
 	if err != nil {
 		return err
