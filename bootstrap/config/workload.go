@@ -65,7 +65,7 @@ func (l *loader) resolveWorkload(program []string) {
 		l.config.CacheSyncEnabled = ToggleOff // there are no messages to mirror
 	}
 	if w.Enabled() {
-		if _, stated := l.given("workload.position"); len(w.Promote) > 0 && !stated && len(l.config.Factories) > 0 {
+		if _, stated := l.config.settings["workload.position"]; len(w.Promote) > 0 && !stated && len(l.config.Factories) > 0 {
 			l.warnAt(l.config.settings["workload.promote"].from, "workload.promote", "without workload.position a stale copy of the program's data "+
 				"can be promoted; set it if each node has its own copy, and otherwise write workload.position= without a value")
 		}

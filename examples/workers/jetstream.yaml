@@ -14,6 +14,7 @@ adapter:
               directory: ${SFTP_DIRECTORY:outbox}
               filter: "*.csv"
               records: csv
+              quiet: 3s                 # better: marker or temporary, as the partner uses them
           producer:
             jetstream: {url: "${NATS_URL}", stream: ORDERS, subject: orders.new}
           on-error: store

@@ -14,6 +14,7 @@ adapter:
               directory: ${SFTP_DIRECTORY:outbox}
               filter: "*.csv"
               records: csv
+              quiet: 3s                 # better: marker or temporary, as the partner uses them
           producer:
             kafka: {brokers: "${KAFKA_BROKERS}", topic: orders-in, key: '${! this.id }', readers-checked: true}
           on-error: store
