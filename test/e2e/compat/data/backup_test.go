@@ -58,7 +58,7 @@ func TestDeploymentsAndBackups(t *testing.T) {
 		check := func() {
 			r.StartWith(node, current.Binaries)
 			r.Settled("the working tree works with the data of the release")
-			expect("audit", "deploy: done")
+			expect("audit", "deploy (release ")
 			expect("failed list", "@4711")
 			awaitRecord(r, node, "old")
 			runs("second")

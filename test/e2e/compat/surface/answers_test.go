@@ -41,7 +41,7 @@ func day(t *testing.T, c *tour, paths []string) {
 		for role, node := range map[string]*cluster.Node{"master": master, "standby": standby} {
 			for _, line := range []string{
 				"status", "members list", "takeovers", "failed list", "failed show FAILED", "inflight list", "inflight show FLIGHT --payload",
-				"workflow list", "workflow metrics", "aspects", "plugins", "reload --dry-run",
+				"workflow list", "workflow metrics", "aspects", "plugins", "reload --dry-run", "profile",
 			} {
 				c.command(t, node, role, line, stand)
 			}
@@ -68,6 +68,14 @@ func day(t *testing.T, c *tour, paths []string) {
 	}
 	c.command(t, master, "next master", "takeovers", nil)
 	c.command(t, standby, "former master", "takeovers", nil)
+	if c.build.Since("0.4.0") { // without a key deploy is refused; TestPageRoutes has one
+		stand["FLIGHT"] = c.anotherInFlight(t, master)
+		for _, line := range []string{
+			"inflight fail FLIGHT --timeout 1m", "try in-to-out ../tests.yaml", "backup saved", "restore --dry-run saved", "accept-loss", "deploy", "audit",
+		} {
+			c.command(t, master, "next master", line, stand)
+		}
+	}
 	if err := c.Stop(t.Context()); err != nil {
 		t.Error(err)
 	}

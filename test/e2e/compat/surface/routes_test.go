@@ -20,8 +20,8 @@ import (
 
 const operatorToken = "0123456789abcdef0123456789abcdef"
 
-// notInTour are the paths that need a workflow on all nodes.
-var notInTour = []string{"/sharing", "/worker"}
+// notInTour are the paths that need a workflow on all nodes, or an identity provider.
+var notInTour = []string{"/sharing", "/worker", "/login/oidc", "/callback"}
 
 // TestPageRoutes sends the requests of the web page, and of scripts with a token, to a standby of each version. It compares the status
 // codes, the content types and the JSON.
@@ -37,6 +37,9 @@ func TestPageRoutes(t *testing.T) {
 			t.Fatal(got.firstLine())
 		}
 		settings := map[string]string{"management.token.file": tokens, "failover.key.file": key}
+		if old.Since("0.4.0") {
+			settings["adapter.deploy"] = "true"
+		}
 		paths := routesOf(t, old)
 		want, got := newTour(t, old, settings), newTour(t, current, settings)
 		operate(t, want, paths)
@@ -91,6 +94,11 @@ func operate(t *testing.T, c *tour, paths []string) {
 	c.until(t, next, "inflight list", `"state": "(held)"`)
 	send("with a token", operatorToken, `POST /inflight/release {"messageId": "FLIGHT"}`,
 		`POST /inflight/drop {"messageId": "FLIGHT", "force": true, "waitNanos": "30000000000", "reason": "a test"}`)
+	if slices.Contains(paths, "/audit") {
+		values = strings.NewReplacer("FLIGHT", c.anotherInFlight(t, next))
+		send("with a token", operatorToken, `POST /inflight/fail {"messageId": "FLIGHT", "waitNanos": "30000000000"}`, `GET /audit`)
+		c.command(t, next, "master", "deploy", nil)
+	}
 	if err := c.Stop(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -129,7 +137,7 @@ func (c *tour) routes(t *testing.T, node *cluster.Node, role string, paths []str
 			got := request(t, http.DefaultClient, http.MethodGet, "http://"+c.http[node]+path+query, "", "")
 			if !slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed}, got.code) { // these may get a meaning later
 				// The words in a list of takeovers or messages depend on what has happened.
-				words := !slices.Contains([]string{"/takeovers", "/failed", "/inflight", "/history"}, path)
+				words := !slices.Contains([]string{"/takeovers", "/failed", "/inflight", "/history", "/activity", "/profile"}, path)
 				c.noteResponse(t, fmt.Sprintf("GET %s%s on the %s", path, query, role), got, words)
 			}
 		}

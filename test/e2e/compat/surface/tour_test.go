@@ -224,6 +224,15 @@ func (c *tour) fill(t *testing.T) (master, standby *cluster.Node, stand map[stri
 	return master, standby, stand
 }
 
+// anotherInFlight gives the slow workflow a message after its first has ended, and returns the id.
+func (c *tour) anotherInFlight(t *testing.T, master *cluster.Node) string {
+	t.Helper()
+	if err := c.FeedTo(filepath.Join(c.Dir, "slow"), "another", []byte("hello")); err != nil {
+		t.Fatal(err)
+	}
+	return c.until(t, master, "inflight list", `"messageId": "([^"]+)"[^}]*"workflow": "slow"`)
+}
+
 var (
 	sample = regexp.MustCompile(`(?m)^(\w+)(\{.*\})? \S+$`)
 	label  = regexp.MustCompile(`(\w+)="`)
