@@ -12,6 +12,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
@@ -54,7 +55,12 @@ func translatedServices(t *testing.T, services string) (processor, gaps string) 
 	for _, step := range steps {
 		delete(step, "id")
 	}
-	text, err := yaml.Marshal(map[string]any{"try": steps})
+	var node yaml.Node
+	must(t, node.Encode(map[string]any{"try": steps}))
+	compatibility.Newest.Apply(compatibility.Service, &node)
+	compatibility.Newest.UseForMethods()
+	t.Cleanup(compatibility.Base.UseForMethods)
+	text, err := yaml.Marshal(&node)
 	must(t, err)
 	return string(text), ""
 }
@@ -119,6 +125,11 @@ func TestTranslatedServices(t *testing.T) {
 		"arithmetic on no node":     {query("/l/@n * /l/@each"), `<l n="2"/>`, "failure: empty"},
 		"the text NaN":              {query("normalize-space(/l)"), "<l>NaN</l>", "NaN"},
 		"node as XML":               {query("/o/l", tag("as-xml-string", "true")), "<o><l>1</l><l>2</l></o>", "<l>1</l>"},
+		"floats in XPath":           {query("/l/@a + /l/@b"), `<l a="0.1" b="0.2"/>`, "0.30000000000000004"},
+		"prefix in XPath":           {query("count(//n)"), `<l xmlns:p="urn:p"><p:n/></l>`, "0"},
+		"fields in Latin-1":         {tag("json-to-metadata"), "{\"a\":\"\xfc\"}", "failure: UTF-8"},
+		"fields of no JSON":         {tag("json-to-metadata"), "{a", "{a"},
+		"fields of bytes":           {tag("json-to-metadata"), "\xfc", "\xfc"},
 		"empty CSV":                 {tag("csv-to-json"), "", "failure: no CSV header"},
 		"object for CSV":            {tag("json-to-csv"), `{"a":1}`, "failure: not an array"},
 		"loop below its limit":      {limited, "A", "AAA"},

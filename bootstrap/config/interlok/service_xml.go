@@ -74,12 +74,12 @@ func (p prefixes) withoutNaN(e *element) string {
 	return `.replace_all("NaN", "")`
 }
 
-// withFloats returns the argument with which an expression calculates as in Interlok, at the level of an imported file.
-func (p prefixes) withFloats(s *scope, e *element) string {
-	if compiled, err := xpath.Compile(e.ownText(), p); err != nil || !s.imported || compiled.SelectsNodes() {
-		return ""
+// xpathArguments returns those with which a query matches and calculates as in Interlok, also at the level of an imported file.
+func xpathArguments(s *scope, path string) string {
+	if s.imported {
+		return "(path: " + path + `, namespaces: $namespaces, numbers: "exact", matches: "any")`
 	}
-	return `, "exact"`
+	return "(" + path + ", $namespaces)"
 }
 
 func xpathToMetadata(s *scope, e *element) []step {
@@ -95,12 +95,12 @@ func xpathToMetadata(s *scope, e *element) []step {
 		if query.boolean("allow-empty-results", false) {
 			required = ""
 		}
-		value := "content().xpath(" + names.check(source, "string("+strings.TrimSpace(source.ownText())+")", false) + ", $namespaces" + names.withFloats(s, source) + ")" +
+		value := "content().xpath" + xpathArguments(s, names.check(source, "string("+strings.TrimSpace(source.ownText())+")", false)) +
 			names.withoutNaN(source) + required
 		if many {
 			query.only("as-xml-string", "false")
 			query.differs("an element with child elements gives all its text; Interlok takes only the text before the first child")
-			value = "content().xpath_all(" + names.path(source) + ", $namespaces)" + required +
+			value = "content().xpath_all" + xpathArguments(s, names.path(source)) + required +
 				`.map_each(text -> if text.trim() == "" { "" } else { text }).join(` + quote(query.ref("separator", "|")) + ")"
 		} else if query.boolean("as-xml-string", false) {
 			query.differs("the XML keeps the layout that it has in the document")
