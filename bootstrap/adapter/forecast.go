@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -29,8 +30,8 @@ func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[
 		}
 	})
 	stored, _ := indexOf(ctx, r.Store) // the step of an unreadable message is that of its entry
-	for id, payload := range payloads {
-		b := all[id]
+	for _, id := range slices.Sorted(maps.Keys(payloads)) {
+		b, payload := all[id], payloads[id]
 		if at, found := stored.Position[id]; found && b.Failed { // a retry begins with the store's version
 			if b.Step, payload = stored.Messages[at].Step, nil; b.Step != "" {
 				f, err := r.Store.Get(ctx, id)
@@ -129,7 +130,7 @@ func (r *run) refusal(ctx context.Context, u *unit, after *flow.Policy, successi
 	if newIDs == "" && (after == nil || !recovery.MovesIDs(before, after) && sameWriters(before, after)) {
 		return nil
 	}
-	messages := r.bookmarks(ctx, u.cfg.ID, false)
+	messages := r.bookmarks(context.WithoutCancel(ctx), u.cfg.ID, false) // the stop of the workflow may have used up its time
 	for id, b := range messages {
 		if newIDs != "" && !b.Failed && r.Table.Get(id).Status != flow.OnHold {
 			return fmt.Errorf("%s, so the unfinished message %s could be delivered again under another id; wait until the messages have "+

@@ -66,6 +66,11 @@ type (
 	}
 	// ForgetSplits forgets which parts were split off this message.
 	ForgetSplits struct{ effect }
+	// MarkPart marks a split-off part, because this message may send it too.
+	MarkPart struct {
+		effect
+		ID string
+	}
 	// FinishParts commits that split-off parts are done. Contained says that the mirror or the store may still have them in their parent.
 	FinishParts struct {
 		effect

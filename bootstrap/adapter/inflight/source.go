@@ -1,6 +1,7 @@
 package inflight
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -48,13 +49,13 @@ func (t *Table) Arrive(id string) {
 type Settle = func(ctx context.Context, failure error) error
 
 type delivery struct {
-	workflow string
-	settle   Settle
+	id, workflow string
+	settle       Settle
 }
 
 // Park keeps a delivery of a held message open.
 func (t *Table) Park(id, workflow string, settle Settle) {
-	t.edit(id, func(r *row) { r.deliveries = append(r.deliveries, delivery{workflow, settle}) })
+	t.edit(id, func(r *row) { r.deliveries = append(r.deliveries, delivery{id, workflow, settle}) })
 }
 
 // Unpark removes the open deliveries of a message, and returns the function that settles them; nil if there are none.
@@ -79,6 +80,7 @@ func (t *Table) UnparkAll(workflow string) Settle {
 		})
 		t.pruneLocked(id, r)
 	}
+	slices.SortStableFunc(all, func(a, b delivery) int { return cmp.Compare(a.id, b.id) })
 	return settleAll(all)
 }
 

@@ -11,9 +11,10 @@ const (
 
 	repeatInFlight excuse = "repeat, start/concepts.md: a write is repeated if the old master crashed between steps 4 and 5"
 	repeatByRetry  excuse = "repeat, build/workflows.md: Retries by an operator begin with the message as it was received"
+	partTwice      excuse = "repeat, build/workflows.md: If you change the steps of a message while it is splitting off a failed part, it may send that part too"
 	staysWhole     excuse = "repeat, operate/scaling.md: The message fails as a whole; build/workflows.md: With `on-error: source`, a message stays whole"
 	startOver      excuse = "repeat or name, build/workflows.md: A message starts over only if no node has its record"
-	noRecord       excuse = "repeat, key, order or correction, operate/backup.md: the new one has no record of that work"
+	noRecord       excuse = "repeat, key, name, order or correction, operate/backup.md: the new one has no record of that work"
 
 	keyByEdit    excuse = "key, operate/operations.md: An edit of the payload gives the message a new key"
 	keyByNumbers excuse = "key, build/workflows.md: If a mapping or script calls `now()` [...] before the split, parts are identified by their numbers"

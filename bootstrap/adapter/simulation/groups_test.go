@@ -3,6 +3,7 @@ package simulation_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,4 +98,17 @@ func TestRevokingRepeatsNoDeliveredPart(t *testing.T) {
 		p.Seed, p.Faults, p.Full, p.Messages[0].Lines = seed, 20, time.Minute, []part{{Name: "m00.0", Bad: "producer"}}
 		report(t, simulate(t, p))
 	}
+}
+
+// The recipient takes each file at once, so a crash may repeat only one. The mutation writes them in groups.
+func TestCollectedFilesAreRepeatedOneAtATime(t *testing.T) {
+	for crash := 100; crash < 200; crash += 7 {
+		p := newGroupPlan(collected, "map", 30)
+		p.Settings, p.Events = nil, map[int]string{crash: "crash"}
+		report(t, simulate(t, p))
+		if p.Mutation = collectedInGroup; strings.Contains(fmt.Sprint(simulate(t, p).violations), "burst:") {
+			return
+		}
+	}
+	t.Error("no crash breaks the invariant")
 }

@@ -148,7 +148,7 @@ func (m *master) hasStandby() bool {
 	unlock := m.world.lock()
 	alone := m.world.alone
 	if unlock(); alone && !m.isDead() {
-		m.world.scheduler.await("standby?")
+		m.world.scheduler.await("standby?", m.ctx.Done())
 	}
 	return !alone
 }

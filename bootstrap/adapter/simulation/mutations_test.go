@@ -54,9 +54,6 @@ func TestMutations(t *testing.T) {
 		{wholeWhenFull, "repeat:", func(p *plan) bool { return splits(p) && p.Full > 0 }},
 		{noTransfer, "loss:", func(p *plan) bool { return p.Blackout > 0 }},
 		{unflagged, "mark:", uses("nodes: all")},
-		{collectedInGroup, "burst:", func(p *plan) bool {
-			return p.Receiver == collected && p.Groups && p.number("window") == 0 && p.number("pool") == 1 && len(p.Messages) > 5 && len(p.Releases[0].Services) == 0
-		}},
 		{forgottenReturn, "mark:", func(p *plan) bool { return p.Source == sender && p.Faults > 0 && p.Receiver == queue }},
 		{forgottenReturn, "key:", func(p *plan) bool { return p.Restamps && p.Faults > 0 }},
 	} {

@@ -116,7 +116,8 @@ func (o operator) reload() {
 	defer cancel()
 	_, _, err := m.adapter.Reload(ctx, o.config(), m.factory)
 	defer o.turn("RELOADED")()
-	if err != nil && !m.isDead() && (o.Releases[0].Producer == nil || !strings.Contains(err.Error(), "under another key")) {
+	busy := o.Source == broker && errors.Is(err, context.DeadlineExceeded) // it is adopting a failed message
+	if err != nil && !m.isDead() && !busy && (o.Releases[0].Producer == nil || !strings.Contains(err.Error(), "under another key")) {
 		o.violate("reload: %v", err)
 	}
 }

@@ -22,8 +22,8 @@ type turn struct {
 	begin chan struct{}
 }
 
-// await blocks until it is the caller's turn. The label identifies the call, because the order of arrival is Go's.
-func (s *scheduler) await(label string) {
+// await blocks until it is the caller's turn, or gone is closed. The label identifies the call, because the order of arrival is Go's.
+func (s *scheduler) await(label string, gone <-chan struct{}) {
 	t := turn{label, make(chan struct{})}
 	s.mu.Lock()
 	s.waiting = append(s.waiting, t)
@@ -32,7 +32,13 @@ func (s *scheduler) await(label string) {
 	case s.arrived <- struct{}{}:
 	default:
 	}
-	<-t.begin
+	select {
+	case <-t.begin:
+	case <-gone:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.waiting = slices.DeleteFunc(s.waiting, func(other turn) bool { return other == t })
+	}
 }
 
 // run gives out turns until ctx ends.
@@ -49,8 +55,9 @@ func (s *scheduler) run(ctx context.Context, seed uint64) {
 		}
 		// Go fires timers of the same instant in a random order, so each turn has an instant of its own.
 		time.Sleep(time.Duration(1 + random.IntN(20_000)))
-		synctest.Wait()
-		close(s.take(random).begin)
+		if synctest.Wait(); !s.isIdle() {
+			close(s.take(random).begin)
+		}
 	}
 }
 

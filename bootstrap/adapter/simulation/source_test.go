@@ -55,7 +55,7 @@ func (c *consumer) Close(context.Context) error {
 func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	w := c.master.world
 	for pause := time.Millisecond; ctx.Err() == nil && !ports.CallOf(ctx).Draining; pause = min(4*pause, 20*time.Second) {
-		w.scheduler.await("receive " + c.master.Term())
+		w.scheduler.await("receive "+c.master.Term(), c.master.ctx.Done())
 		if d := c.next(ctx); d != nil {
 			return d, nil
 		}

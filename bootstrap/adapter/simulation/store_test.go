@@ -109,7 +109,7 @@ func (s store) Edits(ctx context.Context) map[string]time.Time {
 	if w.Mutation == unseenEdits || s.master.isDead() {
 		return nil
 	}
-	w.scheduler.await("edits")
+	w.scheduler.await("edits", s.master.ctx.Done())
 	defer w.lock()()
 	if s.edits == nil {
 		s.edits = s.disk.Edits(context.WithoutCancel(ctx))

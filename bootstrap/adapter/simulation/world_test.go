@@ -60,7 +60,7 @@ func (w *world) logf(format string, args ...any) {
 
 // turn waits for the scheduler, and locks the world.
 func (w *world) turn(label string) (unlock func()) {
-	w.scheduler.await(label)
+	w.scheduler.await(label, nil)
 	unlock = w.lock()
 	w.logf("%s", label)
 	return unlock
@@ -68,13 +68,13 @@ func (w *world) turn(label string) (unlock func()) {
 
 // call is turn for a call of the engine. A crash that is due takes effect before the call. The caller must change nothing if m is dead.
 func (w *world) call(m *master, format string, args ...any) (unlock func()) {
-	if m.isDead() {
-		return w.lock()
-	}
-	if unlock = w.turn(m.Term() + " " + fmt.Sprintf(format, args...)); m.isDead() {
+	label := m.Term() + " " + fmt.Sprintf(format, args...)
+	w.scheduler.await(label, m.ctx.Done())
+	if unlock = w.lock(); m.isDead() {
 		return unlock
 	}
 	w.calls++
+	w.logf("%s #%d", label, w.calls)
 	if event := w.Events[w.calls]; event == "crash" && !w.calm {
 		m.crash()
 	} else if event != "" && !w.calm {

@@ -121,7 +121,7 @@ func (c checker) checkKey(first, own *write) {
 	case c.excuses(keyByNumbers, numbered && wasEdited):
 	case c.excuses(otherStep, !c.isStable(own.step, max(first.deployments-2, 0))):
 	case c.excuses(keyByBranch, first.release != own.release && (since(retried, startedOver) || first.host != own.host)):
-	case c.excuses(noRecord, since(forgotten) && c.Restamps):
+	case c.excuses(noRecord, c.since(0, own.order, forgotten) && c.Restamps):
 	case c.excuses(oldFormat, min(first.format, own.format) < component.FormatKeys && since(retried, startedOver, forgotten)):
 	case c.excuses(oldFormat, first.format < component.FormatNewest && c.Restamps && since(startedOver)):
 	default:
@@ -133,7 +133,8 @@ func (c checker) checkKey(first, own *write) {
 func (c checker) checkName(first, own *write) {
 	switch {
 	case first.name == own.name || own.isService:
-	case c.excuses(startOver, c.since(first.at, own.order, startedOver, forgotten)):
+	case c.excuses(startOver, c.since(first.at, own.order, startedOver)):
+	case c.excuses(noRecord, c.since(0, own.order, forgotten)):
 	case c.excuses(nameByDeployment, len(c.deployments) > 1):
 	case c.excuses(nameByEdit, own.marked && flow.IsPart(first.name) && c.edits[messageOf(own.order)]):
 	default:
@@ -156,6 +157,7 @@ func (c checker) checkRepeat(first, own *write) {
 	case c.excuses(noRecord, since(forgotten)):
 	case c.excuses(repeatByRetry, since(retried)):
 	case c.excuses(repeatInFlight, since(interrupted)):
+	case c.excuses(partTwice, own.marked && first.name != own.name && len(c.deployments) > 1 && c.since(0, id, interrupted)):
 	case c.excuses(startOver, since(returned, startedOver) && c.startsOver()):
 	case c.excuses(staysWhole, id != own.order && (c.Source == broker || c.Settings["on-error"] == "source")):
 	default:

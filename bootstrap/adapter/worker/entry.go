@@ -187,11 +187,17 @@ func (m *mirrorEntry) end() flow.Event {
 }
 
 func (m *mirrorEntry) holdFailed(reason string) flow.Event {
-	mirrored, err := m.loop.writer.HoldFailed(m.loop.ctx, m.id, reason)
-	if err == nil && !mirrored {
+	l := m.loop
+	ctx, cancel := outlasting(l.ctx, l.term.Grace/4) // the store has the message, so a stop must not let it continue
+	defer cancel()
+	mirrored, err := l.term.Writer(l.Workflow.Log).HoldFailed(ctx, m.id, reason)
+	if err != nil {
+		return halted(cmp.Or(l.halted(), err))
+	}
+	if !mirrored {
 		return flow.Event{Result: flow.Refused, Err: ports.ErrRefused}
 	}
-	return halted(err)
+	return flow.Event{}
 }
 
 // resume ends a hold. A mirror that refuses that gets the last finished step again or, if there is none, learns of the release with the

@@ -248,3 +248,50 @@
   messages: [{name: m0}, {name: m1}, {name: m2, bad: producer}, {name: m3}, {name: m4}, {name: m5, bad: producer}, {name: m6}]
   faults: 24
   events: {24: full, 56: full, 65: drop, 69: restart}
+- seed: 650
+  source: folder
+  receiver: to_table
+  settings: {max-takeovers: "0", on-error: '{original: true, services: [{note: {}}], producer: {errors: {}}}', pool: "2", retry: '{max: 0, steps: producer}', window: "3"}
+  releases: [{services: [{type: call0}, {type: call1}, {type: reply}, {type: again}], producer: {type: to_table, name: to}}, {services: [{type: call0, revision: 1}, {type: call1}, {type: reply}, {type: again}], producer: {type: switch, name: router1, members: [{type: to_table, name: to1, label: true, server: 1, check: 4}, {type: to_table, name: to}]}}]
+  messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3}, {name: m4}, {name: m5}]
+  faults: 24
+  events: {16: deploy, 164: restart}
+  memory: 2048
+- seed: 695
+  source: folder
+  receiver: to_table
+  settings: {acknowledge: late, max-takeovers: "0", on-error: store, on-takeover: hold, pool: "2", retry: '{max: 0, steps: all}', window: "1"}
+  releases: [{services: [{type: now}, {type: split}, {type: call0, checkpoint: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: producer}]}, {name: m2, lines: [{name: m2.0}]}]
+  faults: 12
+  events: {12: crash, 19: crash, 35: restart, 70: correct, 78: restart}
+- seed: 1422
+  source: socket
+  receiver: to_queue
+  settings: {acknowledge: early, max-takeovers: "1", on-error: store, pool: "2"}
+  releases: [{services: [{type: split}, {type: write0}, {type: call1}, {type: now2}]}, {services: [{type: split}, {type: write0}, {type: call1, revision: 1}, {type: now2}]}, {services: [{type: split}, {type: write0}, {type: call1, revision: 2}, {type: now2}]}, {services: [{type: split}, {type: write0}, {type: call1, revision: 3}, {type: now2}]}, {services: [{type: split}, {type: write0}, {type: call1, revision: 3}, {type: now2, revision: 1}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0, bad: producer}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}]
+  faults: 12
+  events: {1: correct, 5: drop, 12: retry, 17: deploy, 29: deploy, 60: retry, 112: deploy, 140: deploy}
+  full: 20s
+  blackout: 1
+- seed: 2906
+  source: folder
+  receiver: to_table
+  gathers: true
+  settings: {acknowledge: late, max-takeovers: "1", on-error: '{original: true, services: [{refuse: {}}, {note: {}}], producer: {refuse: {}}}', pool: "1"}
+  releases: [{services: [{type: split}, {type: call0}]}, {services: [{type: split}, {type: call0, revision: 1}]}, {services: [{type: split}]}, {services: [{type: split}, {type: write5, unnamed: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: producer}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2, bad: call0}, {name: m3.3}]}]
+  events: {10: deploy, 23: retry, 29: correct, 33: retry, 59: deploy, 75: correct, 80: drop, 143: deploy}
+- seed: 3132
+  source: sender
+  receiver: to_folder
+  restamps: true
+  settings: {acknowledge: late, max-takeovers: "2", on-error: '{errors: {}}', pool: "1", retry: '{max: 0, steps: all}', window: "1"}
+  releases: [{services: [{type: split}, {type: map0}, {type: write1}]}, {services: [{type: split}, {type: write1}, {type: map0}]}, {services: [{type: split}, {type: write1}, {type: filter4}, {type: map0}]}, {services: [{type: split}, {type: write1}, {type: filter4}, {type: map0, revision: 1}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3, bad: map0}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}, {name: m4.3}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1, bad: producer}, {name: m5.2}, {name: m5.3}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1}, {name: m7.2}]}]
+  faults: 24
+  events: {5: handover, 19: deploy, 51: upgrade, 92: deploy, 112: deploy, 188: handover}
+  blackout: 2
+  format: 4
+  twin: true
