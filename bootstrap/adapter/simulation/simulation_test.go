@@ -85,7 +85,7 @@ func TestKeptPlans(t *testing.T) {
 }
 
 // The second run is that of the plan as text. Go preempts a goroutine whose thread has stalled for 10 ms, which can change a run on a busy
-// machine. So a difference counts if it shows again within five more pairs of runs, as a random choice of the engine would.
+// machine. So a difference counts if there is another within five more pairs of runs, as after a random choice of the engine.
 func TestOneSeedGivesOneTrace(t *testing.T) {
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("the race detector shuffles the goroutines")
@@ -102,7 +102,7 @@ func TestOneSeedGivesOneTrace(t *testing.T) {
 		}
 		t.Logf("-seed=%d: %s", p.Seed, difference)
 		for range 5 {
-			if compare() == difference {
+			if compare() != "" {
 				t.Errorf("-seed=%d has two traces", p.Seed)
 				break
 			}
@@ -110,12 +110,11 @@ func TestOneSeedGivesOneTrace(t *testing.T) {
 	}
 }
 
-// firstDifference does not depend on the order of its arguments.
 func firstDifference(a, b []string) string {
 	a, b = append(a, "the end"), append(b, "the end")
 	for i := range a {
 		if a[i] != b[i] {
-			return fmt.Sprintf("after\n%s\ncomes %q or %q", strings.Join(a[max(i-6, 0):i], "\n"), min(a[i], b[i]), max(a[i], b[i]))
+			return fmt.Sprintf("after\n%s\ncomes %q or %q", strings.Join(a[max(i-6, 0):i], "\n"), a[i], b[i])
 		}
 	}
 	return ""

@@ -74,8 +74,12 @@ func (l *Loop) ReplayLater(replays ...Replay) {
 func (l *Loop) Inject(ctx context.Context, r *Retry) error {
 	t := l.replayTask(r.Replay)
 	t.retry = r
+	injected := l.queue.injected
+	if l.receiving.Err() != nil { // a worker may still be free
+		injected = nil
+	}
 	select {
-	case l.queue.injected <- t:
+	case injected <- t:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("workflow %s is busy, and has not taken the message up in time", l.Workflow.Config.ID)
