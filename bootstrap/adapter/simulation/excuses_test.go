@@ -17,7 +17,7 @@ const (
 	noRecord       excuse = "repeat, key, name, order or correction, operate/backup.md: the new one has no record of that work"
 
 	keyByEdit    excuse = "key, operate/operations.md: An edit of the payload gives the message a new key"
-	keyByNumbers excuse = "key, build/workflows.md: If a mapping or script calls `now()` [...] before the split, parts are identified by their numbers"
+	keyByNumbers excuse = "key, build/workflows.md: Content that varies before a split, as with `now()`, can give the parts new keys"
 	keyByBranch  excuse = "key, components/routing.md: A key also changes with a label, with `continue`, or when a producer moves into or out of `all`"
 	oldFormat    excuse = "key or mark, reference/compatibility.md: A cluster uses a new format version [...] only when every node supports it"
 	otherStep    excuse = "key or branch, components/routing.md: The branch was removed [...] The message is routed again, and marked"
@@ -28,7 +28,7 @@ const (
 
 	orderByFailure excuse = "order, build/workflows.md: A message leaves the queue only for an `on-error` or the store"
 	orderByReturn  excuse = "order, build/workflows.md: with `on-error: source`, later messages overtake it"
-	orderByHold    excuse = "order, start/concepts.md: Held: A message in flight that waits for an operator's decision"
+	orderByHold    excuse = "order, start/concepts.md: A message in flight that waits for an operator's decision"
 
 	oneVersion excuse = "original, build/workflows.md: The store of failed messages keeps only one version"
 	withoutIDs excuse = "retry, build/workflows.md: Give every service an `id`"
