@@ -469,6 +469,9 @@ func (passageStore) Edits(context.Context) map[string]time.Time   { return nil }
 func (passageStore) Index(context.Context) (ports.FailedIndex, error) {
 	return ports.FailedIndex{}, nil
 }
+func (passageStore) Get(context.Context, string) (ports.Failed, error) {
+	return ports.Failed{}, ports.ErrNoSuchFailed
+}
 func (s passageStore) Put(_ context.Context, failed ports.Failed) error {
 	s.passage.stored, s.passage.storedAfter = failed.Payload, failed.Step
 	return nil
