@@ -49,6 +49,7 @@ const onError = "on-error"
 // write is the arrival of an order at the receiver of a service, the producer, a branch or the on-error.
 type write struct {
 	site, step, receiver, order, trail string
+	master                             *master
 	// name is that of a file.
 	key, name string
 	format    ports.FormatVersion

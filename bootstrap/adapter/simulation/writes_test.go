@@ -12,7 +12,7 @@ import (
 
 // add gives a write to its receiver, and checks it.
 func (c checker) add(own *write) {
-	own.site, own.at, own.deployments, own.starts = c.site, c.now(), len(c.deployments), c.starts
+	own.site, own.master, own.at, own.deployments, own.starts = c.site, c.master, c.now(), len(c.deployments), c.starts
 	switch c.Mutation {
 	case positionalKeys:
 		own.key = c.site + own.step + own.name
@@ -148,7 +148,7 @@ func (c checker) isChangedByEdit(order string) bool {
 	return slices.ContainsFunc(c.Messages, func(m part) bool { return isBad(m) || slices.ContainsFunc(m.Lines, isBad) })
 }
 
-// checkRepeat checks that a confirmed write is not repeated without a cause, and that one interruption duplicates at most a window.
+// checkRepeat checks that a confirmed write is not repeated without a cause, and that one crash duplicates at most a window.
 func (c checker) checkRepeat(first, own *write) {
 	since := func(fates ...fate) bool { return c.since(first.at, own.order, fates...) }
 	id := messageOf(own.order)
@@ -163,7 +163,8 @@ func (c checker) checkRepeat(first, own *write) {
 	default:
 		c.violate("repeat: %v was delivered before", own)
 	}
-	if !own.kept || own.isService || !since(interrupted) || c.since(0, id, forgotten, retried, returned) || slices.Contains(c.repeats[first.starts], id) {
+	byCrash := first.master.crashed && since(interrupted)
+	if !own.kept || own.isService || !byCrash || c.since(0, id, forgotten, retried, returned) || slices.Contains(c.repeats[first.starts], id) {
 		return
 	}
 	c.repeats[first.starts] = append(c.repeats[first.starts], id)
@@ -172,7 +173,7 @@ func (c checker) checkRepeat(first, own *write) {
 		limit += gathered
 	}
 	if len(c.repeats[first.starts]) > max(limit, c.number("window")) {
-		c.violate("burst: one interruption has duplicated %v", c.repeats[first.starts])
+		c.violate("burst: one crash has duplicated %v", c.repeats[first.starts])
 	}
 }
 
