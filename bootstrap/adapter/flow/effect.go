@@ -66,11 +66,8 @@ type (
 	}
 	// ForgetSplits forgets which parts were split off this message.
 	ForgetSplits struct{ effect }
-	// MarkPart marks a split-off part, because this message may send it too.
-	MarkPart struct {
-		effect
-		ID string
-	}
+	// MarkParts marks the unfinished parts that were split off this message, which may send them too.
+	MarkParts struct{ effect }
 	// FinishParts commits that split-off parts are done. Contained says that the mirror or the store may still have them in their parent.
 	FinishParts struct {
 		effect

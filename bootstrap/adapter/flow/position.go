@@ -30,6 +30,9 @@ func (p *position) pass() {
 // work begins the steps of a message that the mirror has.
 func (m *Message) work() {
 	m.begin(Begin{Span: SpanWork})
+	if len(m.children.renumbered) > 0 {
+		m.emit(MarkParts{})
+	}
 	if m.facts.Blocked != nil {
 		m.conclude(Outcome{Kind: Left, Err: m.facts.Blocked})
 		return

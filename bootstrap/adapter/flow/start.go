@@ -121,11 +121,6 @@ func (m *Message) resume(r *Record) {
 			m.store(&Failure{Step: m.policy.Consumer, Err: err}, func(error) { m.hold(err.Error()) })
 			return
 		}
-		for _, part := range e.Content.UnfinishedParts {
-			if slices.Contains(m.children.renumbered, part.Step) {
-				m.emit(MarkPart{ID: part.String()})
-			}
-		}
 		m.cursor.first = parseFirstAttempt(m.id, e.Content.FirstAttempt)
 		if m.failures.suspect = m.policy.IsSuspect(r); m.failures.suspect {
 			m.emit(AwaitStandby{})

@@ -120,7 +120,7 @@ func (c checker) checkKey(first, own *write) {
 	case c.excuses(keyByEdit, wasEdited && c.isChangedByEdit(own.order)):
 	case c.excuses(keyByNumbers, numbered && wasEdited):
 	case c.excuses(otherStep, !c.isStable(own.step, max(first.deployments-2, 0))):
-	case c.excuses(keyByBranch, first.release != own.release && (since(retried, startedOver) || first.host != own.host)):
+	case c.excuses(keyByBranch, first.release != own.release && (since(retried, startedOver) || first.host != own.host || own.receiver == queue)):
 	case c.excuses(noRecord, c.since(0, own.order, forgotten) && c.Restamps):
 	case c.excuses(oldFormat, min(first.format, own.format) < component.FormatKeys && since(retried, startedOver, forgotten)):
 	case c.excuses(oldFormat, first.format < component.FormatNewest && c.Restamps && since(startedOver)):
@@ -157,7 +157,7 @@ func (c checker) checkRepeat(first, own *write) {
 	case c.excuses(noRecord, since(forgotten)):
 	case c.excuses(repeatByRetry, since(retried)):
 	case c.excuses(repeatInFlight, since(interrupted)):
-	case c.excuses(partTwice, own.marked && first.name != own.name && len(c.deployments) > 1 && c.since(0, id, interrupted)):
+	case c.excuses(partTwice, own.marked && id != own.order && c.since(0, id, failed) && len(c.deployments) > 1 && c.since(0, id, interrupted)):
 	case c.excuses(startOver, since(returned, startedOver) && c.startsOver()):
 	case c.excuses(staysWhole, id != own.order && (c.Source == broker || c.Settings["on-error"] == "source")):
 	default:

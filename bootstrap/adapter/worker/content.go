@@ -60,6 +60,9 @@ func (t *task) load(r flow.Load) flow.Event {
 		c.original = c.saved
 	}
 	t.progress.setReceived(t.record.Received)
+	if (messageNotes{t}).Get(repeatedNote) != "" {
+		c.term.Table.MarkSent(t.id)
+	}
 	var err error
 	c.envelope, err = flow.ParseEnvelope(c.term.Codec.Envelope(t.record.Payload))
 	if err = cmp.Or(c.restore(), err); err != nil {

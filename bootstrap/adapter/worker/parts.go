@@ -68,3 +68,20 @@ func (t *Term) ForgetSplits(parent string) {
 
 // ReleaseSplitMark removes the mark of a part. If that is halted, the next master removes it.
 func (t *Term) ReleaseSplitMark(id string) { _ = t.Writer(t.Log).Release(t.Work, ports.SplitPrefix+id) }
+
+// repeatedNote is the key of a note on a message that may have sent its split-off parts too. Their own entries cannot take the mark, because
+// any change would end a hold.
+const repeatedNote = "(parts repeated)"
+
+// markParts performs flow.MarkParts.
+func (t *task) markParts() {
+	term := t.loop.term
+	if len(term.Table.UnfinishedParts(t.id)) == 0 {
+		return
+	}
+	_ = messageNotes{t}.Set(repeatedNote, "true") // if that is halted, so is the next step
+	for _, part := range term.Table.UnfinishedParts(t.id) {
+		term.notes.keepFor(part.String())
+		term.Table.MarkSent(part.String())
+	}
+}

@@ -119,8 +119,8 @@ func (t *task) apply(effect flow.Effect) {
 		}
 	case flow.ForgetSplits:
 		l.term.ForgetSplits(t.id)
-	case flow.MarkPart:
-		l.term.Table.MarkSent(e.ID)
+	case flow.MarkParts:
+		t.markParts()
 	case flow.FinishParts:
 		t.mirror.finishParts(e)
 	case flow.ForgetCorrection:

@@ -295,3 +295,30 @@
   blackout: 2
   format: 4
   twin: true
+- seed: 6303
+  source: sender
+  receiver: to_queue
+  gathers: true
+  settings: {max-takeovers: "2", on-takeover: hold, pool: "3"}
+  releases: [{services: [{type: split}, {type: call0, checkpoint: true}, {type: map1}, {type: filter2, unnamed: true}]}, {services: [{type: split}, {type: call0, checkpoint: true}, {type: filter2, unnamed: true}, {type: map1}]}, {services: [{type: split}, {type: map1}, {type: filter2, unnamed: true}, {type: call0, checkpoint: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2, bad: map1}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0, bad: map1}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}, {name: m3.3, bad: producer}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2, bad: map1}, {name: m4.3}]}]
+  events: {24: correct, 47: retry, 78: full, 105: deploy, 114: retry, 130: correct}
+  full: 20s
+- seed: 6471
+  source: sender
+  receiver: to_queue
+  restamps: true
+  settings: {acknowledge: late, max-takeovers: "1", pool: "1", window: "3"}
+  releases: [{services: [{type: reply}, {type: batches}, {type: call0, unnamed: true}, {type: map1}, {type: again}]}, {services: [{type: reply}, {type: batches}, {type: call0, unnamed: true}, {type: map1}, {type: again}]}, {services: [{type: reply}, {type: batches}, {type: call0, revision: 1, unnamed: true}, {type: map1}, {type: again}]}, {services: [{type: reply}, {type: batches}, {type: call0, revision: 2, unnamed: true}, {type: map1}, {type: again}]}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: producer}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2, bad: call0}, {name: m4.3}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}, {name: m5.3}]}, {name: m6, lines: [{name: m6.0}]}, {name: m7, lines: [{name: m7.0}]}]
+  faults: 24
+  events: {11: retry, 36: retry, 43: drop, 113: drop, 121: fail, 129: deploy, 130: deploy, 135: deploy, 212: fail}
+- seed: 7051
+  source: folder
+  receiver: to_table
+  settings: {acknowledge: early, max-takeovers: "1", pool: "2", retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: split}, {type: map0, unnamed: true, checkpoint: true}, {type: write1, unnamed: true}]}, {services: [{type: split}, {type: now3, unnamed: true, checkpoint: true}, {type: map0, unnamed: true, checkpoint: true}, {type: write1, unnamed: true}]}, {services: [{type: split}, {type: now3, unnamed: true, checkpoint: true}, {type: map0, unnamed: true, checkpoint: true}]}, {services: [{type: split}, {type: now3, unnamed: true, checkpoint: true}, {type: map0, revision: 1, unnamed: true, checkpoint: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2, bad: producer}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: map0}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1, bad: producer}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}, {name: m5.3}]}, {name: m6, lines: [{name: m6.0}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1}, {name: m7.2}, {name: m7.3}]}]
+  faults: 12
+  events: {10: deploy, 42: fail, 78: restart, 84: deploy, 89: deploy, 133: crash, 237: full}
+  full: 20s
