@@ -324,7 +324,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/history/..."},
 		ours:     []string{"bootstrap/history/...", "bootstrap/adapter/ports", "proto/gen/...", "internal/durable"},
-		third:    []string{"github.com/klauspost/compress/s2", "google.golang.org/protobuf/encoding/protowire"},
+		third:    []string{"github.com/klauspost/compress/s2", "google.golang.org/protobuf/..."},
 		why:      "the history gets events through a port of the engine, and reaches other nodes through an interface of its own",
 	},
 	{
@@ -385,7 +385,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/adapter/simulation"},
 		ours:     []string{"bootstrap/adapter/...", "cachesync/ledger", "plugins/component", "bootstrap/components", "bootstrap/components/runtime/message"},
-		third:    []string{"github.com/redpanda-data/benthos/v4/public/service"},
+		third:    []string{"github.com/redpanda-data/benthos/v4/public/service", "gopkg.in/yaml.v3"},
 		why:      "the model uses the real ledger and the real routing producers, and everything else is its own",
 	},
 	{
@@ -402,7 +402,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable", "internal/diskspace", "internal/textfile"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable", "internal/diskspace", "internal/textfile"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
@@ -450,6 +450,7 @@ var importRules = []importRule{
 		ours: []string{"test/e2e/...", "proto/gen/...", "failover/interlok/interloktest", "internal/freeport", "internal/testserver"},
 		third: []string{
 			"google.golang.org/...", "golang.org/x/net/ipv4", "golang.org/x/sys/unix", "github.com/gofrs/flock", "gopkg.in/yaml.v3",
+			"github.com/ProtonMail/go-crypto/...", "golang.org/x/crypto/ssh", // the examples need keys
 			// What receivers have got is counted with clients of theirs, and a benchmark runs native Benthos beside the nodes.
 			"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/stdlib", "github.com/redpanda-data/benthos/v4/public/...",
 		},
