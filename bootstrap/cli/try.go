@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/pipelinetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/trial"
 	"github.com/understudy-ha/understudy/bootstrap/node"
@@ -60,7 +61,7 @@ func newTryCommand(options node.Options, adapterFile, dataDir func() (string, er
 
 func (c *tryCommand) checkArgs(_ *cobra.Command, args []string) error {
 	switch {
-	case c.failed == "" && len(args) != 2, c.failed != "" && len(args) != 1:
+	case len(args) == 0, len(args) > 2, c.failed != "" && len(args) != 1:
 		return usageError{errors.New("usage: bootstrap try WORKFLOW FILE | WORKFLOW --failed ID")}
 	case c.save != "" && !isFileName(c.save):
 		return usageError{errors.New("--save: want a name of letters, digits, - and _")}
@@ -116,7 +117,11 @@ func (c *tryCommand) runAll(ctx context.Context, t *trial.Trial, args []string, 
 	var inputs []trial.Input
 	var notes []string
 	if c.failed == "" {
-		inputs, notes, err = t.ReadSample(ctx, args[1], int(c.limit))
+		sample := components.Sample{Metadata: pairsOf(c.metadata)}
+		if len(args) == 2 {
+			sample.File = args[1]
+		}
+		inputs, notes, err = t.ReadSample(ctx, sample, int(c.limit))
 	} else {
 		inputs, err = c.readFailed(t, withoutChannel(args[0]))
 	}
@@ -125,7 +130,6 @@ func (c *tryCommand) runAll(ctx context.Context, t *trial.Trial, args []string, 
 	}
 	report.Notes = append(report.Notes, notes...)
 	for _, in := range inputs {
-		in.AddMetadata(pairsOf(c.metadata))
 		result, err := t.Run(ctx, in)
 		if err != nil {
 			return err
@@ -161,6 +165,7 @@ func (c *tryCommand) readFailed(t *trial.Trial, workflow string) ([]trial.Input,
 		return nil, fmt.Errorf("message %s belongs to the workflow %s", f.MessageID, f.Workflow)
 	}
 	in, err := t.ReadFailed(&f)
+	in.AddMetadata(pairsOf(c.metadata))
 	return []trial.Input{in}, err
 }
 

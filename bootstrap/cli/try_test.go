@@ -236,3 +236,27 @@ func TestErrorInMappingFileHasItsPlace(t *testing.T) {
 	w.write("common.blobl", "map a {\n  root = this.nothing()\n}\n")
 	w.expect("try,orders,orders.csv", exitUsage, "common.blobl:2: ")
 }
+
+func TestTryPredictsTheConsumer(t *testing.T) {
+	w := newWorkbench(t)
+	w.write("adapter.yaml", `adapter:
+  id: shop
+  compatibility: "0.5"
+  channels:
+    - id: c
+      workflows:
+        - id: hook
+          message-id: '@"X-Github-Delivery"'
+          consumer: {http_server: {address: '127.0.0.1:1'}}
+          services: [{mapping: 'root = [@"X-GitHub-Delivery", @page, @http_server_verb]'}]
+          producer: {fs: {directory: out}}
+        - id: night
+          consumer: {cron: {schedule: 30 0 * * 7, timezone: Asia/Tokyo}}
+          producer: {fs: {directory: out}}
+`)
+	w.expect("try,hook,orders.csv,--meta,X-GitHub-Delivery=d7,--meta,page=2", exitOK, "shop/c/hook/consumer@d7", `[null,"2","POST"]`, "header_spellings")
+	w.expect("try,hook,orders.csv", exitError, "no id")
+	w.expect("try,hook", exitUsage, "needs a sample")
+	w.expect("try,night", exitOK, "@cron_scheduled", "T00:30:00+09:00")
+	w.expectNoEffects()
+}

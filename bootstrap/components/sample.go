@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,25 +17,87 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/cron"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// ReadSample returns the first messages that a consumer would make of a file, without opening its source. Only their Batch and Fault are
-// set. note says how the real consumer would differ.
-func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, file string, most int) (messages []ports.Delivery, note string, err error) {
-	s := f.Steps(consumer)
-	if slices.Contains([]string{"file", "csv"}, s.Type) {
-		messages, err = f.scanSample(ctx, s, file, most)
-		return messages, "", err
+// Sample is the input of a trial.
+type Sample struct {
+	// File may be empty for a consumer that makes its content itself.
+	File     string
+	Metadata map[string]string
+}
+
+// ReadSample returns the first messages that a consumer would make of a sample, without opening its source. Only their Batch and Fault are
+// set, and the MessageID if the sample determines it. note says how the real consumer would differ.
+func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sample, most int) (messages []ports.Delivery, note string, err error) {
+	switch s := f.Steps(consumer); {
+	case sample.File == "":
+		messages, err = f.sampleTick(s)
+	case s.Type == typeHTTP || s.Type == "http_server":
+		messages, note, err = f.sampleRequest(s, sample)
+		sample.Metadata = nil
+	case slices.Contains([]string{"file", "csv"}, s.Type):
+		messages, err = f.scanSample(ctx, s, sample.File, most)
+	case slices.Contains([]string{"fs", "sftp", "ftp", "s3"}, s.Type):
+		messages, note, err = f.sampleFile(ctx, s, sample.File, most)
+	default:
+		part := &component.Message{}
+		part.Content, err = os.ReadFile(sample.File)
+		messages, note = deliveryOf(part), fmt.Sprintf("the file is the content of one message; add the metadata of the consumer %s with --meta", s.Type)
 	}
-	if !slices.Contains([]string{"fs", "sftp", "ftp", "s3"}, s.Type) {
-		content, err := os.ReadFile(file)
-		note = fmt.Sprintf("the file is the content of one message; add the metadata of the consumer %s with --meta", s.Type)
-		return []ports.Delivery{{Batch: message.NewBatch(bridge.Import([]*component.Message{{Content: content}}))}}, note, err
+	identity, wrongID := f.analyzer.identity(f.Steps(consumer))
+	for i := range messages {
+		for name, value := range sample.Metadata {
+			messages[i].Batch.SetMeta(name, value)
+		}
+		if identity != nil {
+			err = errors.Join(err, benthos.NewIdentified(nil, identity, consumer, f.analyzer.common.Logger).Identify(&messages[i]))
+		}
 	}
+	return messages, note, errors.Join(err, wrongID)
+}
+
+func deliveryOf(part *component.Message) []ports.Delivery {
+	return []ports.Delivery{{Batch: message.NewBatch(bridge.Import([]*component.Message{part}))}}
+}
+
+func (f *Factory) sampleTick(s *steptree.Step) ([]ports.Delivery, error) {
+	if instance, err := f.analyzer.standalone(s, s.Node); err != nil {
+		return nil, err
+	} else if instance != nil {
+		if schedule, is := instance.Component.(*cron.Consumer); is {
+			return deliveryOf(schedule.NextTick()), nil
+		}
+	}
+	return nil, fmt.Errorf("the consumer %s needs a sample; usage: bootstrap try WORKFLOW FILE", s.Type)
+}
+
+func (f *Factory) sampleRequest(s *steptree.Step, sample Sample) (messages []ports.Delivery, note string, err error) {
+	of, _ := f.types.nativeType(s.Spec)
+	instance, err := of.Parse(s.Options, f.analyzer.env(s))
+	body, unread := os.ReadFile(sample.File)
+	if err = errors.Join(err, unread); err != nil {
+		return nil, "", err
+	}
+	part, key := instance.Component.(*httpserver.Consumer).SampleRequest(body, sample.Metadata)
+	note = "the file is the body of one request; add its headers and parameters with --meta"
+	for _, name := range slices.Sorted(maps.Keys(sample.Metadata)) {
+		if _, kept := part.Metadata[name]; !kept {
+			note = fmt.Sprintf("a node has no metadata named %s: use the name shown for the input, or list the header in metadata.header_spellings", name)
+		}
+	}
+	if messages = deliveryOf(part); key != "" && s.MessageID == nil && instance.Config.Bool(httpserver.KeyOption) {
+		messages[0].MessageID = s.Path + "@" + component.ShortID(key)
+	}
+	return messages, note, nil
+}
+
+func (f *Factory) sampleFile(ctx context.Context, s *steptree.Step, file string, most int) (messages []ports.Delivery, note string, err error) {
 	config := files.ReadConsumerConfig(f.analyzer.options(s), f.analyzer.env(s))
 	if name := filepath.Base(file); !config.Filter.Matches(name) || config.Filter.Hides(name) {
 		note = fmt.Sprintf("the consumer's filter would not take a file named %s", name)

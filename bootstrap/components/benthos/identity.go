@@ -132,9 +132,17 @@ func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.Identify(delivery); err != nil {
+		return nil, err
+	}
+	return delivery, nil
+}
+
+// Identify gives a delivery its id, or a Fault if it needs an id and has none.
+func (c *Identified) Identify(delivery *ports.Delivery) error {
 	batch, ok := delivery.Batch.(*message.Batch)
 	if !ok {
-		return nil, fmt.Errorf("%s: a %T has no message id", c.spec.Path, delivery.Batch)
+		return fmt.Errorf("%s: a %T has no message id", c.spec.Path, delivery.Batch)
 	}
 	switch id, err := c.identity.of(batch); {
 	case err == nil:
@@ -146,7 +154,7 @@ func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 			"message-id gives the message no id, so a repeat would not be recognised: %w; a retry delivers it, and without-id: accept "+
 				"lets such messages pass", err))}
 	}
-	return delivery, nil
+	return nil
 }
 
 // name gives a delivery its id, and the digest that a repeat must have.

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -109,8 +111,8 @@ func (in *Input) AddMetadata(metadata map[string]string) {
 }
 
 // ReadSample returns the first messages that the consumer would make of a file, and notes on how the real consumer would differ.
-func (t *Trial) ReadSample(ctx context.Context, file string, most int) (inputs []Input, notes []string, err error) {
-	deliveries, note, err := t.factory.ReadSample(ctx, t.workflow.Consumer, file, most+1)
+func (t *Trial) ReadSample(ctx context.Context, sample components.Sample, most int) (inputs []Input, notes []string, err error) {
+	deliveries, note, err := t.factory.ReadSample(ctx, t.workflow.Consumer, sample, most+1)
 	if note != "" {
 		notes = append(notes, note)
 	}
@@ -120,7 +122,7 @@ func (t *Trial) ReadSample(ctx context.Context, file string, most int) (inputs [
 		deliveries, notes = deliveries[:most], append(notes, fmt.Sprintf("the file has more than %d messages; raise --limit to run more", most))
 	}
 	for i, d := range deliveries {
-		inputs = append(inputs, Input{ID: fmt.Sprint("sample-", i+1), Batches: [][]Part{partsOf(d.Batch)}, Error: textOf(d.Fault)})
+		inputs = append(inputs, Input{ID: cmp.Or(d.MessageID, fmt.Sprint("sample-", i+1)), Batches: [][]Part{partsOf(d.Batch)}, Error: textOf(d.Fault)})
 	}
 	return inputs, notes, err
 }

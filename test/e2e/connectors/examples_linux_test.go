@@ -31,6 +31,8 @@ func TestExampleBankFiles(t *testing.T) {
 	e.run(e.block("send"))
 	e.await(e.block("check"), e.block("result"))
 	e.awaitFailed("31.02.2026")
+	e.run(`cp "$(find "$SFTP_FOLDER/archive" -name '*monday*')" monday.csv.pgp`)
+	e.predicts(strings.ReplaceAll(e.block("result"), "2026-03-02", "02.03.2026"), "statements", "monday.csv.pgp") // the statement converts the date
 
 	e.run("./bank send sample/tuesday.csv")
 	settled(t, e.Cluster).Kill()
@@ -57,6 +59,7 @@ func TestExampleOrderRouting(t *testing.T) {
 	const dropship = `{"article":"ladder","kind":"dropship","order":1002,"price":89.95,"quantity":2,"total":179.90}`
 	supplier.killSender(e.Cluster)
 	supplier.await(dropship)
+	e.predicts(e.block("result")+"\n"+dropship, "orders", "sample/1001.json", "sample/1003.json", "sample/1002.json", "sample/1004.json")
 	e.await(e.block("send")+" | grep -o 'status ...$'", "status 200\nstatus 200\nstatus 200\nstatus 422")
 	e.await(e.block("check"), e.block("result"))
 	supplier.await(dropship)
@@ -76,6 +79,7 @@ func TestExampleKafkaToAPI(t *testing.T) {
 	api.killSender(e.Cluster)
 	api.await(e.block("result"))
 	e.awaitFailed("parcel")
+	e.predicts(e.block("result"), "shipments", strings.Fields(e.run("cut -d '|' -f 2 sample/shipments.txt | split -l 1 - event- && ls event-*"))...)
 }
 
 // The standby that the election prefers misses the payments.
