@@ -7,6 +7,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
 // Each text is within the limit for a result, and its tree is not.
@@ -34,6 +35,28 @@ func TestParsersKeepTheMemoryLimit(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), "memory.max.result.size") {
 				t.Errorf("%s of many %s: %v", method, c.item, err)
 			}
+		}
+	}
+}
+
+func TestFromJSONKeepsTheMemoryLimit(t *testing.T) {
+	const size = 1 << 16
+	defer budget.SetLimits(budget.CurrentLimits())
+	budget.SetLimits(budget.Limits{Size: size, Parts: size})
+	many := "[" + strings.Repeat("{},", 2000) + "1]"
+	for _, c := range []struct {
+		options, content string
+		refused          bool
+	}{
+		{`query: '.a[0] | fromjson | length'`, `{"a":["` + many + `"]}`, true},
+		{`query: '.a[0] | fromjson | length'`, `{"a":["[{}]"]}`, false},
+		{`query: '.a[0] | length'`, `{"a":["` + many + `"]}`, false},
+		{`raw: true, query: 'fromjson | length'`, many, true},
+		{`raw: true, query: '[split("\n")[] | fromjson | length] | add'`, strings.Repeat("{}\n", 2000) + "{}", false},
+	} {
+		_, failures := outcomes(t, processor(t, factory(t, components.Options{}), "{jq: {"+c.options+"}}"), c.content)
+		if err := failures[0]; (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "memory.max.result.size") {
+			t.Errorf("%s of %.20s: %v", c.options, c.content, err)
 		}
 	}
 }

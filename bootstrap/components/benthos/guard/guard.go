@@ -163,7 +163,11 @@ func (g *Guard) fail(m *service.Message, reason error) *service.Message {
 // Refusals returns, by index, why the component must not get a part. It prepares the other parts for it.
 func (g *Guard) Refusals(given service.MessageBatch) (refused map[int]error) {
 	for i, m := range given {
-		if err := g.refusal(m); err != nil {
+		err := g.refusal(m)
+		if err == nil && g.parsesStrings {
+			err = g.checkEmbedded(m)
+		}
+		if err != nil {
 			if refused == nil {
 				refused = map[int]error{}
 			}

@@ -18,6 +18,8 @@ import (
 type traits struct {
 	// readsText and readsJSON are set if the component reads all content as text or as JSON, respectively.
 	readsText, readsJSON bool
+	// parsesStrings is set if it may parse any string in the content as JSON.
+	parsesStrings bool
 	// expressions may or may not parse the content.
 	expressions []*expression
 	// wholeBatch says that the result for one part may depend on the other parts.
@@ -64,7 +66,8 @@ func (t *traits) addProcessor(node *yaml.Node) {
 		path := document.Value(options, "meta_path")
 		t.overwrites, t.readsJSON = true, path == nil || path.Value != ""
 	case "jq":
-		raw := document.Flag(options, "raw")
+		raw, query := document.Flag(options, "raw"), document.Value(options, "query")
+		t.parsesStrings = query != nil && strings.Contains(query.Value, "fromjson")
 		t.overwrites, t.sharesConstants, t.readsText, t.readsJSON = true, true, raw, !raw
 		if !raw {
 			t.rounds = roundsDecimals
