@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -172,5 +173,17 @@ func TestHalfUnpackedFolderIsRefused(t *testing.T) {
 	must(t, os.Remove(filepath.Join(dir, "restore", "state.json")))
 	if _, err := backup.OpenRestore(dir, nil); err == nil {
 		t.Error("a node would start")
+	}
+}
+
+func TestBackupHasTheFormatOfItsCluster(t *testing.T) {
+	for supported, want := range map[component.Format]component.Format{0: component.FormatNewest, component.FormatKeys: component.FormatKeys} {
+		var file bytes.Buffer
+		w := backup.NewWriter(&file, "shop", "a", 0)
+		w.LimitFormat(supported)
+		must(t, w.Close())
+		if m, err := backup.Verify(&file); err != nil || m.Format != uint32(want) {
+			t.Errorf("a cluster with format %d: got %d, %v; want %d", supported, m.Format, err, want)
+		}
 	}
 }

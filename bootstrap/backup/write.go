@@ -38,7 +38,7 @@ func chunkFile(number int) string { return fmt.Sprintf("%s/%08d", chunkFolder, n
 // Manifest describes a backup. It is the last file of the archive.
 type Manifest struct {
 	Version int `json:"version"`
-	// Format is the newest format version of the program that wrote it.
+	// Format is the newest format version that its content may have.
 	Format  uint32    `json:"format"`
 	Cluster string    `json:"cluster"`
 	Node    string    `json:"node"`
@@ -70,6 +70,14 @@ func NewWriter(to io.Writer, cluster, node string, term uint64) *Writer {
 	return &Writer{
 		manifest: Manifest{Version: version, Format: uint32(component.FormatNewest), Cluster: cluster, Node: node, Created: time.Now().UTC(), Term: term},
 		failed:   map[string]bool{}, compressed: compressed, archive: tar.NewWriter(compressed),
+	}
+}
+
+// LimitFormat records the format that all nodes support, so that a backup from the middle of an upgrade can be restored after a rollback.
+// It is called after the content is added. A format from before the first release with backups may mean "unknown", and is ignored.
+func (w *Writer) LimitFormat(supported component.Format) {
+	if supported >= component.FormatKeys {
+		w.manifest.Format = uint32(supported)
 	}
 }
 

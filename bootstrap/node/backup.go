@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // WriteBackup implements control.Node. The work continues meanwhile, so the order matters: the positions of sources are copied before the
@@ -51,6 +52,7 @@ func (r *runner) WriteBackup(ctx context.Context, to io.Writer) error {
 	if err := w.AddTree(data, historyFolder, ".idx"); err != nil { // an index may be newer than the copy of its segment, and is rebuilt
 		return err
 	}
+	w.LimitFormat(component.Format(r.Host().Role().Forms))
 	return w.Close()
 }
 
