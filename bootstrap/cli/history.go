@@ -191,7 +191,8 @@ func newHistoryEraseCommand(dataDir func() (string, error)) *cobra.Command {
 		Use: "erase", Short: "remove the records of messages from all nodes", Args: argsExactly(0),
 		Long: "Removes the records and payloads of all messages with a business key, or of one message, and those of their parts and copies.\n" +
 			"Their values are removed from the audit trail too.\n" +
-			"A node that is down removes them when it returns. The failed-message store and the log are not changed.",
+			"A node that is down removes them when it returns. The failed-message store, the log and the replies that are kept\n" +
+			"for repeated requests are not changed.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(keys)+len(ids) != 1 {
 				return usageError{errors.New("usage: bootstrap history erase --key NAME=VALUE | --id ID")}
