@@ -3,11 +3,15 @@ package history
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"html"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
@@ -35,6 +39,7 @@ func truncationNote(key string) string { return " values of the key " + key + " 
 // remains is what the history still has of a business key after the messages with that key in the index are erased.
 type remains struct {
 	name, value string
+	spellings   []string
 	// unindexed are the messages that contain the value, and had more values of the key than the index takes.
 	unindexed []string
 	// mentions are the other messages that contain it. It may mean something else there, so the operator decides.
@@ -47,7 +52,9 @@ type remains struct {
 // find reads the whole history.
 func (r *remains) find(ctx context.Context, view *store.View) {
 	candidates, note := map[string]bool{}, store.Containing(truncationNote(r.name))
-	hasValue := store.Containing(r.value)
+	hasValue := func(encoded []byte) bool {
+		return slices.ContainsFunc(r.spellings, func(spelling string) bool { return bytes.Contains(encoded, []byte(spelling)) })
+	}
 	filter := func(encoded []byte) bool {
 		if note(encoded) {
 			return true
@@ -123,15 +130,38 @@ func payloadTexts(encoded []byte) []string {
 	return texts
 }
 
-// occursIn reports whether a text has the value, other than as part of a longer word or number.
+// spellingsOf returns a value as it is, and as JSON, XML, a form and ISO 8859-1 commonly write it.
+func spellingsOf(value string) []string {
+	var lower, upper, latin []byte
+	for _, unit := range utf16.Encode([]rune(value)) {
+		if latin = append(latin, byte(unit)); unit < utf8.RuneSelf {
+			lower, upper = append(lower, byte(unit)), append(upper, byte(unit))
+		} else {
+			lower, upper = fmt.Appendf(lower, `\u%04x`, unit), fmt.Appendf(upper, `\u%04X`, unit)
+		}
+	}
+	quoted, _ := json.Marshal(value) // a string always encodes
+	all := []string{value, string(lower), string(upper), string(quoted[1 : len(quoted)-1]), html.EscapeString(value), url.QueryEscape(value)}
+	if !strings.ContainsFunc(value, func(r rune) bool { return r > unicode.MaxLatin1 }) {
+		all = append(all, string(latin))
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 func (r *remains) occursIn(text string) bool {
+	return slices.ContainsFunc(r.spellings, func(spelling string) bool { return hasWord(text, spelling) })
+}
+
+// hasWord reports whether a text has the value, other than as part of a longer word or number.
+func hasWord(text, value string) bool {
 	for at := 0; ; at++ {
-		i := strings.Index(text[at:], r.value)
+		i := strings.Index(text[at:], value)
 		if at += i; i < 0 {
 			return false
 		}
 		before, _ := utf8.DecodeLastRuneInString(text[:at])
-		after, _ := utf8.DecodeRuneInString(text[at+len(r.value):])
+		after, _ := utf8.DecodeRuneInString(text[at+len(value):])
 		if !unicode.In(before, unicode.Letter, unicode.Digit) && !unicode.In(after, unicode.Letter, unicode.Digit) {
 			return true
 		}
@@ -161,7 +191,7 @@ func (h *History) eraseKey(ctx context.Context, s *store.Store, name, value, ope
 	if messages, err = s.EraseKey(name, value, operator); err != nil {
 		return messages, nil, err
 	}
-	left := remains{name: name, value: value}
+	left := remains{name: name, value: value, spellings: spellingsOf(value)}
 	if warnings, err = h.read(ctx, false, func(view *store.View) { left.find(ctx, view) }); err != nil {
 		warnings = append(warnings, "payloads were not searched for the value; repeat the command: "+err.Error())
 	}

@@ -29,3 +29,21 @@ func TestErasureSearchesBeyondTheIndex(t *testing.T) {
 		}
 	})
 }
+
+func TestErasureNamesOtherSpellings(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		a := n.start("a")
+		for id, payload := range map[string]string{
+			"json": `"M\u00fcller & Co"`, "xml": "<a>Müller &amp; Co</a>", "form": "a=M%C3%BCller+%26+Co", "latin": "M\xfcller & Co;5", "other": "Miller & Co",
+		} {
+			trail := a.Open(ports.Subject{MessageID: id, Workflow: "orders"})
+			trail.Keep([]byte(payload))
+			finish(trail, ports.OutcomeDelivered)
+		}
+		erased, err := a.Erase(t.Context(), &historyv1.EraseHistoryRequest{Key: "customer=Müller & Co"})
+		must(t, err)
+		if w := erased.Warnings; len(w) != 1 || !strings.HasSuffix(w[0], ": form, json, latin, xml") {
+			t.Errorf("the erasure reports %v", erased)
+		}
+	})
+}
