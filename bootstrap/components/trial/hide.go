@@ -1,5 +1,7 @@
 package trial
 
+import "encoding/json"
+
 // Hide returns a text without the secrets of the adapter file, as the destination of a write has it.
 func (t *Trial) Hide(text string) string { return t.factory.Hide(text) }
 
@@ -58,6 +60,9 @@ func (t *Trial) redacted(value any) any {
 			copied[i] = t.redacted(item)
 		}
 		return copied
+	}
+	if text, err := json.Marshal(value); err == nil && t.private.Hide(string(text)) != string(text) { // a number, such as a PIN
+		return t.private.Hide(string(text))
 	}
 	return value
 }

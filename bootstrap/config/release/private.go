@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"gopkg.in/yaml.v3"
 
@@ -32,6 +33,8 @@ var (
 	field = regexp.MustCompile(`[^\s,;:"'<>]+`)
 	// markup matches the names in a line of a properties file or of XML.
 	markup = regexp.MustCompile(`[\w.-]+\s*=|</?[\w:.-]+`)
+	// plainValue matches a short word, a short or decimal number, and a date.
+	plainValue = regexp.MustCompile(`^(?:\pL\p{Ll}{0,9}|\p{Lu}{1,10}|\d{1,5}|-?\d+[.,]\d+|\d{4}-\d\d-\d\d(?:T[\d:.+Z-]+)?)$`)
 	// locationName and locationValue match the variables that an operator needs to see in an error.
 	locationName = regexp.MustCompile(`(?i)(?:file|dir|directory|folder|box|path|ur[il]|host|server|address|name|topic|queue|subject|stream|table|` +
 		`database|bucket|region|zone|size)s?$`)
@@ -101,12 +104,13 @@ func (l *Loaded) PrivateNotices(all bool) (notices []string) {
 
 // privateValues returns spec.Snapshot.PrivateValues.
 func (l *Loaded) privateValues() (values []string) {
+	public := l.vocabulary()
 	for _, r := range l.nodeFiles() {
-		values = append(values, secretsOf(r.path)...)
+		values = append(values, secretsOf(r.path, public)...)
 	}
 	for _, f := range l.privateFiles() {
 		if f.Language == table && len(f.Text) <= maxSecretFile {
-			values = append(values, valuesIn(string(f.Text))...)
+			values = append(values, slices.DeleteFunc(valuesIn(string(f.Text)), public.has)...)
 		}
 	}
 	for file, variables := range variablesByFile(l.Config) {
@@ -116,7 +120,7 @@ func (l *Loaded) privateValues() (values []string) {
 		info, err := os.Stat(file)
 		for name, value := range variables {
 			values = append(values, redact.InSetting(name, value)...)
-			if err == nil && isPrivate(info) && mayBeSecret(name, value) {
+			if err == nil && isPrivate(info) && mayBeSecret(name, value) && !public.has(value) {
 				values = append(values, value)
 			}
 		}
@@ -124,21 +128,50 @@ func (l *Loaded) privateValues() (values []string) {
 	return values
 }
 
+// vocabulary has the words of an adapter file and its mappings.
+type vocabulary map[string]bool
+
+func (l *Loaded) vocabulary() vocabulary {
+	files, words := slices.Clone(l.Sources), vocabulary{}
+	for _, b := range l.Bundles {
+		for _, f := range b.Files {
+			if f.Language == bloblang {
+				files = append(files, f)
+			}
+		}
+	}
+	for _, f := range files {
+		for word := range strings.FieldsFuncSeq(string(f.Text), func(r rune) bool { return !unicode.In(r, unicode.Letter, unicode.Digit) }) {
+			words[word] = true
+		}
+	}
+	return words
+}
+
+// has reports whether a value is a plain word of the release, such as the name of a workflow or a column. Hiding it would only garble texts.
+func (v vocabulary) has(value string) bool {
+	value = strings.TrimSpace(value)
+	return v[value] && plainValue.MatchString(value)
+}
+
 func mayBeSecret(name, value string) bool {
 	_, noDuration := time.ParseDuration(value)
 	return len(value) >= minField && noDuration != nil && !locationName.MatchString(name) && !locationValue.MatchString(value)
 }
 
-// secretsOf reads a file of the node. One that others can read may be a template, so it counts only if it is one word or names a credential.
-func secretsOf(name string) []string {
+// secretsOf reads a file of the node. One that others can read may be a template or a setting, so it counts only if it could be a key.
+func secretsOf(name string, public vocabulary) []string {
 	info, err := os.Stat(name)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > maxSecretFile {
 		return nil
 	}
 	content, _ := os.ReadFile(name) // the mapping reports the error
 	text := strings.TrimSpace(string(content))
-	if isPrivate(info) || hasCredentials(name, content) || !strings.ContainsAny(text, " \n<{") {
+	switch {
+	case hasCredentials(name, content):
 		return valuesIn(text)
+	case isPrivate(info), !strings.ContainsAny(text, " \n<{") && !plainValue.MatchString(text):
+		return slices.DeleteFunc(valuesIn(text), public.has)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 func TestSecretsByOrigin(t *testing.T) {
 	site(t, `mapping: from "m/a.blobl"`, map[string]string{
 		"m/a.blobl": `root = [file_rel("erp"), file("bank.json").parse_json(), file("rates.csv").parse_csv(), file("letter"), file("ini")]`,
-		"m/erp":     "tulips\n", "bank.json": `{"pin": "daisies"}`, "rates.csv": "dollar", "letter": "Dear customer", "ini": "a = red roses\nb=1",
+		"m/erp":     "tulips7\n", "bank.json": `{"pin": "daisies"}`, "rates.csv": "dollar", "letter": "Dear customer", "ini": "a = red roses\nb=1",
 		"site.properties": "ERP=violets\nTOPIC=orders\nBASE=/srv/files\nWAIT=1500ms",
 	})
 	for _, name := range []string{"bank.json", "ini", "site.properties"} {
@@ -21,7 +21,7 @@ func TestSecretsByOrigin(t *testing.T) {
 	}
 	before := own(t)
 	for value, secret := range map[string]bool{
-		"tulips": true, "daisies": true, " red roses\n": true, "violets": true,
+		"tulips7": true, "daisies": true, " red roses\n": true, "violets": true,
 		"pin": false, "dollar": false, "Dear customer": false, "orders": false, "/srv/files": false, "1500ms": false,
 	} {
 		if slices.Contains(before.Config.PrivateValues, value) != secret {
@@ -40,11 +40,35 @@ func TestSecretsByOrigin(t *testing.T) {
 	}
 }
 
+func TestOrdinaryContentIsNoSecret(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		mode       os.FileMode
+		secret     bool
+	}{
+		{"stage", "live", 0o644, false},
+		{"rate", "1.0875", 0o644, false},
+		{"day", "2026-03-01", 0o644, false},
+		{"verdict", "refuse", 0o600, false},
+		{"erp", "tulips", 0o600, true},
+		{"erp", "qWzRtp", 0o644, true},
+		{"erp", "98765432", 0o644, true},
+		{"secrets/erp", "tulips", 0o644, true},
+		{"password", "refuse", 0o644, true},
+	} {
+		site(t, `mapping: 'root = file("`+c.name+`").string() == "refuse"'`, map[string]string{c.name: c.text + "\n"})
+		must(t, os.Chmod(c.name, c.mode))
+		if slices.Contains(own(t).Config.PrivateValues, c.text) != c.secret {
+			t.Errorf("want %+v", c)
+		}
+	}
+}
+
 func TestWatchFindsContentThatIsNotInUse(t *testing.T) {
 	files := map[string]string{"rates.csv": "old", "cached": "old", "fresh": "old"}
 	running := site(t, `mapping: 'root = [file("rates.csv").parse_csv(), file("cached"), file(path: "fresh", no_cache: true)]'`, files)
 	w := running.Watch()
-	for _, c := range [][2]string{{"old", ""}, {"newer", "cached rates.csv"}, {"old", ""}, {"newest", "cached rates.csv"}} {
+	for _, c := range [][2]string{{"old", ""}, {"newer2", "cached rates.csv"}, {"old", ""}, {"newest3", "cached rates.csv"}} {
 		for name := range files {
 			write(t, name, c[0])
 		}

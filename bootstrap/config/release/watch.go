@@ -7,7 +7,10 @@ import (
 )
 
 // Watch detects files that are replaced while a release runs with their earlier content. It is for one goroutine.
-type Watch struct{ files []watched }
+type Watch struct {
+	files  []watched
+	public vocabulary
+}
 
 type watched struct {
 	path string
@@ -23,7 +26,7 @@ type watched struct {
 
 // Watch is called when the release is activated.
 func (l *Loaded) Watch() *Watch {
-	w := &Watch{}
+	w := &Watch{public: l.vocabulary()}
 	for path, text := range l.Referred() {
 		w.files = append(w.files, watched{path: path, accepted: []string{digestOf(string(text))}})
 	}
@@ -44,7 +47,7 @@ func (w *Watch) Poll() (ignored, secrets []string) {
 		f := &w.files[i]
 		before := f.digest
 		if f.refresh(); f.ofNode && f.digest != before {
-			secrets = append(secrets, secretsOf(f.path)...)
+			secrets = append(secrets, secretsOf(f.path, w.public)...)
 		}
 		if !f.reread && f.digest != "" && !slices.Contains(f.accepted, f.digest) {
 			ignored = append(ignored, f.path)
