@@ -41,6 +41,8 @@ type queue struct {
 	// their arrays, so an id is never overwritten.
 	blocks [][]numbered
 	length int
+	// details is the size of the details of the receipts.
+	details int
 	// reach is how long the id that left last was remembered, if it left for lack of room; otherwise 0.
 	reach time.Duration
 }
@@ -63,9 +65,11 @@ func (q *queue) push(id numbered) {
 	}
 	last := &q.blocks[len(q.blocks)-1]
 	*last, q.length = append(*last, id), q.length+1
+	q.details += detailSize(id.Receipt)
 }
 
 func (q *queue) pop() {
+	q.details -= detailSize(q.oldest().Receipt)
 	if q.blocks[0], q.length = q.blocks[0][1:], q.length-1; len(q.blocks[0]) == 0 {
 		q.blocks = slices.Delete(q.blocks, 0, 1)
 	}
@@ -122,6 +126,9 @@ func (w *window) add(f Finished) {
 		if w.forgetOldest(full); full.len() > 0 {
 			w.earliest = min(w.earliest, full.oldest().UnixMilli) // times need not ascend
 		}
+	}
+	if q.details > maxDetails {
+		w.dropDetails(q)
 	}
 }
 

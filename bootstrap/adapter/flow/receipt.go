@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ const (
 	resultFailed  = "failed"
 	// resultReply is followed by a reply as JSON. Nodes before component.FormatReplies take it for a failure.
 	resultReply = "reply:"
+	// replyDetail precedes the whole of a reply above maxShortReply bytes, after its short form. It is ledger.ReceiptDetail.
+	replyDetail   = "\ndetail:"
+	maxShortReply = 200
 )
 
 var errFailedBefore = errors.New("the message is a repeat of one that has failed")
@@ -62,7 +66,8 @@ func Differ(a, b string) bool {
 // reply returns the reply that the sender of the first delivery was given, or nil.
 func (r Receipt) reply() (made *reply) {
 	_, result, _ := strings.Cut(string(r), "\n")
-	if text, is := strings.CutPrefix(result, resultReply); !is || json.Unmarshal([]byte(text), &made) != nil {
+	text, is := strings.CutPrefix(result, resultReply)
+	if short, whole, _ := strings.Cut(text, replyDetail); !is || json.Unmarshal([]byte(cmp.Or(whole, short)), &made) != nil {
 		return nil
 	}
 	return made
@@ -73,8 +78,18 @@ func (m *Message) result(made *reply) Receipt {
 	if made == nil || m.facts.Format < component.FormatReplies {
 		return newReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError))
 	}
+	return m.entry.receipt.withReply(*made)
+}
+
+func (r Receipt) withReply(made reply) Receipt {
 	text, _ := json.Marshal(made) // it has only strings and numbers
-	return Receipt(m.entry.receipt.Digest() + "\n" + resultReply + string(text))
+	detail := ""
+	if len(text) > maxShortReply {
+		detail = replyDetail + string(text)
+		made.omit()
+		text, _ = json.Marshal(made)
+	}
+	return Receipt(r.Digest() + "\n" + resultReply + string(text) + detail)
 }
 
 // recordResult updates the receipt in the mirror. A message that succeeds at its first attempt waits for no commit here.
