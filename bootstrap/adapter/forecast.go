@@ -13,20 +13,22 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids. Unless flowing is set, it omits those
 // that nothing hinders, which are expected to finish while the workflow stops.
 func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[string]flow.Bookmark {
 	all, payloads := map[string]flow.Bookmark{}, map[string][]byte{}
+	positional := r.Understood() < component.FormatKeys // after an upgrade, an older message is held when it is loaded
 	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
 		if owner != nil {
 			if p := owner.Progress(); p.Workflow == workflow && (flowing || p.Reason != "") {
-				all[id] = flow.Bookmark{Route: p.Route, Step: p.Step}
+				all[id] = flow.Bookmark{Route: p.Route, Step: p.Step, Positional: positional}
 			}
 		} else if w != nil && w.WorkflowID == workflow {
-			all[id], payloads[id] = flow.Bookmark{Step: w.Step, Failed: w.Status == flow.InStore}, w.Payload
+			all[id], payloads[id] = flow.Bookmark{Step: w.Step, Failed: w.Status == flow.InStore, Positional: positional}, w.Payload
 		}
 	})
 	stored, _ := indexOf(ctx, r.Store) // the step of an unreadable message is that of its entry

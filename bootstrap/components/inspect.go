@@ -64,6 +64,9 @@ func writerOf(s *steptree.Step) ports.Writer {
 	if s.Kind == profiler.KindService || route.HasOwnKeys(s) {
 		w.Key = s.Key
 	}
+	if s.Kind == profiler.KindProducer {
+		w.Place = route.Place(s)
+	}
 	for _, options := range benthos.OptionsOf("kafka", s.Node) {
 		if document.Value(options, "transactional-id") == nil { // the topic with its written keys is named after the path
 			w.Key += " " + s.Path

@@ -357,6 +357,13 @@ func TestReloadThatChangesAKey(t *testing.T) {
 			t.Errorf("%s: %q", change, got.Lines())
 		}
 	}
+	flat, nested := policy("all: [{H}]"), policy("all: [{all: [{H}]}]")
+	for _, positional := range []bool{false, true} {
+		got := recovery.Reload(flat, nested, map[string]flow.Bookmark{"waiting": {Route: flat.Route.String(), Positional: positional}})
+		if (got.Refusal != nil) != positional {
+			t.Errorf("nested, positional %t: %q", positional, got.Lines())
+		}
+	}
 }
 
 // keepsWaiting keeps a message out of the store for longer than a test takes.

@@ -69,6 +69,19 @@ func (a *alignment) differ(i, k int) bool {
 	return a.old.Stations[i].isNamed(i) && a.now.Stations[k].isNamed(k) && (a.trustsIDs || !a.inSameGap(i, k))
 }
 
+// afterReplacements moves the index next beyond the new services that have taken the place of passed ones of their kind. They may be those,
+// renamed and edited. If the step of the message is gone too, they may be that step, so none is left out.
+func (a *alignment) afterReplacements(done, next int) int {
+	for k := next; k < a.to[done] && a.from[k] == unmatched; k++ {
+		for i, was := range a.old.Stations[:done] {
+			if a.to[i] == unmatched && a.differ(i, k) && a.inSameGap(i, k) && areAlike(was.Type, a.now.Stations[k].Type) {
+				next = k + 1
+			}
+		}
+	}
+	return next
+}
+
 // mayReorder reports whether the message may pass a range of the current services in another order. A default id would name another
 // service in the recorded route.
 func (a *alignment) mayReorder(start, end int) bool {
@@ -115,7 +128,7 @@ func (a *alignment) check(done, next int, services []Service) error {
 				was.ID, was.Type, services[k].ID, services[k].Type)
 		}
 		for k, is := range services {
-			alike := is.Type == was.Type || isMapping(is.Type) && isMapping(was.Type)
+			alike := areAlike(is.Type, was.Type)
 			repeated := i < done && k == next || k >= next && alike && (i < done || i == done && is.Affects)
 			skipped := k < next && i >= done && alike
 			if a.from[k] == unmatched && (repeated || skipped) && !a.differ(i, k) {
@@ -131,6 +144,8 @@ func (a *alignment) check(done, next int, services []Service) error {
 func (a *alignment) changedType(k int) bool {
 	return a.from[k] != unmatched && a.old.Stations[a.from[k]].Type != a.now.Stations[k].Type
 }
+
+func areAlike(a, b string) bool { return a == b || isMapping(a) && isMapping(b) }
 
 func isMapping(typ string) bool { return typ == "mapping" || typ == "mutation" || typ == "bloblang" }
 

@@ -51,7 +51,7 @@ func (m *Message) fail(f *Failure) {
 // keepsItsPlace reports whether a failed message waits for an on-error, as a split-off part does. That is so if it cannot split off parts,
 // and the receiver has some of them: another attempt would send those again.
 func (m *Message) keepsItsPlace(f *Failure) bool {
-	return m.policy.Errors.Whole && m.policy.Errors.HasStore && m.tracksParts() && m.origin.isPatient() &&
+	return m.policy.Errors.Whole && m.policy.Errors.HasStore && m.tracksParts() && m.origin.waitsForOnError() &&
 		f.Step == m.policy.Producer && !f.Rewind && !m.cursor.isWhole()
 }
 

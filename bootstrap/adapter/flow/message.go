@@ -62,6 +62,12 @@ func (o *origin) isWaitedFor() bool { return o.open && o.resends }
 // isPatient reports whether neither a sender nor an operator waits for the result of the message.
 func (o *origin) isPatient() bool { return o.order == nil && !o.isWaitedFor() }
 
+// waitsForOnError reports whether a partly delivered message waits until an on-error takes the rest. A released one does so if its source
+// would otherwise deliver all of it again.
+func (o *origin) waitsForOnError() bool {
+	return o.isPatient() || !o.isWaitedFor() && !o.owned && !o.isFromStore()
+}
+
 func (o *origin) sentReply() *reply {
 	if !o.replySent {
 		return nil

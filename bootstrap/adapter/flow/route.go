@@ -149,6 +149,8 @@ type Bookmark struct {
 	Failed bool
 	// Released is set for a held message that an operator has released.
 	Released bool
+	// Positional is set for a message with the keys from before component.FormatKeys.
+	Positional bool
 	// Writers are those of the Envelope. They are set for a held message, which may be from before the current adapter file.
 	Writers []ports.Writer
 }
@@ -175,7 +177,9 @@ func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {
 	if b.Failed && done == 0 {
 		return a.route(0, 0, p.Services), 0, nil
 	}
-	a.trustsIDs = b.Failed || b.Released
+	if a.trustsIDs = b.Failed || b.Released; a.trustsIDs {
+		next = a.afterReplacements(done, next)
+	}
 	// A step with an effect may have got the message already, and has to get the same content again.
 	if own := a.to[done]; !b.Failed && own > next && (own == len(p.Services) || p.Services[own].Affects) {
 		if moved := slices.Max(a.from[next:own]); moved != unmatched {
@@ -211,7 +215,7 @@ func (p *Policy) CheckImported(b Bookmark) error {
 func (p *Policy) Rekeyed(others []ports.Writer, b Bookmark) string {
 	has := func(all []ports.Writer, w ports.Writer) bool {
 		return slices.ContainsFunc(all, func(other ports.Writer) bool {
-			return other.Receiver == w.Receiver && other.Key == w.Key && (b.Route != "" || b.Failed || other.Path == w.Path)
+			return w.SameKeys(other, b.Positional) && (b.Route != "" || b.Failed || other.Path == w.Path)
 		})
 	}
 	own := slices.Concat(p.Writers...)

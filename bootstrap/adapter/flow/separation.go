@@ -51,7 +51,7 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 // newSeparation makes a message of a failed part. The mirror gets it first, so that it is not lost with this node.
 func newSeparation(parent *Message, number int, f *Failure) *separation {
 	place, p := PartID{Parent: parent.id, Step: parent.at.number(), Number: number}, parent.policy
-	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.origin.isPatient()}
+	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.origin.waitsForOnError()}
 	s.origin.separation, s.origin.owned, s.parts, s.payload.sizes = s, true, 1, []int{1}
 	s.at, s.keys = parent.at, parent.keys
 	if parent.exposure == MaybeSent || ports.IsPartlyDelivered(f.Err) {

@@ -138,7 +138,7 @@ func (m *Message) isResumedByOperator(r *Record) bool {
 // locate finds the next step of a record in the workflow as it is now.
 func (m *Message) locate(r *Record, c *Content) (err error) {
 	p, failed := m.policy, m.origin.order != nil && m.origin.order.From == InStore
-	b := Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r)}
+	b := Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r), Positional: c.Format < component.FormatKeys}
 	if m.at.route, m.at.next, err = p.Locate(b); err != nil {
 		return err
 	}

@@ -131,4 +131,12 @@ type Writer struct {
 	Path     string `json:"-"`
 	Receiver string `json:"to"`
 	Key      string `json:"key,omitempty"`
+	// Place is the rest of what decides the keys of a producer before component.FormatKeys. Version 0.4.0 does not record it.
+	Place string `json:"place,omitempty"`
+}
+
+// SameKeys reports whether one receiver gets the same keys from both. positional is set for a message from before component.FormatKeys.
+func (w Writer) SameKeys(other Writer, positional bool) bool {
+	moved := positional && w.Place != other.Place && w.Place != "" && other.Place != ""
+	return w.Receiver == other.Receiver && w.Key == other.Key && !moved
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // writersNote is the key of the note that replaces flow.Envelope.Writers once a message has continued in another version of the adapter file.
@@ -25,7 +26,7 @@ func (t *task) newWriters(step int) []ports.Writer {
 	}
 	known := t.knownWriters()
 	return slices.DeleteFunc(slices.Clone(t.loop.Workflow.Policy.Writers[step]), func(w ports.Writer) bool {
-		return slices.ContainsFunc(known, func(k ports.Writer) bool { return k.Receiver == w.Receiver && k.Key == w.Key })
+		return slices.ContainsFunc(known, func(k ports.Writer) bool { return w.SameKeys(k, t.content.format < component.FormatKeys) })
 	})
 }
 

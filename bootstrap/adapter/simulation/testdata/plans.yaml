@@ -322,3 +322,27 @@
   faults: 12
   events: {10: deploy, 42: fail, 78: restart, 84: deploy, 89: deploy, 133: crash, 237: full}
   full: 20s
+
+# A released message meets a full store after some of its parts were delivered.
+- seed: 7036
+  source: folder
+  receiver: to_table
+  groups: true
+  settings: {max-takeovers: "0", on-takeover: hold, pool: "3", retry: '{max: 1, steps: all}'}
+  releases: [{services: [{type: split}, {type: reply}, {type: again}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}]}, {name: m2, lines: [{name: m2.0}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1, bad: producer}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}, {name: m4.3}]}]
+  faults: 24
+  events: {6: full, 8: handover, 54: drop, 68: backup, 70: crash, 76: restore, 77: retry, 143: retry}
+
+# A member of all moves while keys are positional.
+- seed: 9907
+  source: sender
+  receiver: to_folder
+  restamps: true
+  groups: true
+  settings: {acknowledge: early, max-takeovers: "1", on-error: '{original: true, services: [], producer: {refuse: {}}}', pool: "1", window: "3"}
+  releases: [{services: [{type: now}, {type: split}, {type: now0}], producer: {type: all, name: router1, members: [{type: to_table, name: to}, {type: to_table, name: to1, check: 1}]}}, {services: [{type: now}, {type: split}, {type: now0}], producer: {type: all, name: router1, members: [{type: all, name: router4, label: true, members: [{type: to_table, name: to}, {type: to_queue, name: to4, label: true}]}, {type: all, name: router3, label: true, check: 2, members: [{type: to_table, name: to1, check: 2}, {type: to_queue, name: to3, check: 3}]}]}}, {services: [{type: now}, {type: split}, {type: now0}, {type: map4}], producer: {type: all, name: router1, members: [{type: all, name: router4, label: true, members: [{type: to_table, name: to6}, {type: to_table, name: to}, {type: to_queue, name: to4, label: true}]}, {type: all, name: router3, label: true, check: 2, members: [{type: to_table, name: to1, check: 2}, {type: to_queue, name: to3, check: 3}, {type: to_table, name: to5, label: true}]}]}}, {services: [{type: now}, {type: split}, {type: now0}, {type: map4}, {type: write5, checkpoint: true}], producer: {type: all, name: router1, members: [{type: all, name: router4, label: true, members: [{type: to_table, name: to6}, {type: to_table, name: to}, {type: to_queue, name: to4, label: true, server: 1}]}, {type: all, name: router3, label: true, check: 2, members: [{type: to_table, name: to1, check: 2}, {type: to_queue, name: to3, check: 3}, {type: to_table, name: to5, label: true, server: 1}]}]}}, {services: [{type: now}, {type: split}, {type: now0}, {type: map4}, {type: write5, checkpoint: true}], producer: {type: all, name: router1, members: [{type: all, name: router4, label: true, members: [{type: to_table, name: to}, {type: to_queue, name: to4, label: true, server: 1}, {type: to_table, name: to6}]}, {type: all, name: router3, label: true, check: 2, members: [{type: to_table, name: to1, check: 2}, {type: to_queue, name: to3, check: 3}, {type: to_table, name: to5, label: true, server: 1}]}]}}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3, bad: producer}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}]
+  faults: 12
+  events: {15: deploy, 42: deploy, 81: upgrade, 106: deploy, 149: deploy}
+  format: 3

@@ -42,6 +42,20 @@ func formerSuffix(leaf *steptree.Step) string {
 	return fanout.KeySuffix(slices.Index(alike, leaf) + 1)
 }
 
+// Place returns the ports.Writer.Place of a leaf.
+func Place(leaf *steptree.Step) string {
+	var suffixes []string
+	if HasOwnKeys(leaf) && !wasPossibleBefore(leaf) {
+		suffixes = append(suffixes, leaf.Key)
+	}
+	for s := leaf; s.Parent != nil; s = s.Parent {
+		if suffix := formerSuffix(s); suffix != "" {
+			suffixes = append(suffixes, suffix)
+		}
+	}
+	return ports.DigestOf(suffixes...).String()[:8]
+}
+
 // HasOwnKeys reports whether the Key of a leaf is in the keys of its parts.
 func HasOwnKeys(leaf *steptree.Step) bool { return leaf.Closest(sharesParts) != nil }
 
