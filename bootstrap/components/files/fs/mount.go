@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/internal/durable"
@@ -37,8 +39,11 @@ func (m *Mount) Check() error {
 	if point := m.point.Load(); point != nil && (*point == "" || isMountPoint(*point)) {
 		return nil
 	}
-	point := m.read()
-	if point == "" || isMountPoint(point) {
+	return m.require(m.read())
+}
+
+func (m *Mount) require(point string) error {
+	if point == "" || isMounted(point) {
 		return nil
 	}
 	return fmt.Errorf("%s, which has the folder %s, is no longer mounted: mount it or, if the folder has moved for good, remove %s", point, m.dir, m.note)
@@ -50,14 +55,14 @@ func (m *Mount) Open() error {
 		return nil
 	}
 	noted := m.read() // another component may have noted it
-	if err := m.Check(); err != nil {
+	if err := m.require(noted); err != nil {
 		return err
 	}
 	for point := m.dir; point != filepath.Dir(point); point = filepath.Dir(point) {
 		if resolved, err := filepath.EvalSymlinks(point); err == nil {
 			point = resolved
 		}
-		if !isMountPoint(point) {
+		if !isMounted(point) {
 			continue
 		}
 		// A full data disk has a health reason of its own, and must not keep the folder from being used.
@@ -82,4 +87,36 @@ func (m *Mount) read() string {
 	noted, _ := os.ReadFile(m.note) // without a note nothing is expected
 	m.point.Store(new(string(noted)))
 	return string(noted)
+}
+
+// isMounted is isMountPoint without the mounts of a sandbox.
+func isMounted(dir string) bool {
+	if !isMountPoint(dir) {
+		return false
+	}
+	table, _ := os.ReadFile("/proc/thread-self/mountinfo") // without it every mount counts
+	return !isBoundToItself(dir, string(table))
+}
+
+// isBoundToItself reports whether a folder has the same content without its mount. systemd makes such mounts for ReadWritePaths and
+// StateDirectory, and they exist only inside the service. table has the format of /proc/self/mountinfo.
+func isBoundToItself(dir, table string) bool {
+	dir = strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`).Replace(dir)
+	return originOf(dir, table) == path.Join(originOf(path.Dir(dir), table), path.Base(dir))
+}
+
+// originOf returns the device of a folder and its path on that device, or "".
+func originOf(dir, table string) (origin string) {
+	longest := 0
+	for line := range strings.Lines(table) {
+		fields := strings.Split(line, " ")
+		if len(fields) < 5 {
+			continue
+		}
+		device, root, point := fields[2], fields[3], strings.TrimSuffix(fields[4], "/")+"/"
+		if below, inside := strings.CutPrefix(dir+"/", point); inside && len(point) >= longest {
+			origin, longest = path.Join(device, root, below), len(point)
+		}
+	}
+	return origin
 }
