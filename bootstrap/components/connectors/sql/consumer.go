@@ -141,6 +141,7 @@ func (c *Consumer) Close(context.Context) error {
 		return nil
 	}
 	p.problems.Clear(codePassedOver)
+	p.problems.Clear(codeUntracked)
 	return p.close()
 }
 

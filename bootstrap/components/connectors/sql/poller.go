@@ -171,8 +171,11 @@ func (p *poller) read(ctx context.Context, l *link, limit int, visit visitor) er
 func (p *poller) prepare(ctx context.Context, l *link) (err error) {
 	if p.config.trackMarks && !p.prepared {
 		if p.marks, err = openMarkTable(ctx, l, p.config); isRefusal(err) {
-			p.Logger.Warn("understudy_marked is not available, so a row that returns to earlier values is not sent automatically: "+
-				"create the table with tables.sql of the manual, or set track-marks: false", "component", p.Path, "error", err)
+			p.Logger.Warn("understudy_marked is not available", "component", p.Path, "error", err)
+			p.problems.Set(problem.Problem{
+				Code: codeUntracked, Text: "cannot use the table understudy_marked, so it can skip a row that returns to earlier values",
+				Remedy: "Create the table with tables.sql of the manual, and restart the workflow. If no row is ever offered again, set track-marks: false.",
+			})
 		} else if err != nil {
 			return err
 		}
@@ -188,7 +191,10 @@ func (p *poller) prepare(ctx context.Context, l *link) (err error) {
 	return p.marks.purge(ctx, l)
 }
 
-const codePassedOver = "passed-over"
+const (
+	codePassedOver = "passed-over"
+	codeUntracked  = "marks-untracked"
+)
 
 // reportLocked shows in health whether rows stay in the table. It names no key, because health needs no login.
 func (p *poller) reportLocked() {

@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -86,6 +87,34 @@ func TestOversizedRowShowsInHealth(t *testing.T) {
 				t.Errorf("%s, want %s", got, want)
 			}
 			must(t, d.Settle(t.Context(), nil))
+		}
+	})
+}
+
+func TestUnusableMarkTableShowsInHealth(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		newOutbox(query)
+		query("insert into outbox (id) values (1)")
+		account := "restricted@'127.0.0.1'"
+		if s.isPostgres() {
+			account = "restricted"
+		}
+		query("create user " + account)
+		defer query("drop user " + account)
+		query("grant select, update on outbox to " + account)
+		defer query("revoke select, update on outbox from " + account)
+		restricted, err := url.Parse(s.url)
+		must(t, err)
+		restricted.User = url.User("restricted")
+		for _, test := range [][3]string{{s.url, "true", ""}, {restricted.String(), "true", "marks-untracked"}, {restricted.String(), "false", ""}} {
+			own, codes := observed()
+			c := bridgetest.Build(t, consumerType, own, "url: "+test[0], "table: outbox", "times: utc", "track-marks: "+test[1]).Consumer(nil)
+			must(t, c.Open(t.Context()))
+			receive(t, c)
+			got := codes()
+			if must(t, c.Close(t.Context())); got != test[2] || codes() != "" {
+				t.Errorf("%q: %q, and %q after closing", test, got, codes())
+			}
 		}
 	})
 }
