@@ -21,3 +21,9 @@ func IsBenthos(value *yaml.Node) bool { return value.Column == inBenthosFile }
 func isOwnArchive(options *yaml.Node) bool {
 	return is("format", "zip", "tar")(options) && !IsBenthos(valueOf(options, "format"))
 }
+
+// isOwnProgram accepts the options of a subprocess, unless it is in a Benthos file.
+func isOwnProgram(options *yaml.Node) bool {
+	name := valueOf(options, "name")
+	return name != nil && !IsBenthos(name)
+}

@@ -115,6 +115,7 @@ var later = []Default{
 	{V05, Consumer, "fs", "fsync", "true", claimsFiles},
 	{V05, Producer, "fs sftp ftp s3", "number-parts", "if-equal", contains("name", "")},
 	{V05, Producer, "file", "fsync", "true", nil},
+	{V05, Service, "subprocess", "restart_on_rejection", "true", isOwnProgram},
 	{V05, Consumer, "cron", "missed", "once", nil},
 	{V05, Service, "pgp_decrypt", "inner-signature", "remove", is("verify-key-file", "")},
 	{V05, Workflow, "", "repeats", "identical", contains("message-id", "")},

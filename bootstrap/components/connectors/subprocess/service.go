@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
@@ -31,6 +32,8 @@ type service struct {
 	maxBuffer int
 	// retry makes a rejection a temporary failure.
 	retry bool
+	// restarts ends the program after a rejection, which may be a warning whose answer is still to come.
+	restarts bool
 	// turn holds the process while no message is using it. The value is nil if no program runs.
 	turn chan *process
 	// endWatch is the result of watch for the process in turn. Only the holder of the turn uses it.
@@ -40,7 +43,8 @@ type service struct {
 func newService(config *component.Config, env component.Env) (*service, error) {
 	s := &service{
 		command: newCommand(config, env), send: config.String("codec_send"), split: splitters[config.String("codec_recv")],
-		maxBuffer: config.Int("max_buffer"), retry: config.Bool("retry_rejected"), turn: make(chan *process, 1),
+		maxBuffer: config.Int("max_buffer"), retry: config.Bool("retry_rejected"), restarts: config.Bool("restart_on_rejection"),
+		turn: make(chan *process, 1),
 	}
 	s.turn <- nil
 	if _, err := exec.LookPath(s.job.Name); err != nil {
@@ -96,11 +100,15 @@ func (s *service) ask(ctx context.Context, content []byte) (result []byte, err e
 	current := running
 	uninterrupted := context.AfterFunc(ctx, func() { _ = current.stop(ctx) })
 	result, err = s.exchange(running, content)
-	_, rejected := errors.AsType[rejection](err)
+	reason, rejected := errors.AsType[rejection](err)
 	if !uninterrupted() || err != nil && !rejected {
 		_ = running.stop(ctx) // it exits without being waited for
 		running = nil
 		return nil, fmt.Errorf("%s: %w", s.job.Name, cmp.Or(ctx.Err(), err))
+	}
+	if rejected && s.restarts && !reason.wasAnswered() {
+		_ = running.stop(ctx) // it exits without being waited for
+		running = nil
 	}
 	if s.retry {
 		return result, err
@@ -166,6 +174,8 @@ type rejection string
 func (r rejection) Error() string {
 	return cmp.Or(string(r), "the program has rejected the message without a reason")
 }
+
+func (r rejection) wasAnswered() bool { return strings.HasSuffix(string(r), alsoAnswered) }
 
 var errExited = errors.New("the program has exited without an answer")
 

@@ -33,6 +33,10 @@ func Service() component.Definition {
 		codecOption("codec_send", "What separates the requests. With `lines`, each line of a part is a request.", codecPrefixed, codecNetstring),
 		codecOption("codec_recv", "What separates the responses.", codecPrefixed, codecNetstring),
 		component.Option{Name: "retry_rejected", Type: component.TypeBool, Default: "false", Doc: "Retry a message that the program has rejected on standard error."},
+		component.Option{
+			Name: "restart_on_rejection", Type: component.TypeBool, Default: "false",
+			Doc: "Restart the program after a rejection, so that a late response cannot reach the next message. `true` at compatibility level 0.5.",
+		},
 	), newService)
 }
 

@@ -89,6 +89,16 @@ func TestHalfAMessageIsNoResult(t *testing.T) {
 	}
 }
 
+// The program warns, and answers only when the next request has arrived.
+func TestLateAnswerAfterAWarning(t *testing.T) {
+	const script = `while read -r n; do [ $n = 1 ] && echo warning >&2 && read -r next; echo price-of-$n; done`
+	got := run(t, ours(t), `generate: {count: 2, interval: "", mapping: 'root = counter()'}`,
+		"subprocess: {name: sh, restart_on_rejection: true, args: [-c, '"+script+"']}")
+	if want := []string{"failed", "price-of-2"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestOutputIsReadToTheEnd(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "out")
 	builder := ours(t).NewStreamBuilder()
