@@ -33,8 +33,8 @@ type analyzer struct {
 	lookupEnv func(string) (string, bool)
 	relocate  func(*yaml.Node)
 	common    component.Env
-	// since04 is set from compatibility level 0.4 on.
-	since04 bool
+	// since04 and since05 are set from compatibility levels 0.4 and 0.5 on.
+	since04, since05 bool
 
 	mu    sync.Mutex
 	trees map[ports.Spec]tree // guarded by mu

@@ -92,7 +92,7 @@ func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
-	outer, err := benthos.NewService(b.runtime, s.Path, native.WithPlaceholders(s.Node, s))
+	outer, err := benthos.NewService(b.runtime, s.Path, native.WithPlaceholders(b.withOrigin(s), s))
 	switch {
 	case err != nil:
 		return nil, err

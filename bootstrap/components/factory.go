@@ -128,6 +128,7 @@ func New(options Options) (*Factory, error) {
 	a := &analyzer{
 		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},
 		lookupEnv: options.LookupEnv, relocate: options.Relocate, since04: options.Level.AtLeast(compatibility.V04), trees: map[ports.Spec]tree{},
+		since05: options.Level.AtLeast(compatibility.V05),
 		common: component.Env{
 			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
 			Logger: slog.New(f.secrets.Handler(options.Logger.Handler())), Process: process, Adapter: &component.Scope{},

@@ -90,6 +90,8 @@ func TestColumnsOfCSVInSQL(t *testing.T) {
 		{rows, `this."order no".or("this.x")`, `"a" <nil>`},
 		{rows, "this.keys().length()", "2 <nil>"},
 		{rows, "(this.amount.number() + 1) * 100", "800 <nil>"},
+		{rows, "if this.total != null { this.total } else { 0 }", "0 <nil>"},
+		{rows + `, services: [{mapping: 'root = {"total": if false { 1 }}'}]`, "this.total", "null <nil>"},
 		{rows, "this.total | 0", "0 <nil>"},
 		{files + ", services: [{csv: {}}, {unarchive: {format: json_array}}]", "this.total", fails},
 		{files + ", services: [{unarchive: {format: csv}}, {mutation: root.n = 1}]", "this.total", fails},

@@ -20,7 +20,7 @@ var (
 	// fieldReference matches a string, or captures the name in this.NAME and, if that is a method, its parenthesis.
 	fieldReference = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\bthis\.(\w+|"[^"\\~.]+")(\()?`)
 	// allowsAbsence matches an expression that provides for a missing field, and movesThis one in which "this" may be another value.
-	allowsAbsence = regexp.MustCompile(`\.(?:or|exists)\(|(?:^|[^|"])\|[^|]`)
+	allowsAbsence = regexp.MustCompile(`\.(?:or|exists)\(|[=!]=\s*null\b|(?:^|[^|"])\|[^|]`)
 	movesThis     = regexp.MustCompile(`\bmatch\b|\.(?:map_each|filter|fold|any|all|sort_by)?\(`)
 )
 
@@ -29,7 +29,7 @@ var (
 func (in *Instance) ReadColumns(option, between string, strict bool) {
 	c := &columnReader{option: option, expressions: in.Config.Strings(option), required: map[string]bool{}}
 	c.rewrite(func(expression, name string) string {
-		assigned := strings.Contains(strings.ReplaceAll(between, `"`, ""), "root."+name+" ")
+		assigned := strings.Contains(strings.ReplaceAll(between, `"`, ""), "root."+name+" ") || strings.Contains(between, strconv.Quote(name)+":")
 		c.required[name] = c.required[name] || strict && !assigned && !allowsAbsence.MatchString(expression)
 		return name
 	})

@@ -36,6 +36,7 @@ func registerHook(name string, hook func(value any, source message.Target) (any,
 }
 
 func registerHooks() {
+	registerOrigins()
 	registerHook(plainMethod, plainNumber)
 	registerHook(listMethod, requireList)
 	registerHook(secondsMethod, func(value any, _ message.Target) (any, error) {

@@ -1,0 +1,53 @@
+package components_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+)
+
+func TestMappingsOfCSVAndXML(t *testing.T) {
+	const (
+		rows    = "{csv: {}}, {unarchive: {format: json_array}}, "
+		xml     = "{xml: {}}, "
+		content = `{"Amount":"7","Order No":"a","o":{"id":"123","item":{"a":1,"b":2},"line":[5]}}`
+	)
+	compatibility.V05.UseForMethods()
+	defer compatibility.Base.UseForMethods()
+	for _, test := range []struct {
+		before, mapping, want string
+		older                 bool
+	}{
+		{"", "root.a = this.amount", `{"a":null}`, false},
+		{rows, "root.a = this.amount", `{"a":null}`, true},
+		{rows, `root = [this.amount.number() * 2, this."order no", "this.x", this.length()]`, `[14,"a","this.x",3]`, false},
+		{rows, "root.a = this.total", `no column "total"`, false},
+		{rows + "{mutation: meta a = 1}, ", `root = {"a": this.total.string()}`, `no column "total"`, false},
+		{rows, "root = [this.x.or(null), this.y | 1, this.z == null, match this.w { null => 2 }]", "[null,1,true,2]", false},
+		{rows, `root = if this.exists("x") { this.x } else { this.o.id }`, "[123]", false},
+		{rows, "this.b = this.Amount", `{"b":"7"}`, false},
+		{rows, `root = this."Order No".number()`, "Order No", false},
+		{rows, "root = this.Amount * 2", "Amount", false},
+		{rows + "{mapping: root = this}, ", "root.a = this.total", `{"a":null}`, false},
+		{"", "root = this.o.item.length()", "[2]", false},
+		{xml, "root = this.o.item.length()", "is one object", false},
+		{xml, "root = this.o.item.0.a", "is one object", false},
+		{"", `root = "<o><i><a/></i></o>".parse_xml().o.i.length()`, "is one object", false},
+		{xml, "root = [this.o.id.length(), this.o.line.0, this.o.no.0, this.o.item.array().length(), this.o.item.keys().length()]", "[3,5,null,1,2]", false},
+	} {
+		cfg, f := workflowsAt05(t, "consumer: {fs: {directory: in}}, producer: {drop: {}}, services: ["+test.before+"{mapping: '"+test.mapping+"'}]")
+		if test.older {
+			f = factory(t, components.Options{Level: compatibility.V04})
+		}
+		services := cfg.Channels[0].Workflows[0].Services
+		step, err := f.Service(services[len(services)-1].Spec)
+		must(t, err)
+		if got := fmt.Sprint(outcomes(t, step, content)); !strings.Contains(got, test.want) {
+			t.Errorf("%v: got %s", test, got)
+		}
+		must(t, step.Close(within(t)))
+	}
+}
