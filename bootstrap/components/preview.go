@@ -12,7 +12,9 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
@@ -100,7 +102,11 @@ func (f *Factory) Preview(ctx context.Context, s *steptree.Step, batch ports.Bat
 	if of, isNative := f.types.nativeType(s.Spec); s.Definition != nil {
 		instance, err = f.analyzer.standalone(s, s.Node)
 	} else if isNative {
-		instance, err = of.Parse(s.Options, f.analyzer.env(s))
+		options := s.Options
+		if options != nil && slices.ContainsFunc(options.Content, compatibility.IsBenthos) { // the component cannot tell the dialect
+			options = guard.Interpolations(options)
+		}
+		instance, err = of.Parse(options, f.analyzer.env(s))
 	}
 	messages, unreadable := message.Lend(batch, message.WritesAnywhere)
 	if err = errors.Join(err, unreadable); err != nil || instance == nil {

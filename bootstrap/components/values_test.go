@@ -60,6 +60,12 @@ func TestExactValuesInEveryPlace(t *testing.T) {
 		{`try: [{mapping: meta n = this.float64()}, {mapping: root = meta("n")}]`, "1000000", "1e+06", "1000000"},
 		{`workflow: {meta_path: '', branches: {a: {request_map: root = 3 * this.b, processors: [{noop: {}}], result_map: root.a = this},
 			b: {processors: [{noop: {}}], result_map: root.b = 0.1}}}`, "{}", `{"a":` + rounded + `,"b":0.1}`, `{"a":0.3,"b":0.1}`},
+		{`mapping: root = this.0.a`, `[{"a":1,"b":{"a":0},"\u0061":2}]`, "2", `!"a" twice`},
+		{`mapping: root = this.parse_json().a`, `"{\"a\":1,\"a\":2}"`, "2", `!"a" twice`},
+		{`try: [{jq: {query: .a}}]`, `{"a":1,"a":2}`, "2", `!"a" twice`},
+		{`mapping: "let l = [{}]\nroot = $l.map_each(i -> i.x | 0.1 * 3)"`, "no JSON", "[" + rounded + "]", "[0.3]"},
+		{`workflow: {meta_path: '', branches: {a: {request_map: root = this.b.map_each(i -> i.x), processors: [{noop: {}}], result_map: root.a = this},
+			b: {processors: [{noop: {}}], result_map: 'root.b = [{}]'}}}`, "{}", `{"a":[null],"b":[{}]}`, `{"a":[null],"b":[{}]}`},
 		{`mutation: meta b = this.b`, `{"b":1,"a":2}`, `{"a":2,"b":1}`, `{"b":1,"a":2}`},
 		{`mutation: "meta b = this.b\nmeta.c = 3"`, `{"b":1}`, `{"b":1,"meta":{"c":3}}`, `{"b":1,"meta":{"c":3}}`},
 		{`try: [{unarchive: {format: zip}}, {mapping: root = @archive_filename}]`, archive.String(), "in/|in/Müller.csv", "in/Müller.csv"},
@@ -67,6 +73,23 @@ func TestExactValuesInEveryPlace(t *testing.T) {
 		c.check(t, made, compatibility.V04, false)
 		c.check(t, made, compatibility.V05, false)
 		c.check(t, made, compatibility.V05, true)
+	}
+}
+
+func TestPreviewOfBenthosFileHasItsValues(t *testing.T) {
+	compatibility.V05.UseForMethods()
+	defer compatibility.Base.UseForMethods()
+	made := factory(t, components.Options{})
+	for _, output := range []string{
+		`file: {path: 'out/${! this * 3 }'}`,
+		`http_client: {url: 'http://127.0.0.1/${! this * 3 }', batching: {count: 2, processors: [{mapping: root = this}]}}`,
+	} {
+		node := parse(t, output)
+		compatibility.MarkBenthos(node)
+		previews, err := made.Preview(t.Context(), made.Steps(specOf(profiler.KindProducer, node)), batch("0.1"))
+		if err != nil || !strings.Contains(fmt.Sprint(previews), "/0.30000000000000004") {
+			t.Errorf("%s: got %v, %v; want the float of Benthos", output, previews, err)
+		}
 	}
 }
 
@@ -86,8 +109,6 @@ func TestContentIsNotGuessed(t *testing.T) {
 		{`format_csv: {columns: [a, b]}`, `{"a":1}`, "a,b\n1,\n", `!no row has the key "b"`},
 		{`mapping: root = this.format_csv(["a", "b"])`, `{"a":1}`, "a,b\n1,\n", "!absent_columns"},
 		same(`format_csv: {columns: [a, b]}`, `[{"a":1},{"b":null}]`, "a,b\n1,\n,\n"),
-		{`mapping: root = this.0.a`, `[{"a":1,"b":{"a":0},"\u0061":2}]`, "2", `!"a" twice`},
-		{`mapping: root = this.parse_json().a`, `"{\"a\":1,\"a\":2}"`, "2", `!"a" twice`},
 		same(`mapping: root = this.a`, `{"a":1,"b":[{"a":2},{"a":"\"a\":"}],"a": 1}`, "1"),
 		same(`mapping: root = content()`, `{"a":1,"a":2}`, `{"a":1,"a":2}`),
 		{`mapping: root = content().xpath("//b")`, "<a><b>1</b><b>2</b></a>", "1", "!2 nodes"},

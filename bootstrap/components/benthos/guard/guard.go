@@ -196,7 +196,7 @@ func (g *Guard) refusal(m *service.Message) error {
 	if !g.readsJSON && len(g.expressions) == 0 {
 		return nil
 	}
-	if err := message.PrepareJSON(m); err != nil && (g.readsJSON || g.wouldParse(m)) {
+	if err := g.repeatedKeys.PrepareJSON(m); err != nil && (g.readsJSON || g.wouldParse(m)) {
 		return err
 	}
 	return nil

@@ -34,6 +34,7 @@ type traits struct {
 	sharesConstants bool
 	// metadataOnly says that the component assigns nothing but metadata. Benthos still writes JSON anew, with sorted keys.
 	metadataOnly bool
+	repeatedKeys message.RepeatedKeys
 }
 
 // ForProcessor returns the guard of a processor. files has the mappings that it imports.
@@ -96,6 +97,7 @@ func (t *traits) addOutput(key string, node *yaml.Node, catches bool) {
 				var first traits
 				first.addProcessor(list.Content[0])
 				t.readsJSON, t.expressions = t.readsJSON || first.readsJSON, append(t.expressions, first.expressions...)
+				t.repeatedKeys.LastWins = t.repeatedKeys.LastWins || first.repeatedKeys.LastWins
 			}
 			return
 		}
@@ -123,6 +125,9 @@ var usesBatch = regexp.MustCompile(`batch_index\(|batch_size\(|\.from(_all)?\(|(
 func (t *traits) addScalar(key string, node *yaml.Node) {
 	if node.Kind != yaml.ScalarNode {
 		return
+	}
+	if exact.DialectOf(node) == exact.Benthos {
+		t.repeatedKeys.LastWins = true
 	}
 	var found []*expression
 	switch {

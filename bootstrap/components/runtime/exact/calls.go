@@ -8,6 +8,7 @@ import (
 var (
 	fixedPositions = regexp.MustCompile(`^\((?:[\d\s,]|low:|high:)+\)$`)
 	fixedPath      = regexp.MustCompile(`^\(\s*(?:path: *)?"[^"]+"\s*\)$`)
+	plainPath      = regexp.MustCompile(`^[$@]?\w+(?:\.\w+)*$`)
 	takesSeconds   = regexp.MustCompile(`^(?:ts_(?:format|strftime|tz|round|..._iso8601)|format_timestamp)`)
 	notCode        = regexp.MustCompile(`"""(?s:.*?)"""|` + quoted + `|#.*`)
 	// otherContext matches code in which "this" may be another value.
@@ -17,12 +18,15 @@ var (
 // methodCall returns the rewritten call of a method, without its target.
 func (d Dialect) methodCall(target, name string, arguments expression) string {
 	switch _, revised := revisions[name]; {
-	case d == Benthos && revised:
+	case d == Benthos && (revised || name == "parse_json"):
 		name = string(d) + name
 	case d == Benthos:
 	case name == "slice" && fixedPositions.MatchString(arguments.source) && !strings.HasSuffix(target, ".bytes()"):
 		name = columnsMethod
 	case (name == "map_each" || name == "filter") && readsFields(arguments.source):
+		if plainPath.MatchString(target) { // errors name the last expression before the call
+			name = "(_ -> " + target + ")." + name
+		}
 		name = listMethod + "()." + name
 	case takesSeconds.MatchString(name):
 		name = secondsMethod + "()." + name

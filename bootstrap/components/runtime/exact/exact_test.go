@@ -93,6 +93,7 @@ func TestLevels(t *testing.T) {
 		{`"%s".format(this.none)`, "%!s(<nil>)", "!cannot format null"},
 		{`"%s %s".format("a")`, "a %!s(MISSING)", "!does not fit"},
 		{`"%s%%!%0*d".format("%!s(", 3, 7)`, "%!s(%!007", "%!s(%!007"},
+		{`"%+v %+d".format(3, 3)`, "3 +3", "3 +3"},
 		{`"%.2f".format(1.005)`, "1.00", "1.01"},
 		{`1234567.5.string()`, "1.2345675e+06", "1234567.5"},
 		{`"Mühle12".slice(5)`, "e12", "12"},
@@ -132,6 +133,9 @@ var syntax = []string{
 	"map twice {\n root = this * 2\n}\nroot = a.apply(\"twice\")", "l.fold(0, i -> i.tally + i.value) / 2", "l.map_each(this * 2).(x -> x.0 - 1)",
 	`{"k": [a * 2,], (s + s): b % 2}`, "[\"\"\"a * \"b\n#\"\"\", \"\\\" + 1\", a * b]", "l.slice(low: b - 2)", "random_int(min: 4 / 2, max: 2) * b",
 	`json("s") * json("a")`, "root.x = a * b\r\nroot.y = a\r\n", "s.map_each(i -> i.x * 2)", "(a * b).(this + 1)",
+	`match 60 { "1m".parse_duration() / 1000000000 => 1 }`, `match "1970" { 9999999.ts_format("2006") => 1 }`, `match {"k": 1} { {"k": 2 / 2} => 1 }`,
+	"this.l.map_each(i -> i.x.uppercase())", "l.map_each(i -> this.l.map_each(j -> j.x | this.b))", `[{"l": l}].map_each(this.l.map_each(this.x | this))`,
+	`[{"l": l}].map_each(o -> o.l.filter(i -> i.x == null))`, "let v = l\nroot.l = $v.map_each(i -> i.x | b)\nroot.m = root.l.map_each(i -> i.x | i)",
 }
 
 // checkKept compares results and errors with those of the mapping as it was written.

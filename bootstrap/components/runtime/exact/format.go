@@ -84,7 +84,7 @@ func formatValue(value any, state fmt.State, verb rune) (string, error) {
 		if !given {
 			places = 6
 		}
-		return pad(n.FloatString(places), state), nil
+		return pad(n.FloatString(places), state, verb), nil
 	case strings.ContainsRune("eEgG", verb):
 		return fmt.Sprintf(directive, new(big.Float).SetPrec(uint(bitsOf(n))+256).SetRat(n)), nil
 	case strings.ContainsRune("vsq", verb):
@@ -95,7 +95,7 @@ func formatValue(value any, state fmt.State, verb rune) (string, error) {
 			return "", fmt.Errorf("%s would cut a number short; round it with a verb such as %%.2f", directive)
 		}
 		if value = bloblang.ValueToString(value); verb != 'q' {
-			return pad(fmt.Sprint(value), state), nil
+			return pad(fmt.Sprint(value), state, verb), nil
 		}
 	case !n.IsInt():
 		return "", fmt.Errorf("%s requires an integer, but got %.40s; call round() first, or use %%.2f", directive, bloblang.ValueToString(value))
@@ -112,13 +112,13 @@ func formatValue(value any, state fmt.State, verb rune) (string, error) {
 }
 
 // pad applies the width and the flags of a verb to a decimal number.
-func pad(number string, state fmt.State) string {
+func pad(number string, state fmt.State, verb rune) string {
 	var sign string
 	digits, negative := strings.CutPrefix(number, "-")
 	switch {
 	case negative && strings.Trim(digits, "0.") != "":
 		sign = "-"
-	case state.Flag('+'):
+	case state.Flag('+') && verb != 'v': // %+v asks for the names of fields
 		sign = "+"
 	case state.Flag(' '):
 		sign = " "

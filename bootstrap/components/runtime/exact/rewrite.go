@@ -69,7 +69,15 @@ var (
 	smallConstant = regexp.MustCompile(`^-?\d{1,4}(?: *[-+*] *\d{1,4}){1,3}$`)
 	constant      = regexp.MustCompile(`^[^\pL$@_]*$`)
 	longConstant  = regexp.MustCompile(`^-?[\d.]{16,}$`)
+	// callOnConstant matches the start of a call that may give a literal if its target and arguments are literals.
+	callOnConstant = regexp.MustCompile(`(?:\.\w+|\benv)\(`)
 )
+
+// isConstant reports whether Benthos may make a literal of a match case, and compare the subject with it.
+func isConstant(source string) bool {
+	code := callOnConstant.ReplaceAllString(notCode.ReplaceAllString(source, ""), "(")
+	return constant.MatchString(source) || constant.MatchString(code) && !strings.ContainsAny(code, "<=>")
+}
 
 // precedence lists the operators, the weakest first.
 var precedence = [][]string{{"&&", "||"}, {"==", "!=", "<", "<=", ">", ">="}, {"+", "-"}, {"*", "/", "%", "|"}}
@@ -127,7 +135,7 @@ func (r *rewriter) sequence() (text string, last expression) {
 		switch isCase := caseArrow.MatchString(r.rest); {
 		case isCase && longConstant.MatchString(last.source) && r.dialect == Own: // Benthos compares a literal case as a float
 			out.WriteString("(" + r.dialect.Mapping("this == "+last.source) + " | false)")
-		case isCase && constant.MatchString(last.source): // any other case is a condition
+		case isCase && isConstant(last.source): // any other case is a condition
 			out.WriteString(last.source)
 		case meta != "" && !last.noNumber && r.dialect == Own:
 			out.WriteString(meta + "(" + r.textOf(last) + ")." + plainMethod + "()")

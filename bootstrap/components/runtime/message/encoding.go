@@ -17,7 +17,23 @@ import (
 // PrepareJSON gets a part ready for a component that may parse it as JSON. JSON after a byte order mark is parsed now. The result is an
 // error if the content is JSON in another encoding than UTF-8, has a lone surrogate or a repeated key, or would need too much memory: the component must not
 // parse that. All other content, binary or not, gives nil.
-func PrepareJSON(m *service.Message) error {
+func PrepareJSON(m *service.Message) error { return RepeatedKeys{}.PrepareJSON(m) }
+
+// RepeatedKeys says how a repeated key of a JSON object is read. Its zero value follows the compatibility level.
+type RepeatedKeys struct {
+	// LastWins is the rule of a Benthos file.
+	LastWins bool
+}
+
+func (k RepeatedKeys) check(text []byte) error {
+	if k.LastWins {
+		return nil
+	}
+	return checkKeys(text)
+}
+
+// PrepareJSON is the function of that name with this rule.
+func (k RepeatedKeys) PrepareJSON(m *service.Message) error {
 	if !m.HasBytes() {
 		return nil
 	}
@@ -32,7 +48,7 @@ func PrepareJSON(m *service.Message) error {
 			return err
 		}
 	}
-	if err := checkKeys(body); err != nil {
+	if err := k.check(body); err != nil {
 		return err
 	}
 	_, err := charset.JSON(content)

@@ -38,7 +38,9 @@ func init() {
 		ReplaceMethod(name, spec(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return method, nil })
 	}
 	must(0, bloblang.RegisterMethodV2(CheckedMethod, spec().Static(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return checked, nil }))
-	ReplaceMethod("parse_json", spec().Param(bloblang.NewBoolParam("use_number").Default(false)), newParseJSON)
+	for name, keys := range map[string]RepeatedKeys{"parse_json": {}, "benthos_parse_json": {LastWins: true}} { // see exact.Benthos
+		ReplaceMethod(name, spec().Param(bloblang.NewBoolParam("use_number").Default(false)), keys.newParseJSON)
+	}
 	for name, asText := range map[string]bool{"ts_strptime": false, "parse_timestamp_strptime": true} {
 		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newStrptime(asText)))
 	}
@@ -162,10 +164,10 @@ func checked(target any) (any, error) {
 	return target, checkContainer(target)
 }
 
-func newParseJSON(args *bloblang.ParsedParams) (bloblang.Method, error) {
+func (k RepeatedKeys) newParseJSON(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	useNumber, err := args.GetBool("use_number")
 	return bloblang.BytesMethod(func(content []byte) (any, error) {
-		value, err := ParseJSON(content, !useNumber)
+		value, err := k.parseJSON(content, !useNumber)
 		if err != nil {
 			return nil, fmt.Errorf("failed to parse value as JSON: %w", err)
 		}

@@ -37,6 +37,10 @@ func significant(number string) string {
 
 // ParseJSON parses exactly one JSON document. A number becomes a float64 if floats is set and that loses nothing, else a json.Number.
 func ParseJSON(content []byte, floats bool) (any, error) {
+	return RepeatedKeys{}.parseJSON(content, floats)
+}
+
+func (k RepeatedKeys) parseJSON(content []byte, floats bool) (any, error) {
 	text, err := charset.JSON(content)
 	if err != nil {
 		return nil, err
@@ -44,7 +48,7 @@ func ParseJSON(content []byte, floats bool) (any, error) {
 	if err := CheckParsedSize(text); err != nil {
 		return nil, err
 	}
-	if err := checkKeys(text); err != nil {
+	if err := k.check(text); err != nil {
 		return nil, err
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
