@@ -75,7 +75,16 @@ func (b builder) service(s *steptree.Step) (ports.Service, error) {
 	if err != nil || !b.secrets.Any() {
 		return made, err
 	}
-	return &redactingService{made, b.secrets}, nil
+	return &redactingService{made, b.secrets, b.hideInPart}, nil
+}
+
+// hideInPart redacts the error of a part. Mappings route by its text and write it into messages, so below level 0.5 it keeps the private
+// values, which may be ordinary data. The log, the history and try hide those themselves.
+func (b builder) hideInPart(err error) error {
+	if b.since05 {
+		return b.secrets.Error(err)
+	}
+	return b.secrets.WithoutCredentials(err)
 }
 
 func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
@@ -101,7 +110,7 @@ func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
 	case len(inside) == 0:
 		return outer, nil
 	}
-	return native.NewStep(outer, inside, b.secrets.Error), nil
+	return native.NewStep(outer, inside, b.hideInPart), nil
 }
 
 func (b builder) producer(s *steptree.Step) (producer ports.Producer, err error) {

@@ -45,14 +45,15 @@ func (c *redactingConsumer) Unconnected() error {
 
 type redactingService struct {
 	ports.Service
-	secrets *secrets.Secrets
+	secrets    *secrets.Secrets
+	hideInPart func(error) error
 }
 
 func (s *redactingService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	batches, err := s.Service.Process(ctx, batch)
 	for _, b := range batches {
 		if own, _ := message.Own(b); own != nil {
-			own.ChangeErr(s.secrets.Error)
+			own.ChangeErr(s.hideInPart)
 		}
 	}
 	return batches, s.secrets.Error(err)

@@ -37,6 +37,8 @@ type pipeline struct {
 	services  map[*yaml.Node]ports.Spec
 	// secrets are the credentials among the file's environment variables.
 	secrets []string
+	// private are the values from private files.
+	private []string
 }
 
 // workflow has what decides about the failed parts of a workflow.
@@ -62,7 +64,7 @@ func (o Options) readPipeline(file, adapter string, environment map[string]strin
 		if p.adapter, err = o.loadAdapter(adapter, environment); err != nil {
 			return nil, err
 		}
-		p.secrets = append(append(p.secrets, p.adapter.Secrets...), p.adapter.PrivateValues...)
+		p.secrets, p.private = append(p.secrets, p.adapter.Secrets...), p.adapter.PrivateValues
 	}
 	if p.isAdapter {
 		p.root = p.adapter.Tree

@@ -255,7 +255,7 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	level.Apply(compatibility.Resources, resources)
 	level.Apply(compatibility.Service, at)
 	made, err := components.New(components.Options{
-		File: file, Level: level, Resources: resources, Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry,
+		File: file, Level: level, Resources: resources, Logger: options.Logger, Secrets: p.secrets, PrivateValues: p.private, Registry: options.Registry,
 	})
 	s := &steps{made: made, specs: specs, effects: effects{blocked: !options.Live && level.AtLeast(compatibility.V04), places: map[string]string{}}}
 	for _, spec := range specs {

@@ -4,12 +4,18 @@ import (
 	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Error returns an error of the same kind without the secrets; nil for nil.
-func (s *Secrets) Error(err error) error {
-	hidden := s.Secrets.Error(err)
+func (s *Secrets) Error(err error) error { return hideIn(&s.Secrets, err) }
+
+// WithoutCredentials is Error, but keeps the private values.
+func (s *Secrets) WithoutCredentials(err error) error { return hideIn(&s.credentials, err) }
+
+func hideIn(s *redact.Secrets, err error) error {
+	hidden := s.Error(err)
 	if hidden == nil || errors.Is(err, hidden) { // it has none
 		return err
 	}
@@ -19,7 +25,7 @@ func (s *Secrets) Error(err error) error {
 	if some, is := errors.AsType[*component.PartErrors](err); is { // the failures of the parts are shown one by one
 		failed := make(map[int]error, len(some.Failed))
 		for i, failure := range some.Failed {
-			failed[i] = s.Error(failure)
+			failed[i] = hideIn(s, failure)
 		}
 		return &component.PartErrors{Failed: failed}
 	}
