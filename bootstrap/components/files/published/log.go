@@ -24,8 +24,6 @@ const (
 	maxLog = 512 << 10
 	// unrecorded is far more seconds than pass between a rename and the mirror's record of it.
 	unrecorded = 60
-	// remembered is how many seconds the mirror keeps an id by default. After that, other content under its key is an amendment.
-	remembered = 24 * 60 * 60
 )
 
 // File is a file of a part.
@@ -41,7 +39,7 @@ type File struct {
 type Earlier struct {
 	Name        string
 	SameContent bool
-	// Last is set if it was among the last files of an earlier log, unless it has been amended. Fresh is set if it has just been written.
+	// Last is set if it was among the last files of an earlier log, and Fresh if it has just been written.
 	Last, Fresh bool
 }
 
@@ -91,8 +89,7 @@ func (l *Log) Find(key string, content []byte) (Earlier, bool) {
 	if !found {
 		return Earlier{}, false
 	}
-	same, age := e.sum == crc32.ChecksumIEEE(content), time.Now().Unix()-e.time
-	return Earlier{Name: e.name, SameContent: same, Last: e.last && (same || age < remembered), Fresh: age < unrecorded}, true
+	return Earlier{Name: e.name, SameContent: e.sum == crc32.ChecksumIEEE(content), Last: e.last, Fresh: time.Now().Unix()-e.time < unrecorded}, true
 }
 
 // Announce enters durable files of one staging folder, before their renames. Confirm or Withdraw follows for each, also after an error.

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 func must(t *testing.T, err error) {
@@ -41,21 +40,6 @@ func TestOnlyARenameCounts(t *testing.T) {
 			if _, found := next.Find(key, nil); found != (key == "renamed" && !strings.HasPrefix(folder, UntrustedPrefix)) {
 				t.Errorf("folder %s, file %s: found is %v", folder, key, found)
 			}
-		}
-	}
-}
-
-func TestOtherContentAfterADayIsNoRepeat(t *testing.T) {
-	for _, c := range []struct {
-		age     time.Duration
-		content string
-		last    bool
-	}{{time.Hour, "other", true}, {25 * time.Hour, "", true}, {25 * time.Hour, "other", false}} {
-		root, empty := t.TempDir(), entry{staged: "1.tmp", key: digest("order"), time: time.Now().Add(-c.age).Unix()}
-		must(t, os.WriteFile(filepath.Join(root, retiredPrefix+digest("producer")), empty.appendTo(nil), 0o600))
-		log, _ := enter(t, root, "next")
-		if got, found := log.Find("order", []byte(c.content)); !found || got.Last != c.last {
-			t.Errorf("%+v: got %+v, %v", c, got, found)
 		}
 	}
 }
