@@ -28,6 +28,7 @@ func (r *runner) watchFiles(ctx context.Context) {
 	for r.setup.releases != nil && wait.Sleep(ctx, filesInterval) {
 		ignored, secrets := r.setup.releases.files.Load().Poll()
 		r.setup.secrets.Add(secrets...)
+		r.setup.rotated.Add(secrets...)
 		var names []string
 		for _, path := range ignored {
 			if slices.Contains(before, path) {

@@ -66,6 +66,8 @@ type setup struct {
 	memory   memoryPlan
 	// secrets are the credentials in the properties and on the command line.
 	secrets redact.Secrets
+	// rotated are the secrets of files that were replaced while the node ran.
+	rotated redact.Secrets
 }
 
 // load reads the properties. With an error, the setup has the valid ones.

@@ -9,7 +9,12 @@ import (
 )
 
 // Error returns an error of the same kind without the secrets; nil for nil.
-func (s *Secrets) Error(err error) error { return hideIn(&s.Secrets, err) }
+func (s *Secrets) Error(err error) error {
+	if s.Rotated != nil {
+		err = hideIn(s.Rotated, err)
+	}
+	return hideIn(&s.Secrets, err)
+}
 
 // WithoutCredentials is Error, but keeps the private values.
 func (s *Secrets) WithoutCredentials(err error) error { return hideIn(&s.credentials, err) }

@@ -16,6 +16,8 @@ import (
 type Secrets struct {
 	redact.Secrets
 	credentials redact.Secrets
+	// Rotated has the secrets of files that were replaced while the node ran. It may be nil.
+	Rotated *redact.Secrets
 }
 
 // Add adds credentials.
