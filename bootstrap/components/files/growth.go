@@ -6,6 +6,7 @@ import (
 	"hash/crc64"
 	"io"
 	"log/slog"
+	"math"
 	"strconv"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
@@ -53,24 +54,60 @@ func addRecord(sum uint64, content []byte) uint64 {
 	return crc64.Update(crc64.Update(sum, table, binary.AppendUvarint(nil, uint64(len(content)))), table, content)
 }
 
-// hasGrownFrom reports whether the file is an earlier version with more at its end. It compares records, because the bytes of a total row
-// or a closing tag move.
-func (f *recordFile) hasGrownFrom(ctx context.Context, earlier reading, format records.Format) (bool, error) {
+// change is how a file differs from its earlier version.
+type change int
+
+const (
+	changeOther change = iota
+	// changeGrown leaves the earlier records as they were.
+	changeGrown
+	// changeCompleted also continues the last line, which had no line break.
+	changeCompleted
+)
+
+// changeFrom compares records, because the bytes of a total row or a closing tag move.
+func (f *recordFile) changeFrom(ctx context.Context, earlier reading, format records.Format) (change, error) {
 	if !f.lineage.certain || f.part.Stream.Size <= earlier.Size {
-		return false, nil
+		return changeOther, nil
 	}
 	open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
 	reader := format.Open(open, records.Position{}, slog.New(slog.DiscardHandler))
 	defer reader.Close()
 	var sum uint64
+	var offset int64
 	for range earlier.Read {
 		record, err := reader.Next()
 		if err != nil || record.Last {
-			return false, unless(err, io.EOF)
+			return changeOther, unless(err, io.EOF)
 		}
-		sum = addRecord(sum, record.Content)
+		had := earlier.Size - int64(record.After.Mark) - offset
+		if 0 < had && had < int64(len(record.Content)) && addRecord(sum, record.Content[:had]) == earlier.Sum {
+			return changeCompleted, nil
+		}
+		sum, offset = addRecord(sum, record.Content), record.After.Offset
 	}
-	return sum == earlier.Sum, nil
+	if sum != earlier.Sum {
+		return changeOther, nil
+	}
+	return changeGrown, nil
+}
+
+// after returns the reading with which a changed file begins.
+func (r reading) after(c change, version string) reading {
+	if c == changeGrown {
+		r.Repeats = r.Read
+		return r
+	}
+	if c == changeOther {
+		return reading{ID: version, Repeats: math.MaxInt64}
+	}
+	next := reading{ID: version, Repeats: r.Read} // the completed line needs a new id
+	for _, done := range r.Done {
+		if to := min(done[1], r.Read-1); done[0] < to {
+			next.Done = append(next.Done, [2]int64{done[0], to})
+		}
+	}
+	return next
 }
 
 func (m *Memory) readingOf(file lineage) (reading, bool) {

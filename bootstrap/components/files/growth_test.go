@@ -31,8 +31,9 @@ func drain(t *testing.T, consumer component.Consumer, ids map[string]bool) strin
 
 func TestKeptFileChanges(t *testing.T) {
 	for options, steps := range map[string][]string{ // versions of the file, each with what it adds
-		"records: lines":                 {"a\nb", "a b", "a\nb\nb\nc", "b c", "a\nb\nb\ncd\n", "a* b* b* cd*", "a\nb\nb\ncd\ne\n", "e", "x\n", "x*", "x\n", "x*"},
+		"records: lines":                 {"a\nb", "a b", "a\nb\nb\nc", "b c", "a\nb\nb\ncd\n", "cd*", "a\nb\nb\ncd\ne\n", "e", "x\n", "x*", "x\n", "x*"},
 		"records: lines, batch: 2":       {"a\nb\nc\n", "a b c", "a\nb\nc\nd\n", "d"},
+		"records: lines, batch: 3":       {"a\nb", "a b", "a\nbc\nd\n", "bc* d*", "a\nbc\nde\n", "a* bc* de*"},
 		"records: csv, csv: {footer: 1}": {"k,v\na,1\nsum,1\n", `{"k":"a","v":"1"}`, "k,v\na,1\nb,2\nsum,3\n", `{"k":"b","v":"2"}`},
 		"records: xml, element: o":       {"<l><o>1</o></l>", xml.Header + "<o>1</o>", "<l><o>1</o><o>2</o></l>", xml.Header + "<o>2</o>"},
 		"":                               {"a", "a", "ab", "ab*"},

@@ -160,13 +160,11 @@ func (r *Records) locate(ctx context.Context, f *recordFile) error {
 	case known && earlier.Version == version:
 		now = earlier
 	case known:
-		grown, err := f.hasGrownFrom(ctx, earlier, r.handling.Records)
+		changed, err := f.changeFrom(ctx, earlier, r.handling.Records)
 		if err != nil {
 			return err
 		}
-		if now.Repeats = math.MaxInt64; grown {
-			now, now.Repeats = earlier, earlier.Read
-		}
+		now = earlier.after(changed, version)
 		r.memory.dropProgress(earlier.Version)
 	}
 	if f.source.Redelivered && (!known || earlier.Version == version && now.ID == version) {
