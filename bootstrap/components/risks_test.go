@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -58,11 +59,14 @@ func TestWarningsEndWithAChoice(t *testing.T) {
 	}
 }
 
-// The first master finishes page 1, and crashes with page 2.
+// The first master finishes page 1, and crashes with page 2. No page has the same content twice.
 func TestPagingResumes(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = fmt.Fprint(w, r.FormValue("page")) }))
+	var requests atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = fmt.Fprint(w, r.FormValue("page"), strings.Repeat(" ", int(requests.Add(1))))
+	}))
 	defer server.Close()
-	saved := make(chan ports.Entry, 16)
+	saved := make(chan ports.Entry, 256)
 	master := func(entries ...ports.Entry) (first, second *ports.Delivery) {
 		memory := ports.NewMemory(entries, func() ports.FormatVersion { return component.FormatNewest }, func(_ context.Context, id, text string) error {
 			var entry ports.Entry
@@ -84,9 +88,12 @@ func TestPagingResumes(t *testing.T) {
 		return first, second
 	}
 	done, unfinished := master()
-	<-saved // the start of the series
-	again, next := master(<-saved)
-	if again.MessageID != unfinished.MessageID || again.MessageID == done.MessageID || contents(t, next.Batch)[0] != "3" {
+	mirror := []ports.Entry{<-saved, <-saved}
+	for mirror[len(mirror)-1].MessageID != mirror[0].MessageID { // until page 1 has replaced the start of the series
+		mirror = append(mirror, <-saved)
+	}
+	again, next := master(mirror...)
+	if again.MessageID != unfinished.MessageID || again.MessageID == done.MessageID || strings.TrimSpace(contents(t, next.Batch)[0]) != "3" {
 		t.Errorf("after %q and %q came %q, and then page %s", done.MessageID, unfinished.MessageID, again.MessageID, contents(t, next.Batch))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -33,6 +34,8 @@ type Consumer struct {
 	single bool
 	traits inputTraits
 	log    *slog.Logger
+	// redelivers is native.Place.Redelivers.
+	redelivers atomic.Bool
 
 	mu    sync.Mutex
 	input *stream // guarded by mu; nil when not open
@@ -65,13 +68,14 @@ func (c *Consumer) Open(ctx context.Context) error {
 		return fmt.Errorf("%s: already open", c.path)
 	}
 	if c.single {
-		c.config.place.Memory = ports.CallOf(ctx).Memory
+		c.config.place.Memory, c.config.place.Redelivers = ports.CallOf(ctx).Memory, &c.redelivers
 	}
 	input, err := c.runtime.open(c.path, c.config) //nolint:contextcheck // What it starts outlives the opening.
 	if err != nil {
 		return err
 	}
 	c.input, c.drain = input, &drain{inputTraits: c.traits, input: input, log: c.log}
+	c.drain.pushed = c.traits.pushed && !c.redelivers.Load()
 	return nil
 }
 
@@ -136,7 +140,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 // reportLoss logs what a closed input has dropped: the parts that were returned to it, or what it held when it was cut off.
 func (c *Consumer) reportLoss(givenBack int, cutOff bool) {
 	switch {
-	case !c.traits.pushed && !c.traits.flushes:
+	case !c.traits.pushed && !c.traits.flushes, c.redelivers.Load():
 	case givenBack > 0:
 		c.log.Warn("the input was closed with messages that no workflow has taken; they are lost", "count", givenBack)
 	case cutOff:

@@ -1,6 +1,8 @@
 package native
 
 import (
+	"sync/atomic"
+
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -12,6 +14,8 @@ type Place struct {
 	Path string
 	// Memory is nil except for a consumer that has a mirror, and is not inside of another input.
 	Memory *ports.Memory
+	// Redelivers comes with Memory. An input sets it if it saves its unfinished messages there, so that a stop need not drain it.
+	Redelivers *atomic.Bool
 }
 
 type placeKey struct{}

@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func pollerFields() []*service.ConfigField {
@@ -61,10 +62,10 @@ func newPoller(instance *bridge.Instance, parsed *service.ParsedConfig) (made se
 func (p *poller) resume(parsed *service.ParsedConfig) error {
 	resumes, err := parsed.FieldBool(ResumeOption)
 	if resumes {
-		p.position, err = loadPosition(p.instance.Config, native.PlaceOf(parsed.Resources()))
+		p.position, err = loadPosition(p.instance.Config, native.PlaceOf(parsed.Resources()), parsed.Resources().Logger())
 	}
-	if p.position != nil {
-		p.previous = p.position.previous()
+	if p.position != nil && len(p.position.last.Parts) > 0 {
+		p.previous = p.position.last.messages()
 	}
 	return err
 }
@@ -79,17 +80,28 @@ func (p *poller) Connect(ctx context.Context) error {
 
 // ReadBatch waits for the next message. Benthos pauses after an error.
 func (p *poller) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	ctx, _ = p.instance.Export(ctx, p.previous)
-	delivery, err := p.client.Receive(ctx)
+	if p.position != nil {
+		messages, ack, err := p.position.next(ctx, p.request)
+		if err == nil {
+			p.previous = messages.Copy()
+		}
+		return messages, ack, err
+	}
+	parts, err := p.request(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	p.previous = bridge.Import(delivery.Parts)
-	messages := p.previous.Copy()
-	if p.position != nil {
-		return messages, p.position.add(delivery.Parts, messages), nil
+	p.previous = bridge.Import(parts)
+	return p.previous.Copy(), func(context.Context, error) error { return nil }, nil
+}
+
+func (p *poller) request(ctx context.Context) ([]*component.Message, error) {
+	ctx, _ = p.instance.Export(ctx, p.previous)
+	delivery, err := p.client.Receive(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return messages, func(context.Context, error) error { return nil }, nil
+	return delivery.Parts, nil
 }
 
 // Close ends the connections.

@@ -1,6 +1,7 @@
 package httpbenthos
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -31,47 +33,85 @@ func Pages(template string) bool { return readsMessage.MatchString(template) }
 // page is a response, from which the next request is made. It is stored as JSON.
 type page struct {
 	// Series is random for each start at the first page. Number counts the responses since then.
-	Series   string         `json:"series"`
-	Number   int            `json:"number"`
-	Content  []byte         `json:"content,omitempty"`
-	Metadata map[string]any `json:"metadata,omitempty"`
-	done     bool
+	Series string     `json:"series"`
+	Number int        `json:"number"`
+	Parts  []pagePart `json:"parts,omitempty"`
+	slot   int
+	done   bool
 }
 
-// position keeps in the mirror the last page up to which all are done. A later page that the next master requests again has the same
-// message id, unless its content has changed. It is safe for concurrent use.
+type pagePart struct {
+	Content  []byte         `json:"content,omitempty"`
+	Metadata map[string]any `json:"metadata,omitempty"`
+}
+
+// messages returns the parts with the id of the page.
+func (p *page) messages() service.MessageBatch {
+	var parts []*component.Message
+	var contents []string
+	for _, part := range p.Parts {
+		parts = append(parts, &component.Message{Content: part.Content, Metadata: part.Metadata})
+		contents = append(contents, string(part.Content))
+	}
+	messages := bridge.Import(parts)
+	message.Request{ID: fmt.Sprintf("%d-%s", p.Number, ports.DigestOf(append(contents, p.Series)...))}.AttachTo(messages)
+	return messages
+}
+
+// position keeps in the mirror the last page up to which all are done, and each later page in a numbered slot. The next master delivers
+// those pages without requesting them again: a page that has grown would repeat its items under new keys. It is safe for concurrent use.
 type position struct {
 	memory *ports.Memory
 	key    string
+	log    *service.Logger
 
+	// mu guards the rest.
 	mu sync.Mutex
-	// last is the newest page, and open are those after the saved one. Both are guarded by mu.
+	// last is the newest page that was delivered, and open are those that follow the finished ones.
 	last page
 	open []*page
+	// inherited has the saved pages that are still to be delivered, by their numbers.
+	inherited map[int]*page
+	// taken says which slots have an open or an inherited page.
+	taken []bool
 }
 
 // server matches the scheme and the host of a URL, which may differ between nodes.
 var server = regexp.MustCompile(`^\w+://[^/]*`)
 
 // loadPosition returns nil if the input does not page, or has no mirror. Another path, query or payload starts at the first page.
-func loadPosition(options *component.Config, place native.Place) (*position, error) {
+func loadPosition(options *component.Config, place native.Place, log *service.Logger) (*position, error) {
 	url, payload := options.String("url"), options.String("payload")
 	if place.Memory == nil || !slices.ContainsFunc(slices.AppendSeq([]string{url, payload}, maps.Values(options.Map("headers"))), Pages) {
 		return nil, nil
 	}
-	p := &position{memory: place.Memory, key: place.Path + "/" + ports.DigestOf(server.ReplaceAllString(url, ""), payload).String()}
-	if saved := p.memory.Recall(p.key); saved != "" {
-		if err := json.Unmarshal([]byte(saved), &p.last); err != nil {
-			return nil, fmt.Errorf("read the saved position: %w; set resume: false to start at the first page", err)
-		}
+	key := place.Path + "/" + ports.DigestOf(server.ReplaceAllString(url, ""), payload).String()
+	p := &position{memory: place.Memory, key: key, log: log, inherited: map[int]*page{}}
+	if err := p.load(); err != nil {
+		return nil, fmt.Errorf("read the saved position: %w; set resume: false to start at the first page", err)
 	}
+	place.Redelivers.Store(true)
 	return p, nil
 }
 
-// previous returns the message from which the first request is made.
-func (p *position) previous() service.MessageBatch {
-	return bridge.Import([]*component.Message{{Content: p.last.Content, Metadata: p.last.Metadata}})
+func (p *position) load() error {
+	if err := json.Unmarshal([]byte(cmp.Or(p.memory.Recall(p.key), "{}")), &p.last); err != nil {
+		return err
+	}
+	for slot := 0; p.memory.Recall(p.slotKey(slot)) != ""; slot++ {
+		saved := &page{slot: slot}
+		if err := json.Unmarshal([]byte(p.memory.Recall(p.slotKey(slot))), saved); err != nil {
+			return err
+		}
+		open := saved.Series == p.last.Series && saved.Number > p.last.Number
+		if p.taken = append(p.taken, open); open {
+			p.inherited[saved.Number] = saved
+		}
+	}
+	return nil
 }
+
+func (p *position) slotKey(slot int) string { return p.key + "/" + strconv.Itoa(slot) }
 
 // begin saves a new series before its first request.
 func (p *position) begin(ctx context.Context) error {
@@ -81,42 +121,96 @@ func (p *position) begin(ctx context.Context) error {
 		return nil
 	}
 	first := page{Series: rand.Text()}
-	err := p.save(ctx, &first)
+	err := p.save(ctx, p.key, &first)
 	if err == nil {
 		p.last = first
 	}
 	return err
 }
 
-// add gives the messages of a response their id, and returns their acknowledgement.
-func (p *position) add(parts []*component.Message, messages service.MessageBatch) service.AckFunc {
-	var contents []string
-	for _, part := range parts {
-		contents = append(contents, string(part.Content))
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	next := &page{Series: p.last.Series, Number: p.last.Number + 1, Content: parts[0].Content, Metadata: parts[0].Metadata}
-	p.last, p.open = *next, append(p.open, next)
-	message.Request{ID: fmt.Sprintf("%d-%s", next.Number, ports.DigestOf(append(contents, next.Series)...))}.AttachTo(messages)
-	return func(ctx context.Context, failure error) error {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		var newest *page
-		for next.done = failure == nil; len(p.open) > 0 && p.open[0].done; p.open = p.open[1:] {
-			newest = p.open[0]
+// next returns the page after the last one, and its acknowledgement. It calls request unless it has inherited that page.
+func (p *position) next(ctx context.Context, request func(context.Context) ([]*component.Message, error)) (service.MessageBatch, service.AckFunc, error) {
+	next := p.takeInherited()
+	if next == nil {
+		parts, err := request(ctx)
+		if err == nil {
+			next, err = p.add(ctx, parts)
 		}
-		if newest == nil {
-			return nil
+		if err != nil {
+			return nil, nil, err
 		}
-		return p.save(ctx, newest)
 	}
+	return next.messages(), func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) }, nil
 }
 
-func (p *position) save(ctx context.Context, last *page) error {
-	text, err := json.Marshal(last)
+// takeInherited opens the next page, or returns nil if it was not saved.
+func (p *position) takeInherited() *page {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := p.inherited[p.last.Number+1]
+	if next != nil {
+		delete(p.inherited, next.Number)
+		p.last, p.open = *next, append(p.open, next)
+	}
+	return next
+}
+
+// add saves a response, and opens it as the next page.
+func (p *position) add(ctx context.Context, parts []*component.Message) (*page, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, stale := range p.inherited { // they follow a page that could not be saved, and may not follow this one
+		if err := p.freeLocked(ctx, stale); err != nil {
+			return nil, err
+		}
+	}
+	if clear(p.inherited); !slices.Contains(p.taken, false) {
+		p.taken = append(p.taken, false)
+	}
+	next := &page{Series: p.last.Series, Number: p.last.Number + 1, slot: slices.Index(p.taken, false)}
+	for _, part := range parts {
+		next.Parts = append(next.Parts, pagePart{part.Content, part.Metadata})
+	}
+	if err := p.save(ctx, p.slotKey(next.slot), next); ctx.Err() != nil {
+		return nil, ctx.Err()
+	} else if err != nil {
+		p.log.Warnf("the next master may request page %d again: %v", next.Number, err)
+	}
+	p.last, p.open, p.taken[next.slot] = *next, append(p.open, next), true
+	return next, nil
+}
+
+func (p *position) settle(ctx context.Context, settled *page, failure error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	settled.done = failure == nil
+	count := 0
+	for count < len(p.open) && p.open[count].done {
+		count++
+	}
+	if count == 0 {
+		return nil
+	}
+	err := p.save(ctx, p.key, p.open[count-1])
+	for _, finished := range p.open[:count] {
+		if p.taken[finished.slot] = false; err == nil {
+			err = p.freeLocked(ctx, finished)
+		}
+	}
+	p.open = slices.Delete(p.open, 0, count)
+	return err
+}
+
+// freeLocked removes a page from its slot.
+func (p *position) freeLocked(ctx context.Context, old *page) error {
+	p.taken[old.slot] = false
+	return p.save(ctx, p.slotKey(old.slot), &page{})
+}
+
+func (p *position) save(ctx context.Context, key string, saved *page) error {
+	text, err := json.Marshal(saved)
 	if err == nil {
-		err = p.memory.Remember(ctx, p.key, string(text))
+		err = p.memory.Remember(ctx, key, string(text))
 	}
 	if err != nil {
 		return fmt.Errorf("save the position: %w", err)
