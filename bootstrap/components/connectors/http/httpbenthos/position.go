@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -136,6 +137,10 @@ func (p *position) next(ctx context.Context, request func(context.Context) ([]*c
 		if err == nil {
 			next, err = p.add(ctx, parts)
 		}
+		if errors.Is(err, ports.ErrStopping) { // Benthos would log it, and read again
+			<-ctx.Done()
+			err = ctx.Err()
+		}
 		if err != nil {
 			return nil, nil, err
 		}
@@ -171,9 +176,10 @@ func (p *position) add(ctx context.Context, parts []*component.Message) (*page, 
 	for _, part := range parts {
 		next.Parts = append(next.Parts, pagePart{part.Content, part.Metadata})
 	}
-	if err := p.save(ctx, p.slotKey(next.slot), next); ctx.Err() != nil {
-		return nil, ctx.Err()
-	} else if err != nil {
+	if err := p.save(ctx, p.slotKey(next.slot), next); err != nil {
+		if ctx.Err() != nil || errors.Is(err, ports.ErrStopping) {
+			return nil, cmp.Or(ctx.Err(), err)
+		}
 		p.log.Warnf("the next master may request page %d again: %v", next.Number, err)
 	}
 	p.last, p.open, p.taken[next.slot] = *next, append(p.open, next), true
@@ -198,6 +204,9 @@ func (p *position) settle(ctx context.Context, settled *page, failure error) err
 		}
 	}
 	p.open = slices.Delete(p.open, 0, count)
+	if errors.Is(err, ports.ErrStopping) {
+		return nil // the next master delivers these pages under the same ids
+	}
 	return err
 }
 
