@@ -92,3 +92,6 @@ func NewFailedIndex(messages []*Failed) FailedIndex {
 	}
 	return index
 }
+
+// SetEdited sets Edited from Unix nanoseconds, as the mirror records it.
+func (f *Failed) SetEdited(unixNano int64) { f.Edited = time.Unix(0, unixNano) }

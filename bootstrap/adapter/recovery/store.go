@@ -4,7 +4,6 @@ package recovery
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -121,7 +120,7 @@ func FailedOf(r *flow.Record) ports.Failed {
 		f.ErrorStep, f.Error, f.Attempts = reason.Step, reason.Text, reason.Attempts
 	}
 	if r.Correction != 0 {
-		f.Edited = time.Unix(0, r.Correction)
+		f.SetEdited(r.Correction)
 	}
 	return f
 }
