@@ -4,17 +4,15 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-
-	"github.com/understudy-ha/understudy/cachesync/ledger"
 )
 
 func TestShortenedReceiptKeepsTheStatus(t *testing.T) {
-	made := reply{Status: 201, Content: []byte(strings.Repeat(ledger.ReceiptDetail, 100))}
+	made := reply{Status: 201, Content: []byte(strings.Repeat(replyDetail, 100))}
 	whole := Receipt("digest").withReply(made)
 	if got := whole.reply(); !reflect.DeepEqual(got, &made) {
 		t.Errorf("the whole receipt has %+v", got)
 	}
-	text, _, _ := strings.Cut(string(whole), ledger.ReceiptDetail)
+	text, _, _ := strings.Cut(string(whole), replyDetail)
 	made.omit()
 	if short := Receipt(text); !reflect.DeepEqual(short.reply(), &made) || short.failure() != nil || short.Digest() != "digest" {
 		t.Errorf("the shortened receipt is %q", short)
