@@ -34,8 +34,17 @@ func TestLifeOfAKey(t *testing.T) {
 	g.run(nil, in(5)+"--quick-set-expire "+primary+" 2080-06-01 *")
 	statements = append(statements, g.run(order, "-s -u bank"))
 	current, bare := g.run(nil, "--export bank"), g.run(nil, "--export "+primary+"!")
+	currentText, bareText := g.run(nil, "-a --export bank"), g.run(nil, "-a --export "+primary+"!")
 
-	for i, exports := range [][][]byte{{current}, {old, current}, {current, old}, {bare, old, current, current}} {
+	for i, exports := range [][][]byte{
+		{current},
+		{old, current},
+		{current, old},
+		{bare, old, current, current},
+		{bareText, current},
+		{old, []byte("\ufeff"), currentText},
+		{old, bareText, current, bareText, []byte("Überweisung\n")},
+	} {
 		g.write("bank.pub", slices.Concat(exports...))
 		for j, statement := range statements {
 			if got, err := g.process(verify, "key-file: bank.pub", statement); err != nil || !bytes.Equal(got.Content, order) {
@@ -62,7 +71,7 @@ func TestLifeOfAKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.write("bank.pub", slices.Concat(g.run(nil, "--armor --export bank"), revocation))
+	g.write("bank.pub", slices.Concat(currentText, current, revocation))
 	for _, which := range []int{encrypt, verify} {
 		if _, err := g.process(which, "key-file: bank.pub", statements[2]); !strings.Contains(fmt.Sprint(err), "revoked") {
 			t.Errorf("with a revocation certificate: %v", err)
@@ -84,6 +93,25 @@ func TestTrueReasons(t *testing.T) {
 		_, err := g.process(decrypt, "key-file: shop.key, verify-key-file: bank.pub", g.run(order, "-r shop -u bank "+flags))
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "damaged") {
 			t.Errorf("%s: want %q, got %v", flags, want, err)
+		}
+	}
+}
+
+func TestSecondMessageInAnotherForm(t *testing.T) {
+	g, order := newGnuPG(t), []byte("pay 100")
+	g.newKey("shop", curve)
+	for which, use := range map[int]struct{ flags, options string }{
+		decrypt: {"-e -r shop", "key-file: shop.key,"},
+		verify:  {"-s -u shop", "key-file: shop.pub"},
+	} {
+		text, binary := g.run(order, "-a "+use.flags), g.run(order, use.flags)
+		for i, parts := range [][][]byte{{text, binary}, {binary, text}, {bytes.TrimSpace(text), binary}, {text, binary[:20]}} {
+			if _, err := g.process(which, use.options, slices.Concat(parts...)); err == nil {
+				t.Errorf("%s: file %d is accepted", use.flags, i)
+			}
+		}
+		if got, err := g.process(which, use.options, append(text, "Übrigens: Grüße\r\n\x1a\x00"...)); err != nil || !bytes.Equal(got.Content, order) {
+			t.Errorf("%s with a text after it: %v", use.flags, err)
 		}
 	}
 }

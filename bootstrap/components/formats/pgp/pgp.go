@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/ProtonMail/go-crypto/openpgp/armor"
@@ -173,18 +172,21 @@ func withoutMark(data []byte) []byte {
 // isPadding reports whether data is only what gateways append to a file: line ends, an end-of-file mark, or the filling of a record.
 func isPadding(data []byte) bool { return len(bytes.TrimLeft(data, "\r\n \t\x00\x1a")) == 0 }
 
-// withoutPadding removes the padding after the last packet, which may itself end with such bytes.
-func withoutPadding(data []byte) []byte {
-	if !isPadding(data[len(data)-1:]) {
-		return data
+const beginArmor, endArmor = "-----BEGIN PGP ", "-----END PGP "
+
+// cutPackets cuts binary data before padding, or before a text with an armored block. A packet may itself contain either.
+func cutPackets(data []byte) (packets, rest []byte) {
+	if !isPadding(data[len(data)-1:]) && !bytes.Contains(data, []byte(beginArmor)) {
+		return data, nil
 	}
 	source := bytes.NewReader(data)
 	for reader := packet.NewOpaqueReader(source); ; {
 		if _, err := reader.Next(); err != nil {
-			return data
+			return data, nil
 		}
-		if end := len(data) - source.Len(); isPadding(data[end:]) {
-			return data[:end]
+		end := len(data) - source.Len()
+		if rest = bytes.TrimPrefix(data[end:], []byte("\ufeff")); isPadding(rest) || !isBinary(rest) && bytes.Contains(rest, []byte(beginArmor)) {
+			return data[:end], rest
 		}
 	}
 }
@@ -192,24 +194,48 @@ func withoutPadding(data []byte) []byte {
 // isBinary reports whether data begins with the bit that begins each packet.
 func isBinary(data []byte) bool { return len(data) > 0 && data[0]&0x80 != 0 }
 
-// unarmor returns the packets of binary data, or those of all armored blocks in a text.
-func unarmor(data []byte) ([]byte, error) {
-	if data = withoutMark(data); isBinary(data) {
-		return withoutPadding(data), nil
+// skipText returns data from the next armored block or packet on. Unlike a letter outside of ASCII, the first byte of a packet is
+// followed by control characters, such as its version.
+func skipText(data []byte) []byte {
+	text, _, _ := bytes.Cut(data, []byte(beginArmor))
+	if at := slices.IndexFunc(text, func(b byte) bool { return b >= 0x80 }); at >= 0 && bytes.ContainsAny(text[at:], "\x01\x02\x03\x04\x05\x06") {
+		return data[at:]
 	}
-	const begin = "-----BEGIN PGP "
-	var packets bytes.Buffer
-	for _, text := range bytes.Split(data, []byte(begin))[1:] {
-		block, err := armor.Decode(io.MultiReader(strings.NewReader(begin), bytes.NewReader(text)))
-		if err == nil {
-			_, err = packets.ReadFrom(block.Body)
-		}
-		if err != nil {
+	return data[len(text):]
+}
+
+// cutArmor decodes the armored block with which data begins.
+func cutArmor(data []byte) (packets, rest []byte, err error) {
+	text, _, _ := bytes.Cut(data[len(beginArmor):], []byte(beginArmor))
+	block, err := armor.Decode(bytes.NewReader(data[:len(beginArmor)+len(text)]))
+	if err == nil {
+		packets, err = io.ReadAll(block.Body)
+	}
+	body, _, _ := bytes.Cut(text, []byte(endArmor))
+	return packets, data[len(beginArmor)+len(body):], err
+}
+
+// unarmor returns the packets of binary data and of armored blocks, in their order. It ignores text around the blocks.
+func unarmor(data []byte) (packets []byte, err error) {
+	if data = withoutMark(data); !isBinary(data) {
+		preamble, _, _ := bytes.Cut(data, []byte(beginArmor))
+		data = data[len(preamble):]
+	}
+	for ; len(data) > 0; data = skipText(data) {
+		var next []byte
+		if isBinary(data) {
+			next, data = cutPackets(data)
+		} else if next, data, err = cutArmor(data); err != nil {
 			return nil, fmt.Errorf("the armor is damaged: %w", err)
 		}
+		if packets == nil {
+			packets = slices.Clip(next) // a large message is not copied
+		} else {
+			packets = append(packets, next...)
+		}
 	}
-	if packets.Len() == 0 {
+	if len(packets) == 0 {
 		return nil, errNotPGP
 	}
-	return packets.Bytes(), nil
+	return packets, nil
 }
