@@ -28,6 +28,8 @@ func TestMappingsOfCSVAndXML(t *testing.T) {
 		{rows + "{mutation: meta a = 1}, ", `root = {"a": this.total.string()}`, `no column "total"`, false},
 		{rows, "root = [this.x.or(null), this.y | 1, this.z == null, match this.w { null => 2 }]", "[null,1,true,2]", false},
 		{rows, `root = if this.exists("x") { this.x } else { this.o.id }`, "[123]", false},
+		{rows, "root.a = null != this.x", `{"a":false}`, false},
+		{rows, `root = [{"x": 1}, {}].map_each(this.x)`, "[1,null]", false},
 		{rows, "this.b = this.Amount", `{"b":"7"}`, false},
 		{rows, `root = this."Order No".number()`, "Order No", false},
 		{rows, "root = this.Amount * 2", "Amount", false},

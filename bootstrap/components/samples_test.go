@@ -263,5 +263,8 @@ var mappingSamples = map[string][]string{
 	"understudy_list":    {`this.list.understudy_list()`},
 	"understudy_operand": {`[this.n.understudy_operand(), 0.1.understudy_operand()].operator_result("push push times")`},
 	"understudy_plain":   {`this.n.understudy_plain()`},
+	"index_of_column":    {`this.text.index_of_column("r")`},
+	"understudy_whole":   {`this.n.floor().understudy_whole()`},
+	"understudy_period":  {`this.text.understudy_period()`},
 	"understudy_seconds": {`this.n.understudy_seconds()`},
 }

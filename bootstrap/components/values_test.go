@@ -134,6 +134,8 @@ func TestWarningsAboutTheShapeOfXML(t *testing.T) {
 		"xml: {lists: [item]}" + count + back:                               "sorted the elements",
 		"xml: {lists: []}" + count:                                          "",
 		"xml: {form: ordered}" + count + back:                               "",
+		"xml: {}; mapping: root = this.order.id.length()":                   "",
+		"xml: {}; mapping: root = this.order.ids.id.length()":               "a single <id>",
 		"xml: {}; mapping: root = this.order.item.array().length()":         "",
 		"xml: {}; mapping: meta id = this.order.id" + back:                  "",
 	} {

@@ -21,6 +21,7 @@ type xmlShape struct {
 
 var (
 	listUse      = regexp.MustCompile(`(?:this|\$\w+|parse_xml\([^()]*\))(?:\.(?:\w+|"[^"]+"))*\.(\w+|"[^"]+")\.(?:(?:length|map_each|filter)\(|\d+\b)`)
+	textLength   = regexp.MustCompile(`(\w*)\.\w*(id|name|code|number|iban|bic|zip|date|title|text|description)\.length\($`)
 	statesLists  = regexp.MustCompile(`parse_xml\([^)]*(?:\[|"ordered")`)
 	assignsField = regexp.MustCompile(`(?m)^\s*root\b`)
 )
@@ -67,12 +68,18 @@ func (x *xmlShape) mapping(text string) (advice string) {
 		x.converted = x.converted && !strings.Contains(text, "#children")
 		x.sorted = x.converted
 	}
-	use := listUse.FindStringSubmatch(text)
-	if !x.noLists || use == nil || strings.Contains(text, ".type()") {
+	uses := slices.DeleteFunc(listUse.FindAllStringSubmatch(text, -1), func(use []string) bool { return measuresText(use[0]) })
+	if !x.noLists || len(uses) == 0 || strings.Contains(text, ".type()") {
 		x.noLists = x.noLists && !strings.Contains(text, ".array()")
 		return ""
 	}
 	x.noLists = false
-	name := strings.Trim(use[1], `"`)
+	name := strings.Trim(uses[0][1], `"`)
 	return "a single <" + name + `> is not a list in JSON; set lists: ["` + name + `"] in xml or parse_xml, or lists: [] if no element repeats`
+}
+
+// measuresText reports whether a use is length() of an element with the usual name of one text, as in order.id but not in ids.id.
+func measuresText(use string) bool {
+	names := textLength.FindStringSubmatch(strings.ToLower(use))
+	return names != nil && !strings.Contains(names[1], names[2])
 }

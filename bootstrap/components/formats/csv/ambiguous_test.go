@@ -64,3 +64,13 @@ func TestDataIsNotTakenForSomethingElse(t *testing.T) {
 		"both decimal marks":     {"numbers: [p]", "n;p\na;1,234\nb;2.5\nc;3,5\n", "error: can be a decimal mark"},
 	}.run(t)
 }
+
+func TestRepeatedHeader(t *testing.T) {
+	const strict = "if-ambiguous: strict"
+	tableCases{
+		"joined files":      {strict, "id,n\n1,2\nid,n\n3,4\n", "error: repeats the header"},
+		"a byte order mark": {strict, "id,n\n1,2\n\ufeffid,n\n3,4\n", "error: repeats the header"},
+		"one equal cell":    {strict, "id,n\n1,n\n", `[{"id":"1","n":"n"}]`},
+		"as data":           {"if-ambiguous: fail", "id,n\n1,2\nid,n\n3,4\n", `[{"id":"1","n":"2"},{"id":"id","n":"n"},{"id":"3","n":"4"}]`},
+	}.run(t)
+}

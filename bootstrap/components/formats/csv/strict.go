@@ -1,6 +1,7 @@
 package csv
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
@@ -63,4 +64,11 @@ func standsOut(name cell, below []sampleRow, column int) bool {
 			matching, others := count(style)
 			return !style.Match(text) && matching > 0 && matching >= others
 		})
+}
+
+// repeatsHeader reports whether a row equals a header of several names. It may begin with the byte order mark of a second file.
+func repeatsHeader(r, header row) bool {
+	return header.filled() > 1 && slices.EqualFunc(r.cells, header.cells, func(c, name cell) bool {
+		return bytes.Equal(bytes.TrimPrefix(c.trimmed(), []byte("\ufeff")), name.trimmed())
+	})
 }

@@ -236,6 +236,9 @@ func (w *objectWriter) check(r row) error {
 	if len(r.cells) < len(t.names) && t.failShortRows {
 		return rowErrorf(r.line, "has %d of %d columns: correct the file, or set short-rows: fill", len(r.cells), len(t.names))
 	}
+	if t.strict && repeatsHeader(r, t.header) {
+		return rowErrorf(r.line, "repeats the header, as if files had been joined: correct the file, or set if-ambiguous: fail to read it as data")
+	}
 	for _, column := range w.unnamed {
 		if !r.at(column).blank() {
 			return rowErrorf(t.header.line, "is taken for the header, but has no name for column %d: set header-row to the line of the "+

@@ -9,25 +9,43 @@ var (
 	fixedPositions = regexp.MustCompile(`^\((?:[\d\s,]|low:|high:)+\)$`)
 	fixedPath      = regexp.MustCompile(`^\(\s*(?:path: *)?"[^"]+"\s*\)$`)
 	plainPath      = regexp.MustCompile(`^[$@]?\w+(?:\.\w+)*$`)
-	takesSeconds   = regexp.MustCompile(`^(?:ts_(?:format|strftime|tz|round|..._iso8601)|format_timestamp)`)
+	takesSeconds   = regexp.MustCompile(`^(?:ts_(?:format|strftime|tz|round|..._iso8601)|format_timestamp|timestamp$)`)
+	takesCounts    = regexp.MustCompile(`^(?:index|slice|repeat|range)$`)
+	textVariable   = regexp.MustCompile(`(?m)\blet +(\w+) *=.*\.string\(\)\s*$`)
+	computedSlice  = regexp.MustCompile(`\.string\(\)\.slice\([^)]*[$@(]`)
 	notCode        = regexp.MustCompile(`"""(?s:.*?)"""|` + quoted + `|#.*`)
 	// otherContext matches code in which "this" may be another value.
 	otherContext = regexp.MustCompile(`\bmatch\b|\.\w*\([^)]*\bthis\b`)
 )
 
+// units says where a mapping certainly counts characters, so that a position in bytes would not fit.
+type units struct{ slicesText, searchesText bool }
+
+func unitsOf(mapping string) units {
+	code := notCode.ReplaceAllString(mapping, "")
+	for _, variable := range textVariable.FindAllStringSubmatch(code, -1) {
+		code = strings.ReplaceAll(code, "$"+variable[1]+".", ".string().")
+	}
+	return units{slicesText: computedSlice.MatchString(code), searchesText: strings.Contains(code, ".string().index_of(")}
+}
+
 // methodCall returns the rewritten call of a method, without its target.
-func (d Dialect) methodCall(target, name string, arguments expression) string {
+func (d Dialect) methodCall(target, name string, arguments expression, u units) string {
 	switch _, revised := revisions[name]; {
 	case d == Benthos && (revised || name == "parse_json"):
 		name = string(d) + name
 	case d == Benthos:
-	case name == "slice" && fixedPositions.MatchString(arguments.source) && !strings.HasSuffix(target, ".bytes()"):
+	case name == "index_of" && u.slicesText && !strings.HasSuffix(target, ".bytes()"):
+		name = positionMethod
+	case name == "slice" && (u.searchesText || fixedPositions.MatchString(arguments.source)) && !strings.HasSuffix(target, ".bytes()"):
 		name = columnsMethod
 	case (name == "map_each" || name == "filter") && readsFields(arguments.source):
 		if plainPath.MatchString(target) { // errors name the last expression before the call
 			name = "(_ -> " + target + ")." + name
 		}
 		name = listMethod + "()." + name
+	case name == "parse_duration_iso8601":
+		name = periodMethod + "()." + name
 	case takesSeconds.MatchString(name):
 		name = secondsMethod + "()." + name
 	}

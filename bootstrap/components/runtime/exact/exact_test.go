@@ -88,6 +88,9 @@ func TestLevels(t *testing.T) {
 		{`this.zero.bool()`, "true", "false"},
 		{`[123456789012345679].contains(this.id)`, "false", "false"},
 		{`match this.id { 123456789012345678 => 1, _ => 2 }`, "1", "1"},
+		{`match [0, 1] { range(0, 3) => 0, range(0, 2) => 1 }`, "1", "1"},
+		{`match 1 { "1970-01-01T00:00:01Z".ts_unix_milli() / 1000 => 1 }`, "1", "1"},
+		{`match "a" { 1.ts_unix_milli() => 1, _ => 2 }`, "2", "2"},
 		{`"%d".format(3.0)`, "%!d(float64=3)", "3"},
 		{`"%d".format(3.5)`, "%!d(float64=3.5)", "!requires an integer"},
 		{`"%s".format(this.none)`, "%!s(<nil>)", "!cannot format null"},
@@ -99,6 +102,15 @@ func TestLevels(t *testing.T) {
 		{`"Mühle12".slice(5)`, "e12", "12"},
 		{`content().slice(4, 6)`, `":`, "!string().slice()"},
 		{`content().bytes().slice(4, 6)`, `":`, `":`},
+		{`content().string().slice(content().index_of("id")).slice(0, 2)`, "id", "!string().index_of()"},
+		{"let s = content().string()\nlet at = content().index_of(\"id\")\nroot = $s.slice($at, $at + 2)", "id", "!string().index_of()"},
+		{`content().slice(content().string().index_of("id")).slice(0, 2)`, "id", "!string().slice()"},
+		{`content().slice(content().index_of("id")).string().slice(0, 2)`, "id", "id"},
+		{`"abc".slice(low: 3 / 2)`, "bc", "!decimal places"},
+		{`[1, 2].index(0.5)`, "1", "!decimal places"},
+		{`"a".repeat(4 / 2)`, "aa", "aa"},
+		{`"P300Y".parse_duration_iso8601()`, "-8979658473709551616", "!292 years"},
+		{`"P1MT9000M".parse_duration_iso8601()`, "3169746000000000", "3169746000000000"},
 		{`range(0, 5, 2)`, "[0,2]", "[0,2,4]"},
 		{`"a: 010".parse_yaml().a`, "8", "!octal"},
 		{`1700000000.123.ts_unix_milli()`, "1700000000122", "1700000000123"},
@@ -134,6 +146,7 @@ var syntax = []string{
 	`{"k": [a * 2,], (s + s): b % 2}`, "[\"\"\"a * \"b\n#\"\"\", \"\\\" + 1\", a * b]", "l.slice(low: b - 2)", "random_int(min: 4 / 2, max: 2) * b",
 	`json("s") * json("a")`, "root.x = a * b\r\nroot.y = a\r\n", "s.map_each(i -> i.x * 2)", "(a * b).(this + 1)",
 	`match 60 { "1m".parse_duration() / 1000000000 => 1 }`, `match "1970" { 9999999.ts_format("2006") => 1 }`, `match {"k": 1} { {"k": 2 / 2} => 1 }`,
+	"l.index(s)", "s.repeat(none)", "range(\n 0, # from\n b\n)", `match b { range(0, 2).contains(1) => 1 }`,
 	"this.l.map_each(i -> i.x.uppercase())", "l.map_each(i -> this.l.map_each(j -> j.x | this.b))", `[{"l": l}].map_each(this.l.map_each(this.x | this))`,
 	`[{"l": l}].map_each(o -> o.l.filter(i -> i.x == null))`, "let v = l\nroot.l = $v.map_each(i -> i.x | b)\nroot.m = root.l.map_each(i -> i.x | i)",
 }
@@ -206,5 +219,12 @@ func TestTemplateKeepsPlainMetadata(t *testing.T) {
 		if got := exact.Own.Template(text); got != text {
 			t.Errorf("%s becomes %s", text, got)
 		}
+	}
+}
+
+func TestTimestampKeepsFractions(t *testing.T) {
+	atLevel(t, compatibility.V05)
+	if got := run(exact.Own.Mapping(`1700000000.123.timestamp().ts_unix_milli()`), sample); got != "1700000000123" {
+		t.Errorf("got %s", got)
 	}
 }

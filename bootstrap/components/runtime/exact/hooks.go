@@ -2,6 +2,7 @@ package exact
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -18,6 +19,10 @@ const (
 	listMethod = "understudy_list"
 	// secondsMethod precedes a method of timestamps.
 	secondsMethod = "understudy_seconds"
+	// periodMethod precedes parse_duration_iso8601, which overflows without an error.
+	periodMethod = "understudy_period"
+	// wholeMethod follows a position or a count, whose decimal places Benthos would drop.
+	wholeMethod = "understudy_whole"
 	// digitsFunction precedes json(path), which makes a float of a number. It returns the number if that would change it, and else null.
 	digitsFunction = "understudy_digits"
 )
@@ -38,6 +43,8 @@ func registerHook(name string, hook func(value any, source message.Target) (any,
 func registerHooks() {
 	registerOrigins()
 	registerHook(plainMethod, plainNumber)
+	registerHook(wholeMethod, requireWhole)
+	registerHook(periodMethod, requireShortPeriod)
 	registerHook(listMethod, requireList)
 	registerHook(secondsMethod, func(value any, _ message.Target) (any, error) {
 		if _, err := fractionOf(value); err == nil && Own.isExact() {
@@ -53,6 +60,17 @@ func plainNumber(value any, source message.Target) (any, error) {
 		return plain, nil
 	} else if err == nil {
 		Own.warn("an interpolation or metadata", source, "has a number whose text has an exponent")
+	}
+	return value, nil
+}
+
+func requireWhole(value any, source message.Target) (any, error) {
+	switch n, err := fractionOf(value); {
+	case err != nil || n.IsInt():
+	case Own.isExact():
+		return nil, errors.New("a position or count has decimal places; call floor() or round() first")
+	default:
+		Own.warn("a position or count", source, "has lost its decimal places")
 	}
 	return value, nil
 }

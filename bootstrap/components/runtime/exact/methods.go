@@ -32,8 +32,8 @@ type revision struct {
 	recovers, variadic bool
 }
 
-// columnsMethod stands for slice with fixed positions.
-const columnsMethod = "slice_columns"
+// columnsMethod stands for slice with fixed positions or those of characters, and positionMethod for index_of in a mapping that slices a string.
+const columnsMethod, positionMethod = "slice_columns", "index_of_column"
 
 // revisions is constant.
 var revisions = func() map[string]revision {
@@ -75,6 +75,8 @@ var revisions = func() map[string]revision {
 		"index_of":    {exact: indexOf, effect: countsBytes, params: params{bloblang.NewStringParam("value")}},
 		"slice":       {exact: slice, effect: countsBytes, params: bounds, check: checkBounds},
 		columnsMethod: {exact: sliceColumns, effect: countsBytes, params: bounds, check: checkBounds, original: "slice"},
+
+		positionMethod: {exact: indexOfColumn, effect: countsBytes, params: params{bloblang.NewStringParam("value")}, original: "index_of"},
 
 		"ts_sub":                     {exact: elapsed(time.Nanosecond), effect: overflows, params: params{bloblang.NewAnyParam("t2")}},
 		"ts_unix_milli":              {exact: elapsed(time.Millisecond), effect: overflows},

@@ -24,7 +24,7 @@ var (
 	// columnUse captures the name in this.NAME, and what makes it a method or the target of an assignment.
 	columnUse = regexp.MustCompile(notCode.String() + `|[.$@]this\b|\bthis\.(\w+|"[^"\\~.]+")(\(|[\w.]*[ \t]+=[ \t])?`)
 	// otherObjects matches a mapping in which "this" may be an object other than its input.
-	otherObjects = regexp.MustCompile(`\.(?:parse_json|parse_yaml|apply)?\(`)
+	otherObjects = regexp.MustCompile(`\.(?:parse_json|parse_yaml|apply)?\(|\.(?:map_each|filter|all|any|sort_by)\(\s*this\b`)
 	// elementsUse captures the start of a path, its elements, and their use as a list.
 	elementsUse = regexp.MustCompile(notCode.String() + `|\b(this|parse_xml\([^()]*\))(` + elementPath + `)(\.length\(\)|\.\d+\b)`)
 )
@@ -37,7 +37,8 @@ func ForCSV(mapping string) string {
 		if use[1] == "" || use[2] != "" {
 			return text
 		}
-		tested := regexp.MustCompile(regexp.QuoteMeta(text) + `(?:\s*[=!]=\s*null|\.type\(|\s*\{[^{}]*\bnull\s*=>)`).MatchString(mapping)
+		path := regexp.QuoteMeta(text)
+		tested := regexp.MustCompile(`\bnull\s*[=!]=\s*` + path + `(?:\W|$)|` + path + `(?:\s*[=!]=\s*null|\.type\(|\s*\{[^{}]*\bnull\s*=>)`).MatchString(mapping)
 		return fmt.Sprintf("this.%s(%q, %t).%s", columnMethod, strings.Trim(use[1], `"`), tested || otherObjects.MatchString(mapping), use[1])
 	})
 }

@@ -12,8 +12,8 @@ import (
 
 // Mapping returns a valid mapping with calls in place of its operators. Each statement stays in its line.
 func (d Dialect) Mapping(source string) string {
-	r := &rewriter{dialect: d, rest: source}
-	if text, _ := r.sequence(); r.rest == "" && !r.broken {
+	r := &rewriter{dialect: d, rest: source, units: unitsOf(source)}
+	if text, _ := r.sequence(false); r.rest == "" && !r.broken {
 		return text
 	}
 	return source
@@ -70,7 +70,10 @@ var (
 	constant      = regexp.MustCompile(`^[^\pL$@_]*$`)
 	longConstant  = regexp.MustCompile(`^-?[\d.]{16,}$`)
 	// callOnConstant matches the start of a call that may give a literal if its target and arguments are literals.
-	callOnConstant = regexp.MustCompile(`(?:\.\w+|\benv)\(`)
+	callOnConstant = regexp.MustCompile(`(?:\.\w+|\benv|\brange)\(`)
+	// replacedLiteral matches the end of a constant that is no literal only because this package has replaced its last call.
+	replacedLiteral = regexp.MustCompile(`\b(?:range|ts_sub|(?:ts|format_timestamp)_unix_\w+)\((?:[^()]|\([^()]*\))*\)[^\pL]*$`)
+	integer         = regexp.MustCompile(`^-?\d+$`)
 )
 
 // isConstant reports whether Benthos may make a literal of a match case, and compare the subject with it.
@@ -87,6 +90,7 @@ type rewriter struct {
 	dialect Dialect
 	rest    string
 	broken  bool
+	units   units
 }
 
 // expression is rewritten text, or a calculation that an outer operator may still extend.
@@ -119,8 +123,8 @@ func (r *rewriter) textOf(e expression) string {
 	return fmt.Sprintf("[%s%s].%s%s(%s)", operands, lines, r.dialect, resultMethod, arguments)
 }
 
-// sequence reads up to a closing bracket or the end. It also returns the last expression.
-func (r *rewriter) sequence() (text string, last expression) {
+// sequence reads up to a closing bracket or the end. It also returns the last expression. With whole, each one must be a whole number.
+func (r *rewriter) sequence(whole bool) (text string, last expression) {
 	var out strings.Builder
 	for {
 		if out.WriteString(r.take(separators)); r.broken || r.rest == "" || strings.Contains(")]}", r.rest[:1]) {
@@ -133,7 +137,10 @@ func (r *rewriter) sequence() (text string, last expression) {
 		meta := r.take(metaAssignment)
 		last = r.binary(0)
 		switch isCase := caseArrow.MatchString(r.rest); {
-		case isCase && longConstant.MatchString(last.source) && r.dialect == Own: // Benthos compares a literal case as a float
+		case whole && !integer.MatchString(last.source) && !strings.HasPrefix(strings.TrimSpace(r.rest), ":"):
+			out.WriteString("(" + r.textOf(last) + ")." + wholeMethod + "()")
+		case isCase && isConstant(last.source) && replacedLiteral.MatchString(notCode.ReplaceAllString(last.source, "")),
+			isCase && longConstant.MatchString(last.source) && r.dialect == Own: // Benthos compares a literal case as a float
 			out.WriteString("(" + r.dialect.Mapping("this == "+last.source) + " | false)")
 		case isCase && isConstant(last.source): // any other case is a condition
 			out.WriteString(last.source)
@@ -187,7 +194,7 @@ func (r *rewriter) unary() expression {
 		target := r.textOf(e)
 		dot, name := r.take(dotToken), r.take(nameToken)
 		if strings.HasPrefix(r.rest, "(") {
-			name = r.dialect.methodCall(target, name, r.brackets())
+			name = r.dialect.methodCall(target, name, r.brackets(name), r.units)
 		}
 		e = expression{text: target + dot + name}
 	}
@@ -206,7 +213,7 @@ func (r *rewriter) unary() expression {
 func (r *rewriter) primary() expression {
 	switch {
 	case r.rest != "" && strings.Contains("([{", r.rest[:1]):
-		return r.brackets()
+		return r.brackets("")
 	case lambdaToken.MatchString(r.rest):
 		return expression{text: r.take(lambdaToken) + r.textOf(r.binary(0))}
 	case keywordAhead.MatchString(r.rest):
@@ -224,16 +231,17 @@ func (r *rewriter) primary() expression {
 	}
 	name := r.take(nameToken)
 	if r.broken = r.broken || name == ""; strings.HasPrefix(r.rest, "(") {
-		name = r.dialect.functionCall(name, r.brackets())
+		name = r.dialect.functionCall(name, r.brackets(name))
 	}
 	return expression{text: name}
 }
 
 // brackets reads any pair. The result always has its text, and for a calculation in parentheses also that calculation.
-func (r *rewriter) brackets() (e expression) {
+// call is the method or function whose arguments they hold, if any.
+func (r *rewriter) brackets(call string) (e expression) {
 	start := r.rest
 	r.rest = r.rest[min(len(r.rest), 1):]
-	inside, last := r.sequence()
+	inside, last := r.sequence(r.dialect == Own && takesCounts.MatchString(call))
 	if r.broken = r.broken || r.rest == ""; r.broken {
 		return e
 	}
@@ -254,7 +262,7 @@ func (r *rewriter) conditional() string {
 			out.WriteString(r.textOf(r.binary(0)) + r.take(gapToken))
 		}
 		r.broken = r.broken || !blockAhead.MatchString(r.rest)
-		out.WriteString(r.brackets().text)
+		out.WriteString(r.brackets("").text)
 	}
 	return out.String()
 }

@@ -44,6 +44,16 @@ func indexOf(target any, arguments []any) (any, error) {
 	return int64(utf8.RuneCountInString(before)), err
 }
 
+// indexOfColumn is indexOf that fails for bytes if the position of the character is another one.
+func indexOfColumn(target any, arguments []any) (any, error) {
+	content, _ := target.([]byte)
+	before, _, found := bytes.Cut(content, []byte(bloblang.ValueToString(arguments[0])))
+	if found && utf8.RuneCount(before) < len(before) && utf8.Valid(content) {
+		return nil, errors.New("the text has a character of several bytes; write string().index_of() to count characters, or bytes().index_of() to count bytes")
+	}
+	return indexOf(target, arguments)
+}
+
 // checkBounds is the check that the original slice makes when a mapping is parsed.
 func checkBounds(arguments []any) error {
 	low, _ := arguments[0].(int64)

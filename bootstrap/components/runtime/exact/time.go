@@ -2,10 +2,16 @@ package exact
 
 import (
 	"errors"
+	"math"
 	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // timeOf reads a time. Benthos reads the seconds 1700000000.123 as a float, which is 94 ns less.
@@ -40,4 +46,31 @@ func elapsed(unit time.Duration) method {
 		}
 		return valueOf(new(big.Rat).Sub(count(end), count(start))), err
 	}
+}
+
+var periodPart = regexp.MustCompile(`(-?[\d.]*)([A-Z])`)
+
+// secondsIn estimates a duration in the form of ISO 8601.
+func secondsIn(period string) (sum float64) {
+	const day, year = 86400, 365.2425 * 86400
+	seconds := map[string]float64{"Y": year, "M": year / 12, "W": 7 * day, "D": day, "H": 3600, "S": 1}
+	for _, part := range periodPart.FindAllStringSubmatch(strings.ReplaceAll(period, ",", "."), len("PYMWDTHMS")) {
+		if count, err := strconv.ParseFloat(part[1], 64); err == nil {
+			sum += count * seconds[part[2]]
+		} else if part[2] == "T" {
+			seconds["M"] = 60
+		}
+	}
+	return sum
+}
+
+func requireShortPeriod(value any, source message.Target) (any, error) {
+	switch period, _ := textOf(value); {
+	case math.Abs(secondsIn(period)) < time.Duration(math.MaxInt64).Seconds():
+	case Own.isExact():
+		return nil, errors.New("the duration is longer than 292 years; use ts_add_iso8601() instead")
+	default:
+		Own.warn("parse_duration_iso8601()", source, "has overflowed")
+	}
+	return value, nil
 }
