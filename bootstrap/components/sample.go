@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"gopkg.in/yaml.v3"
@@ -86,10 +87,9 @@ func (f *Factory) sampleRequest(s *steptree.Step, sample Sample) (messages []por
 	}
 	part, key := instance.Component.(*httpserver.Consumer).SampleRequest(body, sample.Metadata)
 	note = "the file is the body of one request; add its headers and parameters with --meta"
-	for _, name := range slices.Sorted(maps.Keys(sample.Metadata)) {
-		if _, kept := part.Metadata[name]; !kept {
-			note = fmt.Sprintf("a node has no metadata named %s: use the name shown for the input, or list the header in metadata.header_spellings", name)
-		}
+	if lost := slices.DeleteFunc(slices.Sorted(maps.Keys(sample.Metadata)), func(name string) bool { return part.Metadata[name] != nil }); len(lost) > 0 {
+		note = fmt.Sprintf("a node has no metadata named %s: use the name shown for the input, or list the header in metadata.header_spellings",
+			strings.Join(lost, " or "))
 	}
 	if messages = deliveryOf(part); key != "" && s.MessageID == nil && instance.Config.Bool(httpserver.KeyOption) {
 		messages[0].MessageID = s.Path + "@" + component.ShortID(key)
