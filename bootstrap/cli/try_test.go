@@ -255,7 +255,7 @@ func TestTryPredictsTheConsumer(t *testing.T) {
           producer: {fs: {directory: out}}
 `)
 	w.expect("try,hook,orders.csv,--meta,X-GitHub-Delivery=d7,--meta,page=2", exitOK, "shop/c/hook/consumer@d7", `[null,"2","POST"]`, "header_spellings")
-	w.expect("try,hook,orders.csv,--meta,X-GitHub-Delivery=d7,--meta,x-b=2", exitOK, "named X-GitHub-Delivery or x-b")
+	w.expect("try,hook,orders.csv,--meta,X-GitHub-Delivery=d7,--meta,authorization=2", exitOK, "named X-GitHub-Delivery or authorization")
 	w.expect("try,hook,orders.csv", exitError, "no id")
 	w.expect("try,hook", exitUsage, "needs a sample")
 	w.expect("try,night", exitOK, "@cron_scheduled", "T00:30:00+09:00")

@@ -10,7 +10,7 @@ import (
 )
 
 // headerLike matches the names that a sample request has as headers.
-var headerLike = regexp.MustCompile(`^([A-Z][\w-]*-[\w-]+|(?i:(x|content|idempotency)-[\w-]+|soapaction))$`)
+var headerLike = regexp.MustCompile(`^([A-Z][\w-]*-[\w-]+|(?i:(x|content|idempotency)-[\w-]+|soapaction|authorization|user-agent))$`)
 
 // SampleRequest returns the message for a request with a body, and its Idempotency-Key. Of the values, the headers get the names that a
 // real request would give them, and all others become metadata as they are.
