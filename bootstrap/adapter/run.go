@@ -70,6 +70,9 @@ func (h history) Undelivered(messageID string) bool { return h.run.Table.Undeliv
 
 func (h history) Awaits(messageID string) bool { return h.run.Table.Awaits(messageID) }
 
+// AwaitedIDs implements bridge.AwaitedLister.
+func (h history) AwaitedIDs() []string { return h.run.Table.AwaitedIDs() }
+
 func (h history) Finished(ctx context.Context, messageID string) (bool, error) {
 	if h.run.Finished == nil {
 		return false, nil

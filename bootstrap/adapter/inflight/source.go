@@ -36,6 +36,19 @@ func (t *Table) Awaits(id string) (awaits bool) {
 	return awaits
 }
 
+// AwaitedIDs returns the sorted ids of the messages that wait for their sources.
+func (t *Table) AwaitedIDs() (ids []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, r := range t.rows {
+		if r.waiting != nil && r.waiting.Status == flow.Awaited {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // Arrive notes that a source has delivered a message, so that it is not replayed from the mirror before a worker has the delivery.
 func (t *Table) Arrive(id string) {
 	t.editKnown(id, func(r *row) {

@@ -64,6 +64,32 @@ func (finishedIDs) Undelivered(string) bool { return false }
 
 func (f finishedIDs) Finished(_ context.Context, id string) (bool, error) { return f[id], nil }
 
+// oneAwaited is the history of a master that has inherited one message.
+type oneAwaited struct {
+	finishedIDs
+	id string
+}
+
+func (o oneAwaited) AwaitedIDs() []string { return []string{o.id} }
+
+func TestRowChangesBeforeATakeover(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		for change, fails := range map[string]bool{"item = 'old'": false, "item = 'new'": true, "id = 1": false} {
+			newOutbox(query)
+			query("insert into outbox (id, item) values (11, 'old')")
+			options := []string{"url: " + s.url, "table: outbox", "track-marks: true"}
+			crashed := receive(t, consumer(t.Context(), t, options...))
+			query("update outbox set " + change)
+			ctx := ports.WithCall(t.Context(), func(c *ports.Call) { c.History = oneAwaited{id: crashed.MessageID} })
+			d := receive(t, consumer(ctx, t, options...))
+			if component.IsContent(d.Fault) != fails {
+				t.Errorf("%s: %s after %s has the fault %v", change, d.MessageID, crashed.MessageID, d.Fault)
+			}
+			must(t, d.Settle(t.Context(), nil))
+		}
+	})
+}
+
 func TestUntrackedRowThatReturnsFails(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
 		newOutbox(query)

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -110,6 +111,25 @@ type namer struct {
 	byKey bool
 	// tracked says that rows have the tokens of markTable.
 	tracked bool
+	// awaited are the sorted ids of the messages that waited for their sources at the first delivery, which sets listed.
+	awaited []string
+	listed  bool
+}
+
+// overtakes reports whether an earlier master has left a message with other content of the row. The mirror replays that only after the
+// rows of the table.
+func (n *namer) overtakes(r *row, named naming) bool {
+	if host, lists := n.host.(interface{ AwaitedIDs() []string }); lists && !n.listed {
+		n.awaited, n.listed = host.AwaitedIDs(), true
+	}
+	prefix := n.path + "@" + component.ShortID(r.key) + "-"
+	for i, _ := slices.BinarySearch(n.awaited, prefix); i < len(n.awaited) && strings.HasPrefix(n.awaited[i], prefix); i++ {
+		digest, token, _ := strings.Cut(n.awaited[i][len(prefix):], "-")
+		if len(digest) == len(named.digest) && digest != named.digest && token == r.token {
+			return true
+		}
+	}
+	return false
 }
 
 // name returns the naming of a row. before is that of the last delivery of its key, if the key has not been marked since.
@@ -147,7 +167,7 @@ func (n *namer) choose(ctx context.Context, r *row, before naming) (naming, erro
 	case before.digest == named.digest, n.byKey && before.id != "":
 		before.changed = false
 		return before, nil
-	case before.changed:
+	case before.changed, inherited && current && n.overtakes(r, named):
 		named.fault = errChanged
 		return named, nil
 	case current && !inherited, n.host.InFlight(named.id):

@@ -122,6 +122,20 @@ func (h *host) Awaits(id string) bool {
 	return ports.CallOf(h.opened).History.Awaits(h.in.messageID(id))
 }
 
+// AwaitedLister is a ports.History that can list the messages that wait for their sources.
+type AwaitedLister interface {
+	// AwaitedIDs returns their qualified ids, sorted.
+	AwaitedIDs() []string
+}
+
+// AwaitedIDs is for a consumer whose ids depend on content that can change.
+func (h *host) AwaitedIDs() []string {
+	if history, lists := ports.CallOf(h.opened).History.(AwaitedLister); lists {
+		return history.AwaitedIDs()
+	}
+	return nil
+}
+
 func (h *host) Finished(ctx context.Context, id string) (bool, error) {
 	return ports.CallOf(h.opened).History.Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
 }
