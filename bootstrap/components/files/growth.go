@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"hash/crc64"
 	"io"
 	"log/slog"
@@ -41,6 +42,11 @@ type reading struct {
 	Done [][2]int64 `json:"done,omitempty"`
 	// Repeats counts the first records that may have been delivered from an earlier version.
 	Repeats int64 `json:"repeats,omitempty"`
+	// First is the checksum of the first record. Unterminated is that of the last record that was handed over.
+	First        uint64 `json:"first,omitempty"`
+	Unterminated bool   `json:"unterminated,omitempty"`
+	// Appended says that the writer has added to whole lines or has completed one, so that a line without a line break is unfinished.
+	Appended bool `json:"appended,omitempty"`
 	// Began is in Unix nanoseconds.
 	Began int64 `json:"began"`
 }
@@ -53,6 +59,9 @@ func addRecord(sum uint64, content []byte) uint64 {
 	table := crc64.MakeTable(crc64.ECMA) // it is cached
 	return crc64.Update(crc64.Update(sum, table, binary.AppendUvarint(nil, uint64(len(content)))), table, content)
 }
+
+var errUnfinishedLine = errors.New("the file is growing, and its last line has no line break: " +
+	"drop this message if the writer continues the line, which is then delivered whole, and retry it if the line is complete")
 
 // change is how a file differs from its earlier version.
 type change int
@@ -95,13 +104,13 @@ func (f *recordFile) changeFrom(ctx context.Context, earlier reading, format rec
 // after returns the reading with which a changed file begins.
 func (r reading) after(c change, version string) reading {
 	if c == changeGrown {
-		r.Repeats = r.Read
+		r.Repeats, r.Appended = r.Read, r.Appended || !r.Unterminated
 		return r
 	}
 	if c == changeOther {
 		return reading{ID: version, Repeats: math.MaxInt64}
 	}
-	next := reading{ID: version, Repeats: r.Read} // the completed line needs a new id
+	next := reading{ID: version, Repeats: r.Read, Appended: true} // the completed line needs a new id
 	for _, done := range r.Done {
 		if to := min(done[1], r.Read-1); done[0] < to {
 			next.Done = append(next.Done, [2]int64{done[0], to})

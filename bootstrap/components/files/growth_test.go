@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// drain acknowledges all messages, and returns their contents. A star follows a possible duplicate.
+// drain acknowledges all messages, and returns their contents. A star follows a possible duplicate, and "!" a fault.
 func drain(t *testing.T, consumer component.Consumer, ids map[string]bool) string {
 	t.Helper()
 	var got []string
@@ -22,7 +22,7 @@ func drain(t *testing.T, consumer component.Consumer, ids map[string]bool) strin
 		}
 		ids[delivery.ID] = true
 		for _, part := range delivery.Parts {
-			got = append(got, string(part.Content)+map[bool]string{true: "*"}[delivery.Redelivered])
+			got = append(got, string(part.Content)+map[bool]string{true: "*"}[delivery.Redelivered]+map[bool]string{true: "!"}[delivery.Fault != nil])
 		}
 		must(t, delivery.Settle(t.Context(), nil))
 	}
@@ -34,6 +34,7 @@ func TestKeptFileChanges(t *testing.T) {
 		"records: lines":                 {"a\nb", "a b", "a\nb\nb\nc", "b c", "a\nb\nb\ncd\n", "cd*", "a\nb\nb\ncd\ne\n", "e", "x\n", "x*", "x\n", "x*"},
 		"records: lines, batch: 2":       {"a\nb\nc\n", "a b c", "a\nb\nc\nd\n", "d"},
 		"records: lines, batch: 3":       {"a\nb", "a b", "a\nbc\nd\n", "bc* d*", "a\nbc\nde\n", "a* bc* de*"},
+		"records: lines, batch: 1":       {"a\n", "a", "a\nb\n10", "b 10!", "a\nb\n1000\n2", "1000* 2!", "a\nb\n1000\n20\n", "20*"},
 		"records: csv, csv: {footer: 1}": {"k,v\na,1\nsum,1\n", `{"k":"a","v":"1"}`, "k,v\na,1\nb,2\nsum,3\n", `{"k":"b","v":"2"}`},
 		"records: xml, element: o":       {"<l><o>1</o></l>", xml.Header + "<o>1</o>", "<l><o>1</o><o>2</o></l>", xml.Header + "<o>2</o>"},
 		"":                               {"a", "a", "ab", "ab*"},
@@ -54,6 +55,31 @@ func TestKeptFileChanges(t *testing.T) {
 				}
 			}, "sftp", "s3")
 		}
+	}
+}
+
+func TestKeptFileIsRotated(t *testing.T) {
+	for _, c := range []struct{ name, content, successor, want string }{
+		{"g.1", "a\nb\nc\n", "", "a* b* c"},
+		{"g.1", "a\nb\nc\n", "d\n", "d* a* b* c"},
+		{"1.g", "a\nb\nc\n", "d\n", "a* b* c d*"},
+		{"other", "a\nc\n", "", "a c"},
+	} {
+		onEach(t, func(t *testing.T, s *server) {
+			ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}
+			consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "after: keep, records: lines")
+			s.put("in/g", "a\nb\n")
+			drain(t, consumer, ids)
+			must(t, consumer.Close(ctx))
+			s.delete("in/g")
+			if s.put("in/"+c.name, c.content); c.successor != "" {
+				s.put("in/g", c.successor)
+			}
+			must(t, consumer.Open(ctx))
+			if got := drain(t, consumer, ids); got != c.want {
+				t.Errorf("%q: got %q", c, got)
+			}
+		}, "sftp", "s3")
 	}
 }
 

@@ -55,6 +55,7 @@ type Memory struct {
 	rescued  map[string]rescuedFile // guarded by mu; by the id of the message
 	readings map[uint64]reading     // guarded by mu; by lineage.key
 	replaced map[uint64]bool        // guarded by mu; the hashes of the names of kept files that have changed
+	retired  []formerFile           // guarded by mu; the oldest is first
 	contents []byte                 // guarded by mu; see distinguish
 	markers  map[string]bool        // guarded by mu; see oweMarker
 	origin   origin                 // guarded by mu
@@ -82,6 +83,7 @@ type savedMemory struct {
 	Rescued map[string]rescuedFile `json:"rescued,omitempty"`
 	// Of the following, those of the mirror replace those of the node.
 	Readings map[uint64]reading `json:"readings,omitempty"`
+	Retired  []formerFile       `json:"retired,omitempty"`
 	Contents []byte             `json:"contents,omitempty"`
 	Markers  map[string]bool    `json:"markers,omitempty"`
 	Origin   origin             `json:"origin,omitzero"`
@@ -156,6 +158,7 @@ func (m *Memory) merge(text []byte) error {
 	}
 	maps.Copy(m.rescued, saved.Rescued)
 	m.readings, m.markers, m.contents, m.origin = map[uint64]reading{}, map[string]bool{}, saved.Contents, saved.Origin
+	m.retired = saved.Retired
 	maps.Copy(m.readings, saved.Readings)
 	maps.Copy(m.markers, saved.Markers)
 	if saved.Round.After(m.round) {
@@ -200,6 +203,7 @@ func (m *Memory) save(ctx context.Context) (int, error) {
 		return 0, nil
 	}
 	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round, Rescued: maps.Clone(m.rescued)}
+	saved.Retired = slices.Clone(m.retired)
 	saved.Readings, saved.Contents, saved.Markers, saved.Origin = maps.Clone(m.readings), m.contents, maps.Clone(m.markers), m.origin
 	for id, file := range m.kept {
 		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)
@@ -344,6 +348,7 @@ func (m *Memory) prune(listed map[uint64]uint64) {
 		case found && file.missing != 0:
 			m.kept[id] = keptFile{name: file.name, sum: file.sum}
 		case !found && file.missing == 0:
+			m.retireLocked(m.readings[file.name])
 			delete(m.readings, file.name) // a later file of this name is another one
 			m.kept[id] = keptFile{name: file.name, missing: day, sum: file.sum}
 		default:

@@ -45,6 +45,9 @@ type recordFile struct {
 	held        *records.Record
 	// skip has the records that an earlier master has finished.
 	skip [][2]int64
+	// first is reading.First. growing makes a fault of a line without a line break.
+	first   uint64
+	growing bool
 
 	// The rest is guarded by Records.mu. pending are the messages from the first one that is not done.
 	// The Version of reading is "" until the first read.
@@ -139,6 +142,9 @@ func (f *recordFile) cut(batch int) (*recordMessage, error) {
 		if err != nil {
 			return nil, err
 		}
+		if m.to == 0 {
+			f.first = addRecord(0, record.Content)
+		}
 		skipped := !record.Last && slices.ContainsFunc(f.skip, func(done [2]int64) bool { return done[0] <= m.to && m.to < done[1] })
 		if len(m.records) > 0 && (skipped || record.Fault != nil) {
 			f.held = &record
@@ -166,7 +172,11 @@ func (f *recordFile) nextRecord() (records.Record, error) {
 		f.held = nil
 		return *held, nil
 	}
-	return f.reader.Next()
+	record, err := f.reader.Next()
+	if f.growing && record.Unterminated {
+		record.Fault = errUnfinishedLine
+	}
+	return record, err
 }
 
 // acknowledge notes that a message is done, and returns a copy of the progress.

@@ -166,6 +166,14 @@ func (r *Records) locate(ctx context.Context, f *recordFile) error {
 		}
 		now = earlier.after(changed, version)
 		r.memory.dropProgress(earlier.Version)
+		if changed == changeOther && r.handling.Keep {
+			r.memory.retire(earlier)
+		}
+	case r.handling.Keep:
+		var err error
+		if now.Repeats, err = f.repeatsOf(ctx, r.memory.formerFiles(), r.handling.Records); err != nil {
+			return err
+		}
 	}
 	if f.source.Redelivered && (!known || earlier.Version == version && now.ID == version) {
 		now.Repeats = math.MaxInt64
@@ -177,6 +185,7 @@ func (r *Records) locate(ctx context.Context, f *recordFile) error {
 	} else {
 		f.progress.Done = now.Done
 	}
+	f.first, f.growing = now.First, now.Appended && r.handling.Keep
 	f.reading, f.position, f.next, f.sum, f.skip = now, f.progress.Position, f.progress.Next, f.progress.Sum, f.progress.Done
 	return nil
 }
@@ -198,6 +207,7 @@ func (r *Records) read(ctx context.Context) *recordMessage {
 		f.unsettled++
 		if m.to > f.reading.Read && !m.last {
 			f.reading.Read, f.reading.Sum = m.to, m.sum
+			f.reading.First, f.reading.Unterminated = f.first, m.records[len(m.records)-1].Unterminated
 			r.memory.setReading(f.lineage, f.reading)
 		}
 	}

@@ -33,7 +33,7 @@ func (f *format) lines(t *text, at Position, _ *slog.Logger) (splitFunc, error) 
 		if text, ended := bytes.CutSuffix(line, []byte("\n")); ended {
 			line = bytes.TrimSuffix(text, []byte("\r"))
 		}
-		record := Record{Content: line, Line: at.Lines, After: at}
+		record := Record{Content: line, Line: at.Lines, After: at, Unterminated: err != nil}
 		if f.decoder != nil && !utf8.Valid(line) {
 			record.Fault = fmt.Errorf("line %d is not UTF-8: correct charset, or set charset-fallback", at.Lines)
 		}

@@ -43,6 +43,8 @@ type Record struct {
 	Fault error
 	// Last is set with a Fault if the rest of the file cannot be split. There is no Content, and no After.
 	Last bool
+	// Unterminated is set for a last line without a line break.
+	Unterminated bool
 }
 
 // Position is a place between two records. The zero value is the beginning. It can be encoded as JSON.
