@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -23,6 +24,7 @@ const maxIdlePause = time.Second
 // render them for the parts of the last delivery, or at first for one empty part.
 type Poller struct {
 	base
+	outage    outage
 	dropEmpty bool
 	previous  []*component.Message
 
@@ -48,6 +50,9 @@ func newPoller(options *component.Config, env component.Env) (*Poller, error) {
 	p.config.wantsBody, p.config.redirectIsAnswer = true, !p.config.followRedirects
 	return p, err
 }
+
+// ReportTo sets where failing requests are reported. It is called before Open.
+func (p *Poller) ReportTo(problems problem.Reporter) { p.outage.problems = problems }
 
 // Receive sends requests until an answer has a message.
 func (p *Poller) Receive(ctx context.Context) (*component.Delivery, error) {
@@ -101,7 +106,7 @@ func (p *Poller) request(ctx context.Context) ([]*component.Message, error) {
 		return nil, err
 	}
 	got, err := client.send(ctx, p.previous, delivery{})
-	if err != nil {
+	if p.outage.note(err); err != nil {
 		return nil, err
 	}
 	p.shared.holds.note(got.address, got.header, p.config.maxPause) // a server may set the pace of polling with any status
@@ -117,6 +122,7 @@ func (p *Poller) Close(ctx context.Context) error {
 		<-request.done
 		p.pending = nil
 	}
+	p.outage.note(nil)
 	return p.base.Close(ctx)
 }
 
@@ -129,7 +135,7 @@ func (p *Poller) Stream(ctx context.Context, previous []*component.Message) (io.
 	streaming := *client
 	streaming.streams = true
 	got, err := streaming.send(ctx, previous, delivery{})
-	if err != nil {
+	if p.outage.note(err); err != nil {
 		return nil, nil, err
 	}
 	return got.stream, got.header, nil
