@@ -9,3 +9,15 @@ func TestSecretNumberInMetadata(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestEncodedSecret(t *testing.T) {
+	var run Trial
+	run.private.Add("s3cret")
+	for text, want := range map[string]string{
+		"Basic dTpzM2NyZXQ=": "Basic ***", "?a=dTpzM2NyZXQ%3D&b": "?a=***&b", "/v1/x/czNjcmV0": "***", "733363726574": "***", "dTpwdWJsaWM=": "dTpwdWJsaWM=",
+	} {
+		if got := run.hidePrivate(text); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
