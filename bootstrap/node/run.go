@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/backup"
+	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
@@ -50,7 +51,7 @@ func Check(ctx context.Context, options Options) error {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
 	if s.adapter != nil {
-		notes := append(s.adapter.LevelNotes(release.ImportedMappings), s.adapter.NewestLevelNotes(release.ImportedMappings)...)
+		notes := append(s.adapter.LevelNotes(release.ImportedMappings), s.adapter.NewestLevelNotes(release.ImportedMappings, components.Calculates)...)
 		for _, note := range append(notes, s.level.keys.notes(s.adapter.Compatibility.Level)...) {
 			fmt.Fprintln(options.Stdout, "note:", note)
 		}

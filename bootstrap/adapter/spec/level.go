@@ -91,8 +91,9 @@ func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
 	return notes
 }
 
-// NewestLevelNotes returns a line for each workflow that the newest level would change. imported is that of LevelNotes.
-func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string) (notes []string) {
+// NewestLevelNotes returns a line for each workflow that the newest level would change. imported is that of LevelNotes, and calculates
+// reports whether a configuration has Bloblang that calculates or counts.
+func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string, calculates func(*yaml.Node) bool) (notes []string) {
 	if c.Compatibility.Level == compatibility.Newest || c.GeneratedFrom != "" { // an adapter.xml cannot set a level
 		return nil
 	}
@@ -109,11 +110,25 @@ func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string) (notes []str
 		if settings := without(before[w.ID], after[w.ID]); settings != "" {
 			changes = append(changes, "no longer set "+settings)
 		}
+		if slices.ContainsFunc(c.nodesOf(w), calculates) {
+			changes = append(changes, "calculate in decimals and count characters in mappings")
+		}
 		if len(changes) > 0 {
 			notes = append(notes, fmt.Sprintf("workflow %s: compatibility %q would %s", w.ID, compatibility.Newest, strings.Join(changes, ", and ")))
 		}
 	}
 	return notes
+}
+
+// nodesOf returns the configurations that a workflow may use: its own, the on-errors above it, and the resources.
+func (c *Config) nodesOf(w *WorkflowConfig) []*yaml.Node {
+	nodes := []*yaml.Node{c.Resources}
+	for s := range c.Specs {
+		if strings.HasPrefix(w.Consumer.Path, strings.TrimSuffix(s.Path, s.ID)) {
+			nodes = append(nodes, s.Node, s.MessageID, s.Track)
+		}
+	}
+	return slices.DeleteFunc(nodes, func(node *yaml.Node) bool { return node == nil })
 }
 
 // levelDefaults returns, by the id of a workflow, the defaults that the level gives it.

@@ -42,7 +42,7 @@ func TestNewestLevelNotes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		notes := strings.Join(cfg.NewestLevelNotes(func(*yaml.Node) string { return "" }), "\n")
+		notes := strings.Join(cfg.NewestLevelNotes(func(*yaml.Node) string { return "" }, func(*yaml.Node) bool { return false }), "\n")
 		if !strings.Contains(notes, want) || (notes == "") != (want == "") || strings.Contains(notes, "key-form") || strings.Contains(notes, "\n") {
 			t.Errorf("at level %s: %q, want %q", level, notes, want)
 		}
