@@ -53,7 +53,7 @@ func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[
 	return all
 }
 
-// Forecast is a dry run of Reload. It returns the refusal, or a line for each effect on messages.
+// Forecast is a dry run of Reload. It returns the refusals, and a line for each other effect on messages.
 func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.Factory) (lines []string, err error) {
 	r, _ := a.lockRun(ctx) // an adapter that does not run has no messages
 	if r == nil {
@@ -78,8 +78,9 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 		if stay[u.cfg.ID] != nil {
 			continue
 		}
-		if err := r.refusal(ctx, u, after, successions); err != nil {
-			return nil, fmt.Errorf("workflow %s: %w", u.cfg.ID, err)
+		if refusal := r.refusal(ctx, u, after, successions); refusal != nil {
+			err = errors.Join(err, fmt.Errorf("workflow %s: %w", u.cfg.ID, refusal))
+			continue
 		}
 		if after == nil || otherLevel || after.Route.String() != before.Route.String() || !sameWriters(before, after) {
 			for _, line := range recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID, true)).Lines() {
@@ -92,7 +93,7 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 			lines = append(lines, s.NewIDs()+": a repeat of an earlier message would not be recognised")
 		}
 	}
-	return lines, nil
+	return lines, err
 }
 
 // policies builds the workflows that do not stay, closes them unopened, and returns their policies by their ids.

@@ -117,10 +117,19 @@ func (r *reloader) printCluster(w io.Writer, nodes []*controlv1.NodeReload, faul
 	}
 	for _, node := range slices.Backward(nodes) { // the master, if there is one
 		if node.Reload != nil && !node.Worker {
+			printOtherRefusals(w, nodes, control.RefusalIn(node.Reload))
 			return r.print(w, node.Reload)
 		}
 	}
 	return nil
+}
+
+func printOtherRefusals(w io.Writer, nodes []*controlv1.NodeReload, ofMaster string) {
+	for _, node := range nodes {
+		if reason := control.RefusalIn(node.Reload); !strings.Contains(ofMaster, reason) {
+			fmt.Fprintf(w, "%s would refuse: %s\n", node.NodeId, reason)
+		}
+	}
 }
 
 func clusterError(nodes []*controlv1.NodeReload, fault string) error {

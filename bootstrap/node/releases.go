@@ -79,11 +79,20 @@ func (r *releases) checkRenamesAtStart(digest string) error {
 }
 
 // checkRenames returns why a reload or a deployment needs --force.
-func (r *releases) checkRenames(next *release.Loaded, force bool) error {
+func (r *releases) checkRenames(next *release.Loaded, force, dryRun bool) error {
 	if err := spec.CheckRenames(r.running.Config, next.Config); err != nil && !force && !r.setup.isWorker() {
-		return fmt.Errorf("%w; keep the ids, or add --force when the folder has no such files", err)
+		err = fmt.Errorf("%w; keep the ids, or add --force when the folder has no such files", err)
+		if dryRun && !r.failsDryRun(next) {
+			return &control.ForecastError{Reason: err}
+		}
+		return err
 	}
 	return nil
+}
+
+// failsDryRun reports whether a refusal because of messages or a rename is an error of a dry run. Older levels keep their exit code 0.
+func (r *releases) failsDryRun(next *release.Loaded) bool {
+	return r.running.Config.Compatibility.Level.AtLeast(compatibility.V05) || next.Config.Compatibility.Level.AtLeast(compatibility.V05)
 }
 
 // applyLevel gives a release the inherited compatibility level. invalid is the error that came with it.
@@ -178,7 +187,7 @@ func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Lo
 		next, err = r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
 	}
 	if err == nil {
-		err = r.checkRenames(next, request.Force)
+		err = r.checkRenames(next, request.Force, request.DryRun)
 	}
 	if next == nil || next.Config.Digest == state.Current.Digest {
 		return next, state.Current, err
@@ -197,6 +206,9 @@ func (r *releases) warning() string {
 		return "after reload --previous this node uses earlier values of its variables; correct its files and reload"
 	case r.oldVariables.Load():
 		return "after reload --previous this node uses earlier values of its variables, and cannot restart, because credentials are not stored; correct its files and reload"
+	case state.Variables != nil:
+		return "reload --previous had restored earlier credentials, which are not stored, so the start has read the rejected values again; " +
+			"correct this node's files and reload"
 	}
 	if state.InsteadOf == "" || state.Current.Deployed {
 		return ""

@@ -79,7 +79,7 @@ func (r *releases) resumeRollback(state *release.State) error {
 	if state.Variables != nil && state.Variables.Rejected != r.running.Config.FileDigest {
 		state.Variables = nil
 	}
-	if state.Variables == nil {
+	if state.Variables == nil || state.Variables.Values == nil && !state.Variables.BlocksStart {
 		return nil
 	}
 	if state.Variables.Values == nil {

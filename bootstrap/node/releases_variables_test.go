@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"runtime"
@@ -11,6 +12,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -84,11 +87,7 @@ func TestRollbackOfVariablesAcrossARestart(t *testing.T) {
 func TestRenameOfAWorkflowThatKeepsFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	load := func(id, level string) (*setup, error) {
-		text := "adapter: {id: a, compatibility: " + level + ", channels: [{workflows: [{id: " + id +
-			", consumer: {fs: {directory: in, after: keep}}, producer: {drop: {}}}]}]}"
-		if err := os.WriteFile("adapter.yaml", []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		writeKeepingWorkflow(t, id, level)
 		s := &setup{cfg: &config.Config{AdapterFile: "adapter.yaml", DataDir: "data"}}
 		return s, s.loadAdapter()
 	}
@@ -107,5 +106,45 @@ func TestRenameOfAWorkflowThatKeepsFiles(t *testing.T) {
 		if _, _, err := running.releases.forReload(&controlv1.ReloadRequest{Force: force}); (err == nil) != force {
 			t.Errorf("a reload with force %v: %v", force, err)
 		}
+	}
+}
+
+func startAtBaseLevel(t *testing.T) *releases {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	writeKeepingWorkflow(t, "old", "0.3")
+	s := &setup{cfg: &config.Config{AdapterFile: "adapter.yaml", DataDir: "data"}}
+	if err := s.loadAdapter(); err != nil {
+		t.Fatal(err)
+	}
+	return s.releases
+}
+
+func writeKeepingWorkflow(t *testing.T, id, level string) {
+	t.Helper()
+	text := "adapter: {id: a, compatibility: " + level + ", channels: [{workflows: [{id: " + id +
+		", consumer: {fs: {directory: in, after: keep}}, producer: {drop: {}}}]}]}"
+	if err := os.WriteFile("adapter.yaml", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRefusedDryRunFailsFromLevel05(t *testing.T) {
+	r := startAtBaseLevel(t)
+	for level, want := range map[string]bool{"0.4": true, "0.5": false} {
+		writeKeepingWorkflow(t, "new", level)
+		_, _, err := r.forReload(&controlv1.ReloadRequest{DryRun: true})
+		if _, printed := errors.AsType[*control.ForecastError](err); err == nil || printed != want {
+			t.Errorf("at level %s: %v", level, err)
+		}
+	}
+}
+
+func TestRollbackOfAnOlderReleaseAllowsAStart(t *testing.T) {
+	r := startAtBaseLevel(t)
+	state := r.state.Load()
+	state.Variables = &release.VariableRollback{Rejected: r.running.Config.FileDigest}
+	if err := r.resumeRollback(state); err != nil || !strings.Contains(r.warning(), "the rejected values again") {
+		t.Error(err, r.warning())
 	}
 }

@@ -31,6 +31,10 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	e.changing.Lock()
 	defer e.changing.Unlock()
 	next, record, invalid := e.setup.releases.forReload(request)
+	var refusals []string
+	if refusal, is := errors.AsType[*control.ForecastError](invalid); is {
+		refusals, invalid = []string{refusal.Error()}, nil
+	}
 	if digest := request.Digest; invalid == nil && digest != "" && digest != next.Config.Digest && (!e.setup.isWorker() || !hasDigest(next.Config, digest)) {
 		return nil, status.Errorf(codes.FailedPrecondition, "nothing was changed:\nthe adapter file has changed since it was checked: its digest is "+
 			"%.12s, and was %.12s", next.Config.Digest, digest)
@@ -47,7 +51,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 		}
 	}
 	if err == nil {
-		for _, notice := range next.PrivateNotices(false) {
+		for _, notice := range append(next.PrivateNotices(false), refusals...) {
 			out.Forecast = append(out.Forecast, control.Text(notice))
 		}
 	}
@@ -82,22 +86,8 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 	}
 	out := &controlv1.ReloadResponse{Digest: cfg.Digest, DigestBefore: old.Digest, FileDigest: cfg.FileDigest}
 	if record == nil {
-		if w != nil {
-			setChange(out, w.Compare(cfg, fresh))
-			lines, err := w.Forecast(ctx, cfg, fresh)
-			if err != nil {
-				return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+next.Explain(errors.Join(err, fresh.Close(ctx))))
-			}
-			for _, line := range lines {
-				out.Forecast = append(out.Forecast, control.Text(line))
-			}
-		}
-		out.Forecast = append(out.Forecast, cfg.Compatibility.ChangesFrom(old.Compatibility)...)
-		if cfg.Compatibility.Level != old.Compatibility.Level {
-			out.Forecast = append(out.Forecast, e.setup.level.keys.notes(cfg.Compatibility.Level)...)
-		}
-		for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(releases.running, next))) {
-			out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
+		if err := e.forecast(ctx, next, fresh, out); err != nil {
+			return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+next.Explain(errors.Join(err, fresh.Close(ctx))))
 		}
 		return out, fresh.Close(ctx)
 	}
@@ -127,6 +117,32 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 		out.Faults = append(out.Faults, control.Text(fault.Error()))
 	}
 	return out, nil
+}
+
+// forecast adds the results of a dry run to out. The caller holds changing.
+func (e *engine) forecast(ctx context.Context, next *release.Loaded, fresh *components.Factory, out *controlv1.ReloadResponse) error {
+	old, cfg, releases := e.Config(), next.Config, e.setup.releases
+	if w := e.workload; w != nil {
+		setChange(out, w.Compare(cfg, fresh))
+		lines, err := w.Forecast(ctx, cfg, fresh)
+		if err != nil {
+			if ctx.Err() != nil || releases.failsDryRun(next) {
+				return err
+			}
+			lines = append(lines, (&control.ForecastError{Reason: err}).Error())
+		}
+		for _, line := range lines {
+			out.Forecast = append(out.Forecast, control.Text(line))
+		}
+	}
+	out.Forecast = append(out.Forecast, cfg.Compatibility.ChangesFrom(old.Compatibility)...)
+	if cfg.Compatibility.Level != old.Compatibility.Level {
+		out.Forecast = append(out.Forecast, e.setup.level.keys.notes(cfg.Compatibility.Level)...)
+	}
+	for line := range strings.Lines(e.setup.secrets.Hide(release.Diff(releases.running, next))) {
+		out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
+	}
+	return nil
 }
 
 // checkReload returns why a valid file cannot replace the one in use. The caller holds changing.

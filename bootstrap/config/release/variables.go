@@ -16,8 +16,10 @@ type VariableRollback struct {
 	// Rejected is the FileDigest of the release with the node's files of variables. The rollback ends when they change.
 	Rejected string `json:"rejected"`
 	// Values are the earlier values that differ, by file and name; a nil value was undefined. Credentials are never stored, so if one of
-	// them differs, Values is nil and the node does not start with the rejected files.
+	// them differs, Values is nil.
 	Values map[string]map[string]*string `json:"values,omitempty"`
+	// BlocksStart is set if Values is nil, except by 0.4.0. That release started with the rejected files, so they may have long been in use.
+	BlocksStart bool `json:"blocks_start,omitempty"`
 }
 
 // RollBackVariables compares one release with two sets of variables. It returns nil if they are equal.
@@ -48,7 +50,7 @@ func RollBackVariables(earlier, rejected *spec.Config) *VariableRollback {
 	case secret:
 		values = nil
 	}
-	return &VariableRollback{Rejected: rejected.FileDigest, Values: values}
+	return &VariableRollback{Rejected: rejected.FileDigest, Values: values, BlocksStart: secret}
 }
 
 // Files returns the earlier files of variables, for Release.Load.

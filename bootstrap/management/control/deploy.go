@@ -24,7 +24,7 @@ import (
 // Releases is a node's part in deployments.
 type Releases interface {
 	Record() rollout.Record
-	// Stage puts the release that a request deploys into the store.
+	// Stage puts the release that a request deploys into the store. It also returns the release with a ForecastError.
 	Stage(request *controlv1.DeployRequest) (*release.Loaded, error)
 	// Check is a dry run of a release in the store.
 	Check(ctx context.Context, digest string) (*controlv1.ReloadResponse, error)
@@ -61,10 +61,13 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 		return nil, err
 	}
 	staged, err := s.releases.Stage(request)
-	if err != nil {
+	var warnings []string
+	if refusal, is := errors.AsType[*ForecastError](err); is {
+		warnings = []string{refusal.Error()}
+	} else if err != nil {
 		return nil, status.Error(codes.InvalidArgument, Text("nothing was changed:\n"+err.Error()))
 	}
-	out := &controlv1.DeployResponse{Digest: staged.Config.Digest, Nodes: reloadOrder(own)}
+	out := &controlv1.DeployResponse{Digest: staged.Config.Digest, Nodes: reloadOrder(own), Warnings: warnings}
 	for _, path := range slices.Sorted(maps.Keys(staged.Referred())) {
 		out.Files = append(out.Files, Text(path))
 	}
@@ -151,6 +154,9 @@ func (s *deployHandler) roll(ctx context.Context, request *controlv1.DeployReque
 			ctx, question.Check, question.Activate = context.WithoutCancel(ctx), "", recordProto(record)
 		}
 		response, err := s.send(ctx, id, question, ReloadCheckTimeout+timeout)
+		if reason := RefusalIn(response.GetReload()); reason != "" && !request.DryRun {
+			response.Error = reason
+		}
 		describe(nodes[id], d.Phase(), response, err)
 		d.Step(rollout.Answer{Silent: err != nil, Failed: response.GetError() != "", Record: recordOf(response.GetRecord())})
 	}

@@ -227,6 +227,8 @@ func (r *clusterReload) check(ctx context.Context, node *controlv1.NodeReload) {
 	defer cancel()
 	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{DryRun: true, Previous: r.request.Previous, Force: r.request.Force})
 	switch refusal, answered := status.FromError(err); {
+	case !r.request.DryRun && RefusalIn(response) != "":
+		node.State, node.Error = NodeFailed, RefusalIn(response)
 	case err == nil:
 		node.State, node.Reload = NodeChecked, response
 	case answered:
