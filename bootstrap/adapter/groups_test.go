@@ -192,7 +192,7 @@ func (p noter) Produce(ctx context.Context, b ports.Batch) error {
 func (p noter) ProduceGroup(ctx context.Context, g ports.Group) []error {
 	var notes []ports.Note
 	for _, write := range g.Writes {
-		notes = append(notes, ports.Note{Of: ports.CallOf(write.Context).Notes, Key: "key", Text: "text"})
+		notes = append(notes, ports.Note{Of: ports.CallOf(write.Context).Notes, Key: "key", Text: "text"}) //nolint:contextcheck // each write has its own context
 	}
 	if err := g.SetNotes(notes); err != nil || notes[1].Of.Get("key") != "text" {
 		return slices.Repeat([]error{errContent}, len(notes))

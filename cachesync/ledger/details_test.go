@@ -9,7 +9,7 @@ import (
 )
 
 func TestWindowBoundsTheDetailsOfReceipts(t *testing.T) {
-	limits, whole := Limits{DedupeCount: 3000, DedupeTime: time.Hour}, "digest"+ReceiptDetail+strings.Repeat("x", 16<<10)
+	limits, whole := Limits{DedupeCount: 3000, DedupeTime: time.Hour}, "digest\ndetail:"+strings.Repeat("x", 16<<10)
 	fill := func(w *window, from, to int) {
 		for i := from; i < to; i++ {
 			w.add(Finished{MessageID: strconv.Itoa(i), UnixMilli: 1, Receipt: whole})

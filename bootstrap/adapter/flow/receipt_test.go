@@ -12,7 +12,7 @@ func TestShortenedReceiptKeepsTheStatus(t *testing.T) {
 	if got := whole.reply(); !reflect.DeepEqual(got, &made) {
 		t.Errorf("the whole receipt has %+v", got)
 	}
-	text, _, _ := strings.Cut(string(whole), replyDetail)
+	text, _, _ := strings.Cut(string(whole), "\ndetail:") // a stored format, at which the ledger cuts
 	made.omit()
 	if short := Receipt(text); !reflect.DeepEqual(short.reply(), &made) || short.failure() != nil || short.Digest() != "digest" {
 		t.Errorf("the shortened receipt is %q", short)

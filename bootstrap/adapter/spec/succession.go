@@ -45,8 +45,8 @@ func (c *Config) workflows() (all []*WorkflowConfig) {
 }
 
 // consumerOption returns nil if the option is not set.
-func (w *WorkflowConfig) consumerOption(name string) *yaml.Node {
-	return valueAt(valueAt(w.Consumer.Node, w.Consumer.Type), name)
+func (c *WorkflowConfig) consumerOption(name string) *yaml.Node {
+	return valueAt(valueAt(c.Consumer.Node, c.Consumer.Type), name)
 }
 
 func (s Succession) had(option string) bool { return s.Before.consumerOption(option) != nil }

@@ -43,7 +43,7 @@ func TestKeptFileChanges(t *testing.T) {
 			onEach(t, func(t *testing.T, s *server) {
 				ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}
 				consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "after: keep, "+options)
-				for step := range slices.Chunk(steps, 2) {
+				for _, step := range slices.Collect(slices.Chunk(steps, 2)) {
 					s.put("in/today", step[0])
 					if got := drain(t, consumer, ids); got != step[1] {
 						t.Errorf("%s: %q adds %q, want %q", options, step[0], got, step[1])

@@ -39,7 +39,7 @@ func checkUnusable(b *bench) {
 	n := b.start()
 	b.retry("the unusable message has a Fault or counts as backlog", func(ctx context.Context) error {
 		if delivery := n.takeOne(ctx); delivery != nil && delivery.Fault != nil {
-			return nil
+			return nil //nolint:nilerr // the fault is the expected result
 		}
 		if backlogger, is := n.instance.(component.Backlogger); is {
 			if backlog, measured := backlogger.Backlog(); measured && backlog.Messages > 0 {

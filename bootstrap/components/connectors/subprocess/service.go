@@ -131,7 +131,7 @@ func (s *service) reportStrayOutput() {
 func (s *service) watch(running *process) (end func() bool) {
 	ended, stray := make(chan struct{}), make(chan bool, 1)
 	go func() {
-		found := false
+		var found bool
 		select {
 		case _, found = <-running.stdout:
 		case <-ended:

@@ -127,7 +127,7 @@ func (r *rewriter) textOf(e expression) string {
 func (r *rewriter) sequence(whole bool) (text string, last expression) {
 	var out strings.Builder
 	for {
-		if out.WriteString(r.take(separators)); r.broken || r.rest == "" || strings.Contains(")]}", r.rest[:1]) {
+		if out.WriteString(r.take(separators)); r.broken || r.rest == "" || strings.ContainsAny(r.rest[:1], ")]}") {
 			return out.String(), last
 		}
 		if r.dialect == Benthos && importToken.MatchString(r.rest) {
@@ -212,7 +212,7 @@ func (r *rewriter) unary() expression {
 
 func (r *rewriter) primary() expression {
 	switch {
-	case r.rest != "" && strings.Contains("([{", r.rest[:1]):
+	case r.rest != "" && strings.ContainsAny(r.rest[:1], "([{"):
 		return r.brackets("")
 	case lambdaToken.MatchString(r.rest):
 		return expression{text: r.take(lambdaToken) + r.textOf(r.binary(0))}

@@ -91,7 +91,7 @@ func (b *Body) Run(ctx context.Context, given service.MessageBatch, run Run) ([]
 	if b.Handles {
 		ctx, given = context.WithValue(ctx, handlerKey{}, b), slices.Clone(given)
 		for i, m := range given {
-			given[i] = withValue(m, b, m.GetError())
+			given[i] = withValue(m, b, m.GetError()) //nolint:contextcheck // the context of a message only carries values
 		}
 	}
 	results, err := run(ctx, given)
