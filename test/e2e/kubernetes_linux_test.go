@@ -168,7 +168,16 @@ func TestKubernetes(t *testing.T) {
 	if err := childOf(t, nodes[first].Process.Pid).Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	leads(first)
+	// The hook for the stop needs the API server, and would outlive the test without it.
+	check(t, childOf(t, nodes[leads(first)].Process.Pid).Signal(syscall.SIGTERM))
+	eventually(t, "the pods have ended", func() error {
+		for _, process := range runningFrom(filepath.Dir(p.bootstrap)) {
+			if strings.Contains(process, "pod-label") || strings.Contains(process, "-shim of orders-") {
+				return errors.New(process)
+			}
+		}
+		return nil
+	})
 }
 
 // probe returns nil if a GET of the URL is answered with status 200.

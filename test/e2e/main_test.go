@@ -306,7 +306,8 @@ func runningFrom(dir string) []string {
 	var running []string
 	for _, link := range links {
 		if exe, err := os.Readlink(link); err == nil && strings.HasPrefix(exe, dir+"/") {
-			running = append(running, link+" -> "+exe)
+			command, _ := os.ReadFile(filepath.Join(filepath.Dir(link), "cmdline")) // it may have exited
+			running = append(running, link+" -> "+strings.ReplaceAll(string(command), "\x00", " "))
 		}
 	}
 	return running
