@@ -70,10 +70,11 @@ func (r rounded) check(result *service.Message, index int, aligned bool) error {
 	return nil
 }
 
-// isSpelledOut reports whether a number is a float64 as C writes it with 17 digits, such as 0.10000000000000001 for 0.1. In a large
-// number the last digits could be cents.
+// isSpelledOut reports whether a number is a short decimal as C writes its float64 with 17 digits, such as 0.10000000000000001 for 0.1.
+// In a large number, or in one without such a run of zeros or nines, the last digits could be meant.
 func isSpelledOut(number string, value float64) bool {
-	return math.Abs(value) < 1e9 && number == strconv.FormatFloat(value, 'g', 17, 64)
+	short, _ := message.ExactFloat(strconv.FormatFloat(value, 'g', 12, 64))
+	return math.Abs(value) < 1e9 && short == value && number == strconv.FormatFloat(value, 'g', 17, 64)
 }
 
 // finite returns what jq writes for a float64: the largest one in place of an infinity.
