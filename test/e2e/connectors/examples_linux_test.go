@@ -60,7 +60,7 @@ func TestExampleOrderRouting(t *testing.T) {
 	supplier.killSender(e.Cluster)
 	supplier.await(dropship)
 	e.predicts(e.block("result")+"\n"+dropship, "orders", "sample/1001.json", "sample/1003.json", "sample/1002.json", "sample/1004.json")
-	e.await(e.block("send")+" | grep -o 'status ...$'", "status 200\nstatus 200\nstatus 200\nstatus 422")
+	e.await(e.block("send")+" | grep -o 'status ...$'", "status 202\nstatus 202\nstatus 202\nstatus 422")
 	e.await(e.block("check"), e.block("result"))
 	supplier.await(dropship)
 }
