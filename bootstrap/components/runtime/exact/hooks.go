@@ -72,7 +72,7 @@ func requireWhole(value any, source message.Target) (any, error) {
 	default:
 		Own.warn("a position or count", source, "has lost its decimal places")
 	}
-	return value, nil
+	return value, nil //nolint:nilerr // the method reports a value that is no number
 }
 
 func requireList(value any, source message.Target) (any, error) {
