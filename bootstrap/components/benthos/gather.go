@@ -301,8 +301,11 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 			rest = message.NewBatch(again)
 		}
 		if err != nil && ctx.Err() == nil {
+			state := ports.StateAfter(err)
 			if err = workflow.Repeat(ctx, err, try); err == nil {
-				rest.SetMeta(ports.MetaPossibleDuplicate, "true")
+				if state.Marks(g.Idempotent()) {
+					rest.SetMeta(ports.MetaPossibleDuplicate, "true")
+				}
 				continue
 			}
 		}

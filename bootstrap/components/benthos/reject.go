@@ -41,14 +41,16 @@ const withholdName = "understudy_withhold"
 // for ever.
 type withhold struct{}
 
+var withholder = message.NewWriter()
+
 func registerWithhold(environment *service.Environment) error {
 	return environment.RegisterProcessor(withholdName, service.NewConfigSpec(),
 		func(*service.ParsedConfig, *service.Resources) (service.Processor, error) { return withhold{}, nil })
 }
 
 // Process implements service.Processor.
-func (w withhold) Process(_ context.Context, m *service.Message) (service.MessageBatch, error) {
-	if err := m.GetError(); err != nil && message.HideRefusal(w, m, reachSome.classify(err)) {
+func (withhold) Process(_ context.Context, m *service.Message) (service.MessageBatch, error) {
+	if err := m.GetError(); err != nil && message.HideRefusal(withholder, m, reachSome.classify(err)) {
 		return nil, nil
 	}
 	return service.MessageBatch{m}, nil

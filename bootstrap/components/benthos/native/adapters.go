@@ -110,6 +110,7 @@ func (p parsedProcessor) ProcessBatch(ctx context.Context, parts service.Message
 type output struct {
 	ports.Producer
 	instance *bridge.Instance
+	writer   ports.Digest
 }
 
 // Connect implements service.BatchOutput.
@@ -121,7 +122,7 @@ func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) 
 		return service.ErrNotConnected
 	}
 	return messages.WalkWithBatchedErrors(func(i int, m *service.Message) error {
-		return External(message.WriteOnce(o, m, func() error {
+		return External(message.WriteOnce(o.writer, m, func() error {
 			if err := o.Unconnected(); err != nil { // on a new connection this part would overtake one that has failed
 				return err
 			}

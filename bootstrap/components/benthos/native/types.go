@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -127,7 +128,7 @@ func (t Type) register(environment *service.Environment, env component.Env) erro
 				case t.Output != nil:
 					return t.Output(instance, p)
 				}
-				return &output{Producer: instance.Producer(), instance: instance}, service.BatchPolicy{}, 1, nil
+				return &output{instance.Producer(), instance, message.NewWriter()}, service.BatchPolicy{}, 1, nil
 			})
 	case t.Processor != nil || t.Spec.Merges:
 		return environment.RegisterBatchProcessor(name, described, func(p *service.ParsedConfig, r *service.Resources) (service.BatchProcessor, error) {

@@ -34,18 +34,40 @@ func (all Members) Row(ctx context.Context, batch ports.Batch, part int) Row {
 	if table := ports.CallOf(ctx).Writes.Parts; table != nil {
 		return Row{table, table.Part(batch, part), all}
 	}
-	return Row{table: &ports.PartWrites{}}
+	return Row{table: &ports.PartWrites{}, members: all}
 }
 
+// anyMember is the column for a write that the row cannot attribute to one member.
+const anyMember = -1
+
 func (r Row) writer(member int) ports.Digest {
-	if r.members == nil {
+	if r.part == 0 { // the table is its own
 		return ports.Digest(member)
+	} else if member == anyMember {
+		return ^r.members[0].Writer
 	}
 	return r.members[member].Writer
 }
 
 // State returns what a member has done with the part.
 func (r Row) State(member int) ports.WriteState { return r.table.State(r.part, r.writer(member)) }
+
+// Furthest returns the highest State.
+func (r Row) Furthest() (state ports.WriteState) {
+	for member := range r.members {
+		state = max(state, r.State(member))
+	}
+	return state
+}
+
+// Marks applies ports.WriteState.Marks to the next write of a member.
+func (r Row) Marks(member int) bool {
+	state := r.State(member)
+	return r.State(anyMember).Marks(false) || state > ports.NotSent && state.Marks(r.members[member].Idempotent())
+}
+
+// RecordUnattributed records that the receiver of any member may have the part, under any key.
+func (r Row) RecordUnattributed() { r.table.Raise(r.part, r.writer(anyMember), ports.MaybeSent) }
 
 // Record applies the result of a member for the part.
 func (r Row) Record(member int, reason error) {
@@ -167,11 +189,11 @@ type groupPart struct {
 // receipt returns the row of a part as the producer sees it.
 func (g *group) receipt(p *groupPart) *component.Receipt {
 	receipt := &component.Receipt{Accepted: p.passed}
-	for i, member := range g.members {
+	for i := range g.members {
 		if i == receipt.Accepted && p.State(i) == ports.Accepted {
 			receipt.Accepted++
 		}
-		if state := p.State(i); state > ports.NotSent && state.Marks(member.Idempotent()) {
+		if p.Marks(i) {
 			receipt.Exposed = i + 1
 		}
 	}

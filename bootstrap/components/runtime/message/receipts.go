@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -16,14 +17,21 @@ import (
 // Receipts let our own outputs skip the parts that they have written. They live as long as the message stays with
 // its worker: after a takeover every output gets it again, marked.
 
-// receipts is the row of one part for the outputs inside a Benthos output. These have no identity that outlasts the process, so the row
-// stays with the part, and ports.Writes has the Benthos output as one writer. It is safe for concurrent use.
+// receipts is the table of one part for the outputs inside a Benthos output. These have no identity that outlasts the process, so the table
+// stays with the part, and that of the message has the Benthos output as one writer. It is safe for concurrent use.
 type receipts struct {
-	mu sync.Mutex
-	// states are by output or request. refusals has the error of each output that has refused the part. Both are guarded by mu.
-	states   map[any]ports.WriteState
-	refusals map[any]error
+	// writes has the row wholePart, and one for each request that begins with the part.
+	writes   ports.PartWrites
+	mu       sync.Mutex
+	refusals map[ports.Digest]error // by output; guarded by mu
 }
+
+const wholePart ports.Digest = 0
+
+var writers atomic.Uint64
+
+// NewWriter returns the identity of an output in the receipts.
+func NewWriter() ports.Digest { return ports.Digest(writers.Add(1)) }
 
 // receiptsKey is the key of a part's receipts in the workflow's batch, where they outlast an attempt. An on-error gets the same parts,
 // so each producer has receipts of its own.
@@ -101,7 +109,7 @@ func (b *Batch) Select(producer any, indexes []int) *Batch {
 
 // LendWithReceipts is Lend for a producer that has several outputs, or repeats its writes.
 func LendWithReceipts(producer any, batch ports.Batch, w Writes, use ReceiptUse) (service.MessageBatch, Receipts, error) {
-	all, err := Records(producer, batch, func() *receipts { return &receipts{states: map[any]ports.WriteState{}, refusals: map[any]error{}} })
+	all, err := Records(producer, batch, func() *receipts { return &receipts{refusals: map[ports.Digest]error{}} })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -112,22 +120,22 @@ func LendWithReceipts(producer any, batch ports.Batch, w Writes, use ReceiptUse)
 	return lent, all, err
 }
 
-// IsRepeat records a request for a part, and reports whether it has been made before. request is any comparable value that stands for it.
-func IsRepeat(request any, part *service.Message) bool {
+// IsRepeat records a request of an output for a part, and reports whether it needs the mark.
+func IsRepeat(output ports.Digest, request string, part *service.Message) bool {
 	w, found := part.Context().Value(writeKey{}).(write)
 	if !found {
 		return false
 	}
+	row := ports.DigestOf(request)
 	w.receipts.mu.Lock()
 	defer w.receipts.mu.Unlock()
-	before := w.receipts.states[request]
-	w.receipts.states[request] = max(before, ports.InDoubt)
+	before := w.receipts.writes.State(row, output)
+	w.receipts.writes.Raise(row, output, ports.InDoubt)
 	return before.Marks(false)
 }
 
-// WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output. output is any comparable value
-// that stands for it.
-func WriteOnce(output any, part *service.Message, do func() error) error {
+// WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output.
+func WriteOnce(output ports.Digest, part *service.Message, do func() error) error {
 	if refusal := Refusal(part); refusal != nil {
 		if _, temporary := errors.AsType[*ExternalError](refusal); temporary {
 			return refusal
@@ -139,7 +147,7 @@ func WriteOnce(output any, part *service.Message, do func() error) error {
 		return do()
 	}
 	w.receipts.mu.Lock()
-	done := w.receipts.states[output] == ports.Accepted || w.receipts.refusals[output] != nil
+	done := w.receipts.writes.State(wholePart, output) == ports.Accepted || w.receipts.refusals[output] != nil
 	w.receipts.mu.Unlock()
 	if done {
 		return nil
@@ -148,14 +156,14 @@ func WriteOnce(output any, part *service.Message, do func() error) error {
 	if err != nil && (w.use < HideRefusals || !component.IsContent(err)) {
 		return err
 	}
-	w.receipts.mu.Lock()
-	defer w.receipts.mu.Unlock()
-	w.receipts.states[output], w.receipts.refusals[output] = ports.StateAfter(err), err
+	if w.receipts.writes.Raise(wholePart, output, ports.StateAfter(err)); err != nil {
+		HideRefusal(output, part, err)
+	}
 	return nil
 }
 
 // HideRefusal records for Receipts.TakeRefusals why an output does not write a part. It returns false if the part has no receipts.
-func HideRefusal(output any, part *service.Message, reason error) bool {
+func HideRefusal(output ports.Digest, part *service.Message, reason error) bool {
 	w, found := part.Context().Value(writeKey{}).(write)
 	if found {
 		w.receipts.mu.Lock()
@@ -171,12 +179,10 @@ func (all Receipts) TakeRefusals() map[int]error {
 	refusals := map[int]error{}
 	for i, r := range all {
 		r.mu.Lock()
-		for output, refusal := range r.refusals {
-			if refusal != nil {
-				refusals[i] = PartlyDelivered(refusal) // other outputs, or earlier writes, may have delivered it
-				delete(r.refusals, output)
-			}
+		for _, refusal := range r.refusals {
+			refusals[i] = PartlyDelivered(refusal) // other outputs, or earlier writes, may have delivered it
 		}
+		clear(r.refusals)
 		r.mu.Unlock()
 	}
 	return refusals

@@ -44,7 +44,7 @@ func (a *attempt) walk(ctx context.Context) error {
 		for branch := range a.Members {
 			var due []int
 			for i, p := range a.progress {
-				if a.furthest(p) < ports.Accepted && slices.Contains(walks[i].first, branch) == bound {
+				if p.Furthest() < ports.Accepted && slices.Contains(walks[i].first, branch) == bound {
 					due = append(due, i)
 				}
 			}
@@ -84,7 +84,10 @@ func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []w
 	}
 	for _, i := range due {
 		p := a.progress[i]
-		if p.duplicate = p.duplicate || p.exposed; branch > 0 || len(p.chosen) > 0 { // an unbound part goes to the first branch anyway
+		if p.isExposed() { // the branches stand for one receiver
+			p.RecordUnattributed()
+		}
+		if branch > 0 || len(p.chosen) > 0 { // an unbound part goes to the first branch anyway
 			a.bind(i, []int{branch})
 		}
 	}

@@ -116,7 +116,7 @@ func (f *Fallback) ProduceGroup(ctx context.Context, group ports.Group) []error 
 	var attempts []*attempt
 	for _, write := range group.Writes {
 		a, err := f.begin(write.Context, write.Batch)
-		if err != nil || slices.ContainsFunc(a.progress, func(p *progress) bool { return p.exposed }) {
+		if err != nil || slices.ContainsFunc(a.progress, (*progress).isExposed) {
 			break
 		}
 		attempts = append(attempts, a)

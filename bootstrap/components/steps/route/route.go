@@ -28,13 +28,12 @@ type progress struct {
 	// chosen are the indexes of the branches that the part is bound to.
 	chosen []int
 	bridge.Row
-	// duplicate is set if every branch must get the part as a possible duplicate.
-	duplicate bool
-	// exposed is set if any branch may have the part.
-	exposed bool
-	// begun is set when the choice of an earlier attempt has been read.
-	begun bool
+	// begun is set when the notes have been read, and noted if they had the choice of an earlier attempt.
+	begun, noted bool
 }
+
+// isExposed reports whether this router may have delivered the part.
+func (p *progress) isExposed() bool { return p.noted || p.Furthest() > ports.NotSent }
 
 // attempt is one call of Produce. Parts are identified by their indexes in batch.
 type attempt struct {
@@ -59,22 +58,15 @@ func (r *router) begin(ctx context.Context, batch ports.Batch) (*attempt, error)
 	for i, p := range all {
 		if !p.begun {
 			chosen, changed := a.choices.get(i)
-			duplicate := changed || a.isMarked(i)
-			*p = progress{Row: r.Row(ctx, batch, i), chosen: chosen, duplicate: duplicate, exposed: changed || len(chosen) > 0, begun: true}
-			p.exposed = p.exposed || a.furthest(p) > ports.NotSent
-		} else if a.furthest(p) == ports.NotSent && a.isMarked(i) { // it was marked while it waited in a group
-			p.duplicate = true
+			*p = progress{Row: r.Row(ctx, batch, i), chosen: chosen, begun: true, noted: changed || len(chosen) > 0}
+			if changed || a.isMarked(i) {
+				p.RecordUnattributed()
+			}
+		} else if p.Furthest() == ports.NotSent && a.isMarked(i) { // it was marked while it waited in a group
+			p.RecordUnattributed()
 		}
 	}
 	return a, nil
-}
-
-// furthest returns the highest state that a part has at any branch.
-func (r *router) furthest(p *progress) (state ports.WriteState) {
-	for branch := range r.Members {
-		state = max(state, p.State(branch))
-	}
-	return state
 }
 
 func (a *attempt) isMarked(part int) bool {
@@ -85,8 +77,7 @@ func (a *attempt) isMarked(part int) bool {
 func (a *attempt) batchFor(branch int, parts []int) *message.Batch {
 	batch := a.batch.Select(a.router, parts)
 	for at, m := range batch.MessagesFor(message.WritesNowhere) {
-		p := a.progress[parts[at]]
-		if p.duplicate || p.State(branch).Marks(a.Members[branch].Idempotent()) {
+		if a.progress[parts[at]].Marks(branch) {
 			m.MetaSetMut(ports.MetaPossibleDuplicate, "true")
 		} else if a.isMarked(parts[at]) { // because of another branch
 			m.MetaDelete(ports.MetaPossibleDuplicate)
@@ -111,7 +102,6 @@ func (a *attempt) record(branch, part, at int, result error) error {
 		a.unanswered, reason = reason, nil
 	}
 	p.Record(branch, reason)
-	p.exposed = p.exposed || p.State(branch) > ports.NotSent
 	return reason
 }
 
@@ -127,7 +117,7 @@ func (a *attempt) end() error {
 		case endsWork(reason):
 			return reason
 		case !component.IsContent(reason):
-		case p.exposed:
+		case p.isExposed():
 			a.failed[i] = message.PartlyDelivered(reason)
 		default:
 			a.bind(i, nil)

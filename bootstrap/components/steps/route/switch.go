@@ -108,7 +108,9 @@ func (s *Switch) choose(a *attempt) {
 	unreadable, checks := s.guard.Refusals(messages), executors(s.checks, messages)
 	for i, p := range a.progress {
 		if s.sortsDuplicates {
-			p.chosen, p.duplicate = nil, p.duplicate || a.isMarked(i)
+			if p.chosen = nil; a.isMarked(i) {
+				p.RecordUnattributed()
+			}
 		}
 		chosen, err := p.chosen, unreadable[i]
 		if len(chosen) == 0 && err == nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
@@ -18,6 +19,7 @@ type output struct {
 	instance  *bridge.Instance
 	outage    *bridge.Outage
 	multipart bool
+	writer    ports.Digest
 }
 
 func newOutput(instance *bridge.Instance, parsed *service.ParsedConfig) (service.BatchOutput, service.BatchPolicy, int, error) {
@@ -28,7 +30,7 @@ func newOutput(instance *bridge.Instance, parsed *service.ParsedConfig) (service
 	if err == nil {
 		err = instance.Component.Open(context.Background()) // it only reads files
 	}
-	return &output{instance, instance.Outage(), instance.Config.Bool("batch_as_multipart")}, batching, instance.Config.Int("max_in_flight"), err
+	return &output{instance, instance.Outage(), instance.Config.Bool("batch_as_multipart"), message.NewWriter()}, batching, instance.Config.Int("max_in_flight"), err
 }
 
 // Connect does nothing.
@@ -57,7 +59,7 @@ func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) 
 	for i, m := range messages {
 		err := ctx.Err()
 		if err == nil {
-			err = message.WriteOnce(o, m, func() error { return o.request(ctx, messages[i:i+1:i+1], keys[i:], keys[i]) })
+			err = message.WriteOnce(o.writer, m, func() error { return o.request(ctx, messages[i:i+1:i+1], keys[i:], keys[i]) })
 		}
 		if err != nil {
 			failed[i] = err
@@ -75,12 +77,8 @@ func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) 
 
 // request sends messages with these keys in one request. name identifies it among the requests for its first part.
 func (o *output) request(ctx context.Context, messages service.MessageBatch, keys []string, name string) error {
-	type request struct {
-		by   *output
-		name string
-	}
 	defer o.outage.Note(time.Now())
-	repeated := message.IsRepeat(request{o, name}, messages[0])
+	repeated := message.IsRepeat(o.writer, name, messages[0])
 	return native.External(o.instance.Write(ctx, messages, func(part *component.Message) {
 		part.Key, part.PossibleDuplicate = keys[part.Origin], part.PossibleDuplicate || repeated
 	}))
