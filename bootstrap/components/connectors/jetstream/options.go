@@ -50,7 +50,7 @@ var consumerSpec = component.Spec{
 		{Name: "deliver", Type: component.TypeString, Default: "all", Choices: []string{"all", "new"}, Doc: "Which messages of the stream a created consumer starts with."},
 		{Name: "restore-position", Type: component.TypeBool, Default: "false", Doc: "A consumer that was deleted while no node read it continues at the mirror's position instead of `deliver`."},
 		{Name: "ack-wait", Type: component.TypeDuration, Default: "5s", Min: "100ms", Doc: "How long the server waits before it redelivers the messages of a crashed node. " +
-			"Above 30 s the engine holds them for an operator until they arrive."},
+			"Above 30 s the next master resumes those in flight from the mirror."},
 		{Name: "max-ack-pending", Type: component.TypeInt, Min: "1", Max: maxNumber, Doc: "The limit of a created consumer; by default the server's (1000). Messages held for an " +
 			"operator count. 1, with a `pool` of 1, keeps the order over failures and takeovers too."},
 		{Name: "prefetch", Type: component.TypeInt, Default: "16", Min: "1", Max: maxNumber, Doc: "How many messages are fetched before a worker asks. Those of a crashed node wait for `ack-wait`."},

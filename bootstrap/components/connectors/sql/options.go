@@ -36,8 +36,8 @@ var connectionOptions = []component.Option{
 	{Name: "special-values", Type: component.TypeString, Default: "sql", Choices: []string{"sql", "go"},
 		Doc: "`go` reads an infinite float as `+Inf` or `-Inf`, the zero date as `0001-01-01`, and a `DECIMAL` that `ZEROFILL` pads as text. " +
 			"It writes a large float to a text column of PostgreSQL as `1e+06`."},
-	{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Fail where a result would be a guess. `true` at compatibility level 0.5. " +
-		"`false` keeps the [earlier results](../reference/compatibility.md#level-05)."},
+	{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Fail where a result would be a guess, as for several rows with " +
+		"`result: row`. `true` at compatibility level 0.5."},
 }
 
 var writerOptions = []component.Option{
