@@ -96,11 +96,12 @@ func (s *FileStore) prepareRecovery(lost []string, wideTerms bool) (Recovery, er
 		vote.Roster = vote.Roster.With(id, !left.Has(id), number)
 	}
 	if set := vote.Set; !set.IsZero() {
-		// Remove the lost nodes from the in-sync set, so that no election waits for their mirrors. The surviving voters still have the old
+		// Take the removed nodes out of the in-sync set, so that no election waits for their mirrors. The surviving voters still have the old
 		// set, so the new one gets a later stamp.
+		removed := func(id string) bool { return !left.Has(id) && slices.Contains(vote.Roster.Removed, id) }
 		vote.Set = cluster.InSyncSet{
 			Term: cluster.Term{Number: number, Node: r.After[0]}, Version: 1,
-			Members: slices.DeleteFunc(slices.Clone(set.Members), isLost), Before: slices.DeleteFunc(slices.Clone(set.Before), isLost),
+			Members: slices.DeleteFunc(slices.Clone(set.Members), removed), Before: slices.DeleteFunc(slices.Clone(set.Before), removed),
 		}
 	}
 	r.saved = saved

@@ -169,19 +169,16 @@ func (m *Machine) takeSet(set cluster.InSyncSet) {
 	m.vote.Set = set
 }
 
-// sets returns the last recorded set, with the mirror status of this node and of the live peers.
+// sets returns the last recorded set, with the mirror status of this node and of the live peers. A removed node counts until a set
+// without it has taken effect, because it may have the only copy of a message.
 func (m *Machine) sets() *insync.Sets {
 	own := insync.Mirror{Node: m.cfg.ID, Holds: m.host.heldSet(m.cfg.ID), Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now)}
 	s := &insync.Sets{Last: m.vote.Set, Own: own, Witness: m.cfg.Witness, Others: make([]insync.Mirror, 0, len(m.peers))}
-	if len(m.vote.Roster.Removed) > 0 { // A removed node cannot lead, so no election waits for its mirror.
-		s.Last.Members = slices.DeleteFunc(slices.Clone(s.Last.Members), m.Removed)
-		s.Last.Before = slices.DeleteFunc(slices.Clone(s.Last.Before), m.Removed)
-	}
 	if m.followsAnother() {
 		s.Master = m.leader.term.Node
 	}
 	for _, p := range m.peers {
-		if p.live(m.now) && !m.Removed(p.id) {
+		if p.live(m.now) && (!m.Removed(p.id) || s.Last.Has(p.id) || slices.Contains(s.Last.Before, p.id)) {
 			s.Others = append(s.Others, insync.Mirror{Node: p.id, Holds: p.about.Set, Lacks: p.about.Lacks})
 		}
 	}
@@ -207,7 +204,12 @@ func (m *Machine) mirrorObstacle() string {
 		return obstacle
 	}
 	own, sets := m.claimOf(cluster.Term{Node: m.cfg.ID}), m.sets()
-	return sets.Explain(m.mirrors.lack(own, sets), mirrorOf(own))
+	obstacle := sets.Explain(m.mirrors.lack(own, sets), mirrorOf(own))
+	members := slices.Concat(sets.Last.Members, sets.Last.Before)
+	if i := slices.IndexFunc(members, m.Removed); i >= 0 && obstacle != "" && sets.Master == "" {
+		obstacle += "; " + members[i] + " has been removed and cannot lead, but `bootstrap inflight list` there shows its messages"
+	}
+	return obstacle
 }
 
 // refuseLacking reports whether a voter must refuse a claim because of the claimant's mirror, and logs that once.

@@ -2,6 +2,7 @@ package election_test
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -90,7 +91,8 @@ func (c *testCluster) mirrorLeads(n *node) {
 	}
 	var reached []*node
 	for _, other := range c.nodes {
-		if other != n && !other.config.Witness && c.reaches(n, other) && other.mirror.known.Term.Compare(n.term) <= 0 {
+		follows := other != n && !other.config.Witness && c.reaches(n, other) && !other.machine.Removed(other.id) // see cachesync's SetExcluded
+		if follows && other.mirror.known.Term.Compare(n.term) <= 0 {
 			reached = append(reached, other)
 		}
 	}
@@ -159,6 +161,23 @@ func (c *testCluster) checkMirror(n *node) {
 		c.fault("%s leads in term %v and lacks committed changes: it has %v of %v; set %v", n.id, n.term, n.mirror.log, c.mirrors.committed, n.mirror.known)
 	}
 	c.mirrors.committed = slices.DeleteFunc(slices.Clone(c.mirrors.committed), func(change int) bool { return !slices.Contains(n.mirror.log, change) })
+}
+
+// giveUpRemovedMirrors follows the advice of a cluster that has no master because only a removed node has kept its mirror.
+func (c *testCluster) giveUpRemovedMirrors(w world) {
+	advises := func(n *node) bool {
+		return strings.Contains(n.machine.State().Reason, "has been removed and cannot lead")
+	}
+	if len(c.masters()) > 0 || !slices.ContainsFunc(c.nodes, advises) {
+		return
+	}
+	c.mirrors.counts = nil
+	for _, n := range c.nodes {
+		c.kill(n)
+		n.config.Unclean = true
+		c.start(n)
+	}
+	c.run(w.settled())
 }
 
 func holds(n *node, changes []int) bool {

@@ -40,6 +40,14 @@ func TestSimulation(t *testing.T) {
 	runSchedules(t, *simFirst, schedules())
 }
 
+// In these schedules a node is removed while it has the best mirror or the highest priority.
+func TestSchedulesWithRemovals(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{1010, 4209, 14347, 17645} {
+		report(t, seed, simulate(seed, "", nil))
+	}
+}
+
 // runSchedules uses all cores: a schedule is one goroutine's and shares nothing. It ends early when so many have failed that more
 // would tell nothing new.
 func runSchedules(t *testing.T, first, count uint64) {
@@ -145,6 +153,7 @@ func simulate(seed uint64, broken mutation, logf func(string, ...any)) []string 
 	if !c.alive(w) {
 		return c.faults
 	}
+	c.giveUpRemovedMirrors(w)
 	masters := c.masters()
 	promotions := c.promotions
 	c.run(2 * simRetries * simDelay)

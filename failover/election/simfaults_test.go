@@ -157,7 +157,7 @@ func (c *testCluster) changeMembers(w world) {
 
 // better reports whether a node should lead rather than the master, where priorities count.
 func (n *node) better(master *node) bool {
-	return !n.config.Witness && n.config.Priority > master.config.Priority
+	return !n.config.Witness && !master.machine.Removed(n.id) && n.config.Priority > master.config.Priority
 }
 
 // checkPriority finds a better node than the master.
