@@ -132,11 +132,11 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 	}
 	t.suspectAll()
 	slices.SortStableFunc(t.records, func(a, b flow.Record) int { return flow.ByArrival(&a, &b) })
-	faults := make([]error, len(t.records))
+	faults, replays := make([]error, len(t.records)), map[*worker.Loop][]worker.Replay{}
 	var writing errgroup.Group
 	writing.SetLimit(takeoverWrites)
 	for i, record := range t.records {
-		switch d, claim := t.decide(record), t.claims[record.MessageID]; {
+		switch d, claim, l := t.decide(record), t.claims[record.MessageID], t.loopOf(record.WorkflowID); {
 		case d.verdict.Commits():
 			writing.Go(func() error {
 				if err := t.enact(ctx, d); err != nil {
@@ -144,12 +144,15 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 				}
 				return nil
 			})
-		case d.verdict == flow.Replay && claim != nil:
+		case d.verdict == flow.Replay && claim != nil && l != nil:
 			delete(t.claims, record.MessageID)
-			t.loopOf(record.WorkflowID).ReplayLater(worker.Replay{Claim: claim, Record: d.record})
+			replays[l] = append(replays[l], worker.Replay{Claim: claim, Record: d.record})
 		default:
 			t.table.Put(inflight.Waiting{Record: d.record, Status: waitsAs[d.verdict]})
 		}
+	}
+	for l, ordered := range replays {
+		l.ReplayLater(ordered...)
 	}
 	_ = writing.Wait() // faults has the errors
 	return errors.Join(faults...)

@@ -148,3 +148,23 @@ func TestTakeUpMarksWhatIsHere(t *testing.T) {
 		stop(t, a)
 	})
 }
+
+func TestTakeUpKeepsTheOrder(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		a := w.start(t, workflowText())
+		ids := strings.Fields("a b c d e f g h")
+		entries := make([]ports.Entry, len(ids))
+		for i, id := range ids {
+			entries[i] = entry(id, cluster.EntryReceived, "", id)
+			w.entries[id] = entries[i]
+		}
+		if err := a.TakeUp(t.Context(), entries); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if got := w.sequence("mirror done"); got != strings.Join(ids, " ") {
+			t.Errorf("finished in the order %s", got)
+		}
+		stop(t, a)
+	})
+}
