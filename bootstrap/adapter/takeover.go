@@ -99,11 +99,7 @@ func (t *takeover) deferBacklog(entries []ports.Entry) (rest []ports.Entry) {
 		}
 	})
 	for _, e := range entries {
-		id, depends := strings.CutPrefix(e.MessageID, ports.SplitPrefix)
-		if !depends {
-			id, _, depends = worker.ParseNoteMark(e.MessageID)
-		}
-		if depends && t.Table.IsDeferred(id) {
+		if m := flow.ParseMark(e.MessageID); (m.Prefix == ports.SplitPrefix || m.Prefix == ports.NotePrefix) && t.Table.IsDeferred(m.MessageID) {
 			marks = append(marks, e)
 		} else {
 			rest = append(rest, e)
@@ -164,22 +160,24 @@ func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID ma
 		t.ForgetNotes(slices.Sorted(maps.Keys(finished))...)
 	}
 	for _, e := range entries {
-		if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
+		mark := flow.ParseMark(e.MessageID)
+		switch id := mark.MessageID; {
+		case mark.Prefix == ports.TrialPrefix:
 			t.onTrial[id] = string(e.Payload)
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
+		case mark.Prefix == ports.CorrectionPrefix:
 			if edit, err := parseCorrection(e.Payload); err != nil {
 				t.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
 			} else if edit.Edited > t.keeper.get(id).Edited {
 				t.keeper.note(id, func(m *kept) { m.correction = edit })
 			}
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is { // the part has ended before its parent
+		case mark.Prefix == ports.SplitPrefix: // the part has ended before its parent
 			if part, _ := flow.ParsePartID(id); byID[part.Parent] != nil || t.claims != nil {
 				t.table.AddPart(id, flow.ParseFailedStep(string(e.Payload)))
 				t.table.AddSplitMark(id)
 			} else {
 				t.releases = append(t.releases, func() { t.ReleaseSplitMark(id) })
 			}
-		} else if t.claims != nil {
+		case t.claims != nil:
 			t.stopMarks.takeUp(ctx, e.MessageID)
 		}
 	}

@@ -151,3 +151,24 @@ func (r *Record) CountAttempt() {
 	reason.Attempts++
 	r.Reason = reason.String()
 }
+
+// Mark is the id of a mark that belongs to a message. Key is that of a note.
+type Mark struct{ Prefix, MessageID, Key string }
+
+// NoteMark returns the id of the mark that holds a note.
+func NoteMark(id, key string) string { return ports.NotePrefix + strconv.Quote(id) + key }
+
+// ParseMark returns the zero value for the id of a message, or of a mark that belongs to none.
+func ParseMark(id string) Mark {
+	if rest, is := strings.CutPrefix(id, ports.NotePrefix); is {
+		quoted, _ := strconv.QuotedPrefix(rest) // NoteMark has written it
+		id, _ = strconv.Unquote(quoted)
+		return Mark{Prefix: ports.NotePrefix, MessageID: id, Key: rest[len(quoted):]}
+	}
+	for _, prefix := range []string{ports.TrialPrefix, ports.CorrectionPrefix, ports.SplitPrefix} {
+		if rest, is := strings.CutPrefix(id, prefix); is {
+			return Mark{Prefix: prefix, MessageID: rest}
+		}
+	}
+	return Mark{}
+}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -65,7 +63,7 @@ func (n *noteTable) reserve(id, key string) (known bool) {
 
 // change appends the changes of the mirror that set a note.
 func (n *noteTable) change(ops []cluster.Op, id, key, text string) []cluster.Op {
-	switch mark, known := noteMark(id, key), n.reserve(id, key); {
+	switch mark, known := flow.NoteMark(id, key), n.reserve(id, key); {
 	case text == "":
 		return append(ops, ports.Change(cluster.OpReleased, mark))
 	case known:
@@ -114,23 +112,13 @@ func (n *noteTable) keepFor(id string) {
 	}
 }
 
-func noteMark(id, key string) string { return ports.NotePrefix + strconv.Quote(id) + key }
-
-// ParseNoteMark returns the message and the key of a mark that holds a note.
-func ParseNoteMark(mark string) (id, key string, is bool) {
-	rest, is := strings.CutPrefix(mark, ports.NotePrefix)
-	quoted, _ := strconv.QuotedPrefix(rest) // noteMark has written it
-	id, _ = strconv.Unquote(quoted)
-	return id, rest[len(quoted):], is
-}
-
 // InheritNotes reads the notes among the entries with which the term begins. It returns the ids of finished messages that have left some.
 func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	finished = map[string]bool{}
 	for i := range entries {
-		if id, key, is := ParseNoteMark(entries[i].MessageID); is {
-			t.notes.put(id, key, string(entries[i].Payload))
-			finished[id] = true
+		if m := flow.ParseMark(entries[i].MessageID); m.Prefix == ports.NotePrefix {
+			t.notes.put(m.MessageID, m.Key, string(entries[i].Payload))
+			finished[m.MessageID] = true
 		}
 	}
 	for i := range entries {
@@ -151,7 +139,7 @@ func (n *noteTable) forget(id string) (marks []cluster.Op) {
 		if delete(set.readers, id); set.readers != nil && len(set.readers) == 0 {
 			delete(n.byMessage, owner)
 			for _, key := range slices.Sorted(maps.Keys(set.texts)) {
-				marks = append(marks, ports.Change(cluster.OpReleased, noteMark(owner, key)))
+				marks = append(marks, ports.Change(cluster.OpReleased, flow.NoteMark(owner, key)))
 			}
 		}
 	}

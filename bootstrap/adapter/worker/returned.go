@@ -79,7 +79,8 @@ func (n *noteTable) addReturn(id string, at time.Time) (oldest []string) {
 func (t *Term) inheritReturns(entries []ports.Entry, absent map[string]bool) {
 	var kept, oldest []string
 	for i := range entries {
-		if id, key, _ := ParseNoteMark(entries[i].MessageID); key == returnNote && absent[id] && !retention.Expired(entries[i].Changed, maxReturnAge) {
+		mark := flow.ParseMark(entries[i].MessageID)
+		if id := mark.MessageID; mark.Key == returnNote && absent[id] && !retention.Expired(entries[i].Changed, maxReturnAge) {
 			delete(absent, id)
 			kept, oldest = append(kept, id), append(oldest, t.notes.addReturn(id, entries[i].Changed)...)
 		}
