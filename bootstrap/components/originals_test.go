@@ -2,6 +2,7 @@ package components_test
 
 import (
 	"context"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -46,7 +48,12 @@ func (w *work) successor(t *testing.T, text, step string) *work {
 	must(t, err)
 	next.store, err = failedstore.Open(filepath.Join(next.dir, "failed"), failedstore.Limits{MaxMessages: 100, MaxBytes: 1 << 30})
 	must(t, err)
-	next.Adapter, err = adapter.New(cfg, made, nil, next.log.logger(), adapter.Options{Failed: next.store})
+	next.Adapter, err = adapter.New(cfg, made, nil, next.log.logger(), adapter.Options{
+		Failed: next.store, MaxMirrored: 2 << 20,
+		WithCredentials: func(_ context.Context, _ string, payload []byte) []byte {
+			return message.Codec{}.WithCredentials(payload, func() []byte { return entries[0].Payload })
+		},
+	})
 	must(t, err)
 	must(t, next.Init(t.Context()))
 	must(t, next.Start(t.Context(), ports.Run{Gate: next.cluster, Mirror: next.cluster, InFlight: entries}))
@@ -64,6 +71,7 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 		"SPOIL", spoil, "THROW", "{id: fault, checkpoint: true, "+throw+"}", "NESTED", "{"+throw+"}", "LINES", "{unarchive: {format: lines}}",
 		"CHECK", `{mapping: 'root = if content() == "spoilt" { throw("spoilt") }'}`, "LOG", "{switch: [{check: errored(), processors: [{noop: {}}]}]}",
 		"EFFECT", "{produce: {fs: {directory: DIR/effect, create: true}}}",
+		"SECOND", `{id: second, mapping: 'root = if "BAD" == "2" { throw("never") } else { content().string() + "b" }'}`,
 	)
 	for name, test := range map[string]struct{ services, input, takeoverAfter, want string }{
 		"interrupted message":          {"SPOIL, CHECK", "2", "fault", "2a"},
@@ -75,6 +83,14 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 		"uncaught after an effect":     {"EFFECT, THROW, LOG", "2", "", "2a"},
 		"interrupted after an effect":  {"EFFECT, THROW, LOG", "2", "fault", "2a"},
 		"piece of the failing service": {"{id: fault, try: [LINES, NESTED]}, LOG", "1\n2", "", "2a"},
+		"large interrupted message":    {`{mapping: 'root = content().string().trim()'}, SPOIL, CHECK`, "2" + strings.Repeat(" ", 300<<10), "fault", "2a"},
+		"uncaught at two services":     {"LINES, EFFECT, THROW, SECOND, LOG", "1\n2", "", "1ab 2ab"},
+		"interrupted at two services":  {"LINES, EFFECT, THROW, SECOND, LOG", "1\n2", "fault", "1ab 2ab"},
+		"whole with sound parts":       {"LINES, EFFECT, THROW, LOG", "1\n2", "", "1a 2a"},
+		"whole and interrupted":        {"LINES, EFFECT, THROW, LOG", "1\n2", "fault", "1a 2a"},
+		"handler that fails too": {
+			`LINES, THROW, {switch: [{check: errored(), processors: [{mapping: 'root = throw("down")'}]}]}`, "1\n2", "", "2a",
+		},
 		"piece of a handler": {
 			`{id: fault, mapping: 'root = if content().contains("BAD") { throw("no") } else { content().string() + "a" }'}, ` +
 				"{switch: [{check: errored(), processors: [LINES, {switch: [{check: this == 1, processors: [{catch: []}]}]}]}]}", "1\n2", "", "2a",
@@ -82,7 +98,11 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			corrected := newestWorkflow(fromFolder, "services: ["+words.Replace(test.services)+"]", "producer: {file: {path: DIR/out}}")
+			onError := "on-error: store"
+			if strings.HasPrefix(name, "whole") { // no part is split off, and the store gets what the handler refuses
+				onError = `on-error: {original: true, services: [{mapping: 'root = throw("full")'}], producer: {drop: {}}}`
+			}
+			corrected := newestWorkflow(fromFolder, onError, "retry: {max: 0}", "services: ["+words.Replace(test.services)+"]", "producer: {file: {path: DIR/out}}")
 			faulty := strings.ReplaceAll(corrected, "BAD", "2")
 			w := run(t, faulty)
 			w.drop(t, "order", test.input)
@@ -99,4 +119,55 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The sender's token is read only by the faulty service.
+func TestRetryOfARequestAppliesACorrectedService(t *testing.T) {
+	words := strings.NewReplacer(
+		"THROW", `{id: fault, checkpoint: true, mapping: 'root = if content() == "BAD" { throw("no") } else { @token.length() }'}`,
+		"LOG", "{switch: [{check: errored(), processors: [{noop: {}}]}]}",
+	)
+	for name, test := range map[string]struct{ services, input, takeoverAfter string }{
+		"first service": {"THROW, LOG", "2", ""},
+		"later service": {"{noop: {}}, THROW, LOG", "2", ""},
+		"part":          {"{unarchive: {format: lines}}, THROW, LOG", "1\n2", "fault"},
+		"before a reply": {
+			`{id: fault, checkpoint: true, mapping: 'root = if content() == "BAD" { "x" } else { 6 }'}, {mapping: root = this}, {reply: {}}`, "2", "fault",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			address := nobody(t)
+			corrected := newestWorkflow("consumer: {http: {address: '"+address+"', path: /in}}",
+				"services: ["+words.Replace(test.services)+"]", "producer: {file: {path: DIR/out}}")
+			faulty := strings.ReplaceAll(corrected, "BAD", "2")
+			w := run(t, faulty)
+			response, err := http.Post("http://"+address+"/in?token=sesame", "text/plain", strings.NewReader(test.input))
+			must(t, err)
+			must(t, response.Body.Close())
+			id := w.awaitStored(t).MessageID
+			if test.takeoverAfter != "" {
+				w = w.successor(t, faulty, test.takeoverAfter)
+				w.awaitStored(t)
+			}
+			stored, err := w.store.Get(t.Context(), id)
+			must(t, err)
+			if text := string(stored.Payload); strings.Contains(text, "sesame") || strings.Contains(text, `"given"`) {
+				t.Errorf("the store has the token: %q", text)
+			}
+			w = w.successor(t, corrected, "")
+			w.editAndRetry(t, id, "", adapter.RetryDone)
+			if got := strings.Join(w.lines(), " "); got != "6" {
+				t.Errorf("wrote %q", got)
+			}
+		})
+	}
+}
+
+// The mirror of a successor has room for the failed part, but not for a second copy.
+func TestLargePartPassesACheckpointOnItsWayToACatch(t *testing.T) {
+	text := newestWorkflow(fromFolder, "producer: {file: {path: DIR/out}}",
+		`services: [{checkpoint: true, mapping: 'root = throw("no")'}, {catch: [{mapping: 'root = "caught"'}]}]`)
+	w := run(t, text).successor(t, text, "")
+	w.drop(t, "order", strings.Repeat("x", 1<<20))
+	w.eventually(t, "the part is caught", func() bool { return slices.Equal(w.lines(), []string{"caught"}) })
 }

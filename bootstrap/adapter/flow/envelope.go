@@ -52,8 +52,14 @@ type Uncaught struct {
 	// Service is the Station.Name of that service, and Reason the beginning of the error.
 	Service string `json:"service"`
 	Reason  string `json:"reason"`
-	// Given is the encoded part.
+	// Given is the encoded part, with the credentials that the service reads. So only the mirror may have it.
 	Given []byte `json:"given"`
+}
+
+// WithoutUncaught returns the envelope without Uncaught.
+func (e Envelope) WithoutUncaught() Envelope {
+	e.Uncaught = nil
+	return e
 }
 
 // StepBefore returns the last finished service of a message that is about to pass the one with a Station.Name.

@@ -84,8 +84,8 @@ type (
 		Service     int
 		Route       string
 		Whole, Wait bool
-		// Share is that of Store, for a failure on another master.
-		Share bool
+		// Share is that of Store, for a failure on another master. Final says that the sender gets values which a retry must not make again.
+		Share, Final bool
 	}
 	// RecordProducing commits that a receiver may get the message.
 	RecordProducing struct{ call }

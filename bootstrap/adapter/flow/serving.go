@@ -135,7 +135,9 @@ func (s serving) keep() {
 		}
 		r := Save{Service: s.at.next, Route: s.at.route.text, Whole: s.entry.payload != payloadCurrent}
 		r.Wait = s.service.Checkpoint || s.respondsEarly() || s.precedesEffect()
-		r.Share = !s.policy.Responds && !slices.ContainsFunc(s.policy.Services[:s.at.next+1], Service.changesServer)
+		passed, answers := s.policy.Services[:s.at.next+1], s.policy.Source.EarlyResponse && s.facts.Response != nil
+		r.Share = !answers && !slices.ContainsFunc(passed, Service.changesServer)
+		r.Final = answers && slices.ContainsFunc(passed, func(s Service) bool { return s.Varies || s.Affects })
 		made, receipt := s.origin.reply, s.entry.receipt
 		if made == nil && s.facts.Response != nil && s.origin.senderError == nil {
 			made = s.newReply(s.facts.Response)

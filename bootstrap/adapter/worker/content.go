@@ -151,9 +151,9 @@ func (c *content) snapshot() (snapshot, error) {
 // takeSnapshot sets latest. A result that the mirror would refuse is kept without encoding it, and the error is ErrPayloadTooLarge: each
 // part has its own copy of the metadata in a payload, so that of a large split is many times larger than the message.
 // original is added if there is room for it.
-func (c *content) takeSnapshot(route string, original []byte) (err error) {
+func (c *content) takeSnapshot(r flow.Save, original []byte) (err error) {
 	defer func(saved flow.Envelope) { c.envelope = saved }(c.envelope) // until advance
-	c.envelope.Route, c.envelope.Uncaught = route, c.uncaught
+	c.envelope.Route, c.envelope.Uncaught = r.Route, c.uncaught
 	if c.term.Unmirrored {
 		c.latest, err = c.snapshot()
 		return err
@@ -162,6 +162,9 @@ func (c *content) takeSnapshot(route string, original []byte) (err error) {
 	c.envelope.HasOriginal = original != nil
 	envelope := c.envelope.Encode()
 	room := cmp.Or(c.term.MaxMirrored, math.MaxInt64) - int64(len(c.forOnError)+len(envelope))
+	if r.Wait && len(c.uncaught) > 0 { // this result matters more than where a retry begins, see complete
+		room += int64(len(envelope) - len(c.envelope.WithoutUncaught().Encode()))
+	}
 	payload, err := c.term.Codec.MarshalUpTo(c.batches, c.format, room)
 	if err != nil {
 		c.latest, c.shared = snapshot{batches: c.batches}, true
@@ -195,13 +198,18 @@ func (c *content) encode(s snapshot) (payload []byte, err error) {
 	return c.complete(payload, c.forOnError, c.envelope.Encode()), err
 }
 
-// complete adds the envelope and, if it is kept, the original to encoded batches.
+// complete adds the envelope and, if it is kept, the original to encoded batches. Uncaught is left out if the mirror has no room for it.
 func (c *content) complete(payload, original, envelope []byte) []byte {
+	const framing = 16
 	if payload == nil {
 		return nil
 	}
 	if original != nil {
 		payload = c.term.Codec.WithOriginal(payload, original)
+	}
+	if limit := c.term.MaxMirrored; limit > 0 && len(c.envelope.Uncaught) > 0 && int64(len(payload)+len(envelope)) >= limit-framing {
+		e, _ := flow.ParseEnvelope(envelope) // it has just been encoded
+		envelope = e.WithoutUncaught().Encode()
 	}
 	return c.term.Codec.WithEnvelope(payload, envelope)
 }

@@ -12,13 +12,10 @@ import (
 
 // This file keeps the state of a message that an operator's retry begins with. The earlier that is, the more a deployment can correct.
 
-// maxCarried is the size of the largest original that the mirror gets with each step, although its message has not failed.
-const maxCarried = 256 << 10
-
 // carried returns the original that goes into the snapshot of a flow.Save, or nil.
 func (t *task) carried(r flow.Save) []byte {
 	c, original := &t.content, t.content.original.encoded
-	wanted := t.loop.Workflow.Config.RetriesOriginals && r.Share && len(original) <= maxCarried
+	wanted := t.loop.Workflow.Config.RetriesOriginals && r.Share
 	if !wanted || c.forOnError != nil && !bytes.Equal(c.forOnError, original) {
 		return nil
 	}
@@ -55,6 +52,20 @@ func (c *content) originalOf(name ports.PartName) ports.Batch {
 	return o.byName[name]
 }
 
+// allParts is the key in flow.Envelope.Uncaught of a message with several parts, as it was before any of them had an error.
+const allParts = ^ports.PartName(0)
+
+// firstUncaught returns the last state of the saved message that had no errors, if it has any now.
+func (c *content) firstUncaught() (u flow.Uncaught, found bool) {
+	if u, found = c.envelope.Uncaught[allParts]; !found {
+		saved, _ := c.savedBatches() // then there is no such state
+		if names := namesOf(saved...); len(names) == 1 {
+			u, found = c.envelope.Uncaught[names[0]]
+		}
+	}
+	return u, found
+}
+
 // trackUncaught describes the failed parts of a draft. passes says that those which this service has failed continue.
 func (c *content) trackUncaught(service string, passes bool) {
 	d, failedAt := &c.draft, map[string]string{}
@@ -79,38 +90,38 @@ func (c *content) trackUncaught(service string, passes bool) {
 		} else if !passes {
 			continue
 		}
-		payload, err := c.term.Codec.Marshal([]ports.Batch{given}, c.format)
-		if err == nil {
-			u.Given, err = c.term.Codec.WithoutCredentials(payload)
+		if name != 0 || d.Parts == 1 {
+			c.addUncaught(name, u, given)
 		}
-		if err == nil && (name != 0 || d.Parts == 1) {
-			c.uncaught[name] = u
-		}
+	}
+	if !passes || len(c.uncaught) == 0 || d.Parts == 1 {
+		return
+	}
+	if u, found := c.firstUncaught(); found {
+		c.uncaught[allParts] = u
+	} else {
+		c.addUncaught(allParts, flow.Uncaught{Service: service}, d.given...)
 	}
 }
 
-// beforeUncaught returns the message before a service, if that has failed all its parts and a later step has refused them for that reason.
-func (c *content) beforeUncaught(failure string) (batches []ports.Batch, step string) {
-	saved, _ := c.savedBatches() // then nothing explains the failure
-	service, explained := "", false
-	for _, b := range saved {
-		given := map[int][]ports.Batch{}
-		for i := range b.Parts() {
-			u, found := c.envelope.Uncaught[b.Name(i)]
-			part, err := c.decode(snapshot{encoded: u.Given})
-			if !found || err != nil || service != "" && service != u.Service {
-				return nil, ""
-			}
-			given[i], service, explained = part, u.Service, explained || strings.Contains(failure, u.Reason)
-		}
-		b = b.Copy()
-		b.Replace(given)
-		batches = append(batches, b)
+func (c *content) addUncaught(name ports.PartName, u flow.Uncaught, given ...ports.Batch) {
+	u.Given, _ = c.term.Codec.Marshal(given, c.format) // without it, a retry continues at the failed step
+	c.uncaught[name] = u
+}
+
+// beforeUncaught returns the message before its first uncaught error, unless a producer that takes such errors has failed for another reason.
+func (t *task) beforeUncaught(r *flow.Store) (batches []ports.Batch, step string) {
+	w, c := t.loop.Workflow, &t.content
+	rewinds := w.Config.RetriesOriginals && r.Failed.ErrorStep != w.Policy.Producer
+	for name, u := range c.envelope.Uncaught {
+		rewinds = rewinds || name != allParts && strings.Contains(r.Reason, u.Reason)
 	}
-	if step, found := c.envelope.StepBefore(service); found && explained {
-		return batches, step
+	u, _ := c.firstUncaught()
+	step, found := c.envelope.StepBefore(u.Service)
+	if found && rewinds {
+		batches, _ = c.decode(snapshot{encoded: u.Given}) // see addUncaught
 	}
-	return nil, ""
+	return batches, step
 }
 
 // retryPoint returns what the store gets of a message, and the last service that this has passed.
@@ -123,7 +134,7 @@ func (t *task) retryPoint(r *flow.Store) (from snapshot, step string) {
 	case t.retry != nil && t.retry.Order.Stored:
 		return snapshot{encoded: t.record.Payload}, t.record.Step
 	case len(c.envelope.Uncaught) > 0:
-		from.batches, step = c.beforeUncaught(r.Reason)
+		from.batches, step = t.beforeUncaught(r)
 	case t.parent != nil:
 		if part := t.parent.content.originalOf(c.batches[0].Name(0)); part != nil && part.Err() == nil {
 			from.batches, step = []ports.Batch{part}, t.parent.content.partOriginals.step
@@ -147,6 +158,9 @@ func (t *task) mirrorRetryPoint(f *ports.Failed) {
 	term, c, op := t.loop.term, &t.content, ports.Stepped(t.id, f.Step, f.Payload)
 	if f.Step == "" { // no change leads an entry back to the start, so its payload gets the original
 		original, err := term.Codec.WithoutCredentials(f.Payload)
+		if len(c.envelope.Uncaught) > 0 { // the failed service has yet to read them, and the entry has lost them since
+			original = f.Payload
+		}
 		if c.saved.encoded == nil || err != nil || c.forOnError != nil && !bytes.Equal(original, f.Payload) {
 			return
 		}

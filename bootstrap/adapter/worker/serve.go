@@ -103,8 +103,10 @@ func (t *task) save(r flow.Save) flow.Event {
 	}
 	if r.Service >= l.Workflow.Policy.Errors.Passing { // its failed parts have been split off
 		c.uncaught = nil
+	} else if r.Final {
+		delete(c.uncaught, allParts)
 	}
-	switch err := c.takeSnapshot(r.Route, t.carried(r)); {
+	switch err := c.takeSnapshot(r, t.carried(r)); {
 	case errors.Is(err, ports.ErrPayloadTooLarge):
 		return flow.Event{Result: flow.Refused, Err: fmt.Errorf("the result has more than %d bytes with the metadata of its parts", l.term.MaxMirrored)}
 	case err != nil || l.term.Unmirrored:

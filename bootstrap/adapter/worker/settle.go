@@ -26,9 +26,10 @@ func (t *task) store(r *flow.Store) flow.Event {
 		f.Edited = t.record.Failed().Edited
 	}
 	from, step := t.retryPoint(r)
-	f.Step = step
+	stored := *c
+	f.Step, stored.envelope.Uncaught = step, nil
 	var err error
-	if f.Payload, err = c.encode(from); err != nil || f.Payload == nil {
+	if f.Payload, err = stored.encode(from); err != nil || f.Payload == nil {
 		return failed(fmt.Errorf("the failed-message store cannot have it: %w", cmp.Or(err, errors.New("it is not known any more what it was"))))
 	}
 	f.Payload = c.withPast(f.Payload)
