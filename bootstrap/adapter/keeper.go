@@ -286,6 +286,9 @@ func (k *keeper) insert(ctx context.Context, claim *inflight.Claim, id string) e
 		k.ForgetSplits(id)
 		return k.Store.Remove(ctx, id)
 	}
+	if e, _ := flow.ParseEnvelope(k.Codec.Envelope(f.Payload)); e.Part != 0 { // damage is reported when the part is loaded
+		k.Table.EditSplits(id, func(s *flow.Splits, p flow.PartID) { s.AddLost(p, e.Part) })
+	}
 	w.StoreOnly = !mirrored
 	k.Table.Put(w)
 	return nil

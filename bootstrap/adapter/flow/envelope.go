@@ -41,7 +41,7 @@ type Envelope struct {
 	HasOriginal bool `json:"hasOriginal,omitempty"`
 	// Uncaught has the parts that are on their way from a failure to a handler.
 	Uncaught map[ports.PartName]Uncaught `json:"uncaught,omitempty"`
-	// Part is the PartKey that a split-off part had in its parent, from format version 5 on.
+	// Part is the PartKey that a split-off part had in its parent. Versions up to 0.4.0 do not record it.
 	Part ports.Digest `json:"part,omitempty"`
 	Past
 }

@@ -142,6 +142,15 @@ func (s *Splits) AddFailed(p PartID, by FailedStep) (repeats bool) {
 	return repeats
 }
 
+// AddLost is Add for a part that only a store had. The parts that were split off before it may be unknown, so its number may mean another
+// part. It gets a step that no route has, and is found by its key alone.
+func (s *Splits) AddLost(p PartID, key ports.Digest) {
+	const unknown = "(unknown)"
+	if by := s.By(p).ID; by == unknown || len((*s)[p.Step].numbers) == 0 {
+		s.Add(p, FailedStep{ID: unknown, Part: key})
+	}
+}
+
 // Remove forgets a part that has returned into its parent.
 func (s Splits) Remove(p PartID) {
 	if delete(s[p.Step].numbers, p.Number); len(s[p.Step].numbers) == 0 {

@@ -51,6 +51,9 @@ func (t *Term) markSplit(id string) {
 	}
 	var by flow.FailedStep
 	t.Table.EditSplits(id, func(s *flow.Splits, p flow.PartID) { by = s.By(p) })
+	if t.Understood() < component.FormatReplies { // 0.4.0 reads the whole text as the id of the step
+		by.Part = 0
+	}
 	mark := ports.NewMark(ports.SplitPrefix+id, by.String())
 	if _, err := t.Writer(t.Log).Write(t.Work, mark); err == nil && !t.Table.AddSplitMark(id) {
 		t.ReleaseSplitMark(id) // the parent has ended meanwhile

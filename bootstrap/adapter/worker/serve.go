@@ -9,7 +9,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // serve performs flow.Serve.
@@ -168,7 +167,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	child := l.newTask(id)
 	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, step
 	child.content.envelope = envelope
-	if child.content.envelope.Part = 0; name != 0 && l.term.Understood() >= component.FormatReplies {
+	if child.content.envelope.Part = 0; name != 0 {
 		child.content.envelope.Part = flow.PartKey(t.content.envelope.Occurrence, name)
 	}
 	child.watch.Inherit(&t.watch)

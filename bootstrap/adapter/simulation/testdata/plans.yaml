@@ -371,3 +371,29 @@
   events: {6: deploy, 19: full, 22: handover, 43: deploy, 51: crash, 66: deploy, 74: deploy, 107: deploy}
   full: 20s
   memory: 2048
+
+# The mirror is lost while the store has a message and parts that were split off it.
+- seed: 4517
+  source: folder
+  receiver: to_queue
+  ahead: true
+  settings: {max-takeovers: "2", pool: "1", retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: split}, {type: call0}, {type: write1, unnamed: true, checkpoint: true}, {type: call2}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2, bad: call0}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0, bad: call0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1, bad: call0}, {name: m5.2}, {name: m5.3}]}]
+  faults: 24
+  events: {29: crash, 67: full, 106: correct, 115: fail, 146: retry, 147: full}
+  full: 20s
+  blackout: 3
+
+# Beside an older node, a deployment removes the service that has split off a part.
+- seed: 6804
+  source: folder
+  receiver: to_table
+  gathers: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "2", on-error: '{errors: {}}', pool: "1"}
+  releases: [{services: [{type: split}, {type: map0, checkpoint: true}]}, {services: [{type: split}]}, {services: [{type: split}, {type: call4}]}, {services: [{type: split}, {type: call4}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: map0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}, {name: m6.3}]}, {name: m7, lines: [{name: m7.0}]}]
+  faults: 24
+  events: {3: deploy, 55: upgrade, 56: deploy, 67: deploy, 133: retry}
+  format: 4
