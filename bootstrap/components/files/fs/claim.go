@@ -154,13 +154,15 @@ func (f *folder) IsUpload(claim string) bool {
 // Adopt also recovers a claim that has long been unchanged: an old master may claim a file just after the next master's first listing.
 func (f *folder) Adopt(claim string, entitled bool, unchanged time.Duration) bool {
 	path, after := f.path(claim), f.config.OrphanAfter
-	if f.config.Claims.take(path, f, entitled) {
-		return true
+	if !f.config.Claims.take(path, f, entitled) {
+		if after <= 0 || unchanged < after || !f.config.Claims.take(path, f, true) {
+			return false
+		}
+		f.config.Logger.Warn("file is recovered: its claim has been abandoned for too long", "path", path, "orphan-after", after)
 	}
-	if after <= 0 || unchanged < after || !f.config.Claims.take(path, f, true) {
-		return false
+	if f.config.Sync { // a process that was killed may not have synced the claim
+		f.config.synced.add(filepath.Dir(path))
 	}
-	f.config.Logger.Warn("file is recovered: its claim has been abandoned for too long", "path", path, "orphan-after", after)
 	return true
 }
 

@@ -26,3 +26,15 @@ func TestClaimsShareOnlyASyncThatFollowsThem(t *testing.T) {
 		t.Errorf("want another sync for the later claim: %s", &log)
 	}
 }
+
+func TestAdoptedClaimIsSynced(t *testing.T) {
+	var log strings.Builder
+	synced := &claimSync{log: slog.New(slog.NewTextHandler(&log, nil))}
+	f := &folder{config: &ConsumerConfig{Directory: filepath.Join(t.TempDir(), "missing"), Claims: NewClaims(), Sync: true, synced: synced}}
+	if !f.Adopt("order"+claimSuffix, true, 0) || synced.persister() == nil {
+		t.Fatal("no sync precedes the reception")
+	}
+	if synced.persister()(t.Context()); !strings.Contains(log.String(), "missing") {
+		t.Errorf("its folder was not synced: %s", &log)
+	}
+}

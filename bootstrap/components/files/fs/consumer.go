@@ -50,7 +50,7 @@ func (c *Consumer) open(ctx context.Context) error {
 // Receive returns soon after ctx has ended, even if the folder hangs.
 func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	delivery, err := c.calls.receive(ctx, c.Consumer)
-	if delivery != nil && c.config.Records == nil {
+	if delivery != nil {
 		delivery.Persist = c.config.synced.persister()
 	}
 	return delivery, err
