@@ -247,12 +247,13 @@ type tables struct {
 
 func (tables) Inspect(spec ports.Spec) ports.Inspection {
 	looksUp := spec.ID == "lookup" || spec.ID == "prices"
-	return ports.Inspection{LooksUp: looksUp, SelfContained: !looksUp, Tables: func(context.Context) ([]string, bool) {
+	used := func(context.Context) ([]string, error) {
 		if spec.ID == "prices" {
-			return []string{"prices"}, true
+			return []string{"prices"}, nil
 		}
-		return []string{"orders"}, true
-	}}
+		return []string{"orders"}, nil
+	}
+	return ports.Inspection{LooksUp: looksUp, SelfContained: !looksUp, Tables: used, GroupTables: used}
 }
 
 func (f tables) Producer(spec ports.Spec) (ports.Producer, error) {

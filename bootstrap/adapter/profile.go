@@ -19,6 +19,9 @@ type Profile struct {
 	Steps []ports.Outline
 	Stats *stats.Workflow
 	Since time.Time
+	// Producer is the id of the producer, and Obstacle that of its ports.Ledger.
+	Producer string
+	Obstacle func() string
 }
 
 // Profiles returns one for each workflow. a may be nil, or closed.
@@ -29,6 +32,7 @@ func (a *Adapter) Profiles() (all []Profile) {
 	for _, u := range a.units() {
 		w := u.shown.Load()
 		p := Profile{Workflow: w.Config.ID, Consumer: w.Config.Consumer, Stats: u.stats, Since: cmp.Or(u.stats.Began(), time.Now())}
+		p.Producer, p.Obstacle = w.Producer.ID, w.Ledger.Obstacle
 		p.Steps = append(outlines(w.Services), w.Producer.Outline)
 		for _, handler := range w.OnErrors {
 			// The on-errors of several levels may have one id, and then share their counters.

@@ -76,7 +76,8 @@ func (b *builder) addTables(w *worker.Workflow, onErrors []ports.Spec) {
 	for _, s := range w.Config.Services {
 		w.Reads = append(w.Reads, b.factory.Inspect(s.Spec).Tables)
 	}
-	for _, s := range append([]ports.Spec{w.Config.Consumer, w.Config.Producer}, onErrors...) {
+	w.Changes = []ports.Tables{b.factory.Inspect(w.Config.Producer).GroupTables}
+	for _, s := range append([]ports.Spec{w.Config.Consumer}, onErrors...) {
 		w.Changes = append(w.Changes, b.factory.Inspect(s).Tables)
 	}
 }

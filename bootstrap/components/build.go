@@ -167,8 +167,8 @@ func (b builder) router(s *steptree.Step) (_ ports.Producer, err error) {
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
-	if branchesAreApart(s) {
-		return owner.ProducerOfApart(members), nil
+	if s.Type == "all" {
+		return owner.ProducerOfAll(members, func(ctx context.Context) error { return b.checkApart(ctx, s) }), nil
 	}
 	return owner.ProducerOf(members), nil
 }

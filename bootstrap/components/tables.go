@@ -2,42 +2,47 @@ package components
 
 import (
 	"context"
+	"fmt"
+	"regexp"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/sql"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// tables returns ports.Inspection.Tables.
-func (a *analyzer) tables(root *steptree.Step) ports.Tables {
-	var paths []string
+// tables returns ports.Inspection.Tables, without the steps that are exempt.
+func (a *analyzer) tables(root *steptree.Step, exempt func(*steptree.Step) bool) ports.Tables {
+	var users []*steptree.Step
 	for s := range root.All {
 		if s.Type == typeSQL && (s.Kind == profiler.KindProducer || a.onlyReads(s)) {
-			paths = append(paths, s.Path)
-		} else if !a.avoidsDatabases(s) {
-			return nil
+			users = append(users, s)
+		} else if !a.avoidsDatabases(s) && (exempt == nil || !exempt(s)) {
+			err := fmt.Errorf("%s (%s) may share data with the other steps", s.ID, s.Type)
+			return func(context.Context) ([]string, error) { return nil, err }
 		}
 	}
 	scope := a.common.Adapter
-	return func(ctx context.Context) (names []string, proven bool) {
-		for _, path := range paths {
-			own, proven := sql.Tables(ctx, scope, path)
+	return func(ctx context.Context) (names []string, _ error) {
+		for _, s := range users {
+			own, proven := sql.Tables(ctx, scope, s.Path)
 			if names = append(names, own...); !proven {
-				return nil, false
+				return nil, fmt.Errorf("%s is not a plain insert or query, or may use other tables through a view, trigger or function", s.ID)
 			}
 		}
-		return names, true
+		return names, nil
 	}
 }
 
 // avoidsDatabases reports whether a step itself can neither change a table nor see another step's write. The server of a request can do both.
 func (a *analyzer) avoidsDatabases(s *steptree.Step) bool {
 	if s.Kind == profiler.KindService {
-		return a.isSelfContained(s) || len(s.Services) > 0 && a.onlyReads(s)
+		return a.isSelfContained(s) || a.readsMemory(s) || len(s.Services) > 0 && a.onlyReads(s)
 	}
 	switch s.Type {
-	case "fs", "file", "sftp", "ftp", "s3", "kafka", "jetstream", "amqp", "cron", "generate", "drop":
+	case "fs", "file", "sftp", "ftp", "s3", "kafka", "jetstream", "amqp", "cron", "generate", "drop", "reject", "stdout":
 		return true
 	case typeHTTP, "http_server":
 		return s.Kind == profiler.KindConsumer
@@ -45,22 +50,25 @@ func (a *analyzer) avoidsDatabases(s *steptree.Step) bool {
 	return s.Routes
 }
 
-// branchesAreApart reports whether a step is an "all" whose branches write to different kinds of receivers. Inside a fallback it reports
-// false, because the next branch would take the messages that a group leaves unfinished. After processors, those would lose their receipts.
-func branchesAreApart(s *steptree.Step) bool {
-	for outer := s.Parent; outer != nil; outer = outer.Parent {
-		if outer.Type != steptree.Switch || outer.Preparation() != nil {
-			return false
-		}
+// readsMemory reports whether a service reads a cache that is in the memory of the node.
+func (a *analyzer) readsMemory(s *steptree.Step) bool {
+	if s.Type != "cache" || !a.onlyReads(s) {
+		return false
 	}
-	kinds := map[string]bool{}
-	for _, branch := range s.Branches {
-		switch branch.Type {
-		case "fs", "file":
-			kinds["fs"] = true
-		case typeSQL, "kafka", "jetstream":
-			kinds[branch.Type] = true
-		}
+	used := a.runtime.WithResources(s.Node)
+	return len(used) == 2 && slices.ContainsFunc([]string{"memory", "lru", "ttlru"}, func(kind string) bool { return document.Value(used[1], kind) != nil })
+}
+
+// unforeseeable matches a check whose result may change between its forecast and the write.
+var unforeseeable = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|random_int|count|counter|file|env)\(|\b(import|from)\s+"|` + ports.MetaMessageID)
+
+// endsGroups reports whether a step is an HTTP branch of the workflow's switch. The engine runs no lookup ahead of a message for that
+// branch; see ports.Ledger.Recognises.
+func endsGroups(s *steptree.Step) bool {
+	root := s.Root()
+	varies := func(b *steptree.Step) bool {
+		return b.Case.Check != nil && unforeseeable.MatchString(b.Case.Check.Value)
 	}
-	return s.Type == "all" && s.Preparation() == nil && len(kinds) == len(s.Branches)
+	return s.Kind == profiler.KindProducer && (s.Type == typeHTTP || s.Type == "http_client") && root.Type == steptree.Switch &&
+		s.Closest(func(outer *steptree.Step) bool { return outer.Type == steptree.Fallback }) == nil && !slices.ContainsFunc(root.Branches, varies)
 }

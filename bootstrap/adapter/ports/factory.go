@@ -110,8 +110,8 @@ type Inspection struct {
 	SelfContained bool
 	// LooksUp is set for a service that only reads from its servers, databases and caches.
 	LooksUp bool
-	// Tables is nil for a component that may use any table, or that reads from another kind of server.
-	Tables Tables
+	// GroupTables is Tables for a workflow's producer, without the branches whose messages end a group.
+	Tables, GroupTables Tables
 	// Names has, in lower case, every name by which the component may read metadata. For a consumer they are those that its answer reads.
 	Names map[string]bool
 	// Logic is the text that determines what a service makes of a message, including its files, resources and variables. It has no paths,

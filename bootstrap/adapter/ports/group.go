@@ -31,6 +31,8 @@ type Ledger struct {
 	NotesFirst bool
 	// Recognises, if not nil, predicts RecognisesGroups for the branches that a batch will take, or with nil for the best branch.
 	Recognises func(Batch) bool
+	// Obstacle, if not nil, returns why branches get their messages one at a time, or "". The text follows the id of the producer.
+	Obstacle func() string
 }
 
 // Singly is embedded by a Producer that takes no groups, and has no Ledger.

@@ -14,6 +14,8 @@ import (
 type Workflow struct {
 	// Pace is that of the latest message; nil before the workflow has started.
 	Pace atomic.Pointer[flow.Pace]
+	// Conflict is the latest result of ports.CheckDisjoint.
+	Conflict atomic.Pointer[error]
 	// Latency has the time of each message from when a worker takes it.
 	Latency Timing
 	Waits   [waits]Timing

@@ -48,8 +48,13 @@ func (t *task) groupPace() flow.Pace {
 	}
 	l, pace := t.loop, t.loop.pace()
 	if w := l.Workflow; pace.Groups && len(w.Reads) > 0 && l.queue.len() > 0 { // a single message does not wait for the catalog
-		l.disjoint.Store(ports.AreDisjoint(t.worker.ctx, w.Reads, w.Changes))
+		err := ports.CheckDisjoint(t.worker.ctx, w.Reads, w.Changes)
+		l.disjoint.Store(err == nil)
+		w.Stats.Conflict.Store(&err)
 		pace = l.pace()
+	}
+	if t.place != nil { // the conditions may have changed since its reception
+		l.Workflow.Stats.SetPace(pace)
 	}
 	pace.RunsAhead = pace.RunsAhead && t.fits(pace)
 	return pace
@@ -189,6 +194,12 @@ func (w *worker) produceGroup(group []*task, pace flow.Pace) {
 		for t.setScope(); t.isWritten(); {
 			t.advance()
 		}
+	}
+	if pace.Selective { // a fallback may have given the last message to a branch that would not recognise its repeat
+		for _, t := range group {
+			t.endedEarly = t.isEnding()
+		}
+		w.loop.commit(slices.DeleteFunc(slices.Clone(group), func(t *task) bool { return !t.endedEarly }), false)
 	}
 }
 

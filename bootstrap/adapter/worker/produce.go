@@ -117,7 +117,7 @@ func (l *Loop) callProducer(ctx context.Context, writes []*write) (results []err
 	if !slices.ContainsFunc(writes, func(p *write) bool { return !p.order.MayLeave }) {
 		ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Stopping = l.waiting })
 	}
-	results = l.Workflow.Producer.ProduceGroup(ctx, ports.Group{Writes: group, SetNotes: l.setNotes, Selective: l.pace().Selective})
+	results = l.Workflow.Producer.ProduceGroup(ctx, ports.Group{Writes: group, SetNotes: l.setNotes, Selective: !l.Workflow.Policy.Windowed()})
 	if len(results) != len(writes) {
 		return forAll(fmt.Errorf("the producer returned %d results for %d messages", len(results), len(writes)))
 	}

@@ -55,6 +55,21 @@ var waitNames = [...]string{
 	stats.WaitStore: "store failed messages",
 }
 
+// obstacleOf returns why a workflow that has started works one message at a time, or "".
+func obstacleOf(p *adapter.Profile) string {
+	pace := p.Stats.Pace.Load()
+	if p.Obstacle != nil && (pace.Obstacle == "" || pace.Step == p.Producer) {
+		if own := p.Obstacle(); own != "" {
+			return p.Producer + " " + own
+		}
+	}
+	text := strings.TrimSpace(pace.Step + " " + pace.Obstacle)
+	if conflict := p.Stats.Conflict.Load(); pace.Groups && pace.ReadsAhead && !pace.RunsAhead && conflict != nil && *conflict != nil {
+		text += ": " + (*conflict).Error()
+	}
+	return text
+}
+
 func (s *profileHandler) profileOf(a *adapter.Adapter, request *controlv1.ProfileRequest) *controlv1.ProfileResponse {
 	out := &controlv1.ProfileResponse{}
 	for _, p := range a.Profiles() {
@@ -70,7 +85,7 @@ func (s *profileHandler) profileOf(a *adapter.Adapter, request *controlv1.Profil
 			Messages: timesProto(&p.Stats.Latency, "", ""), Steps: slices.Insert(stepsProto(p.Steps, p.Stats), 0, source),
 		}
 		if pace := p.Stats.Pace.Load(); pace != nil {
-			w.OneAtATime, w.ReadsAhead = strings.TrimSpace(pace.Step+" "+pace.Obstacle), pace.ReadsAhead
+			w.OneAtATime, w.ReadsAhead = obstacleOf(&p), pace.ReadsAhead
 		}
 		for wait, name := range waitNames {
 			if step := timesProto(&p.Stats.Waits[wait], name, "wait"); name != "" && step.Count > 0 {

@@ -21,8 +21,9 @@ type tableFacts struct {
 // catalog looks up one table. It is safe for concurrent use.
 type catalog struct {
 	// table is as a statement has it, or "".
-	table string
-	known recent[tableFacts]
+	table   string
+	known   recent[tableFacts]
+	related recent[[]string]
 }
 
 func (c *catalog) facts(ctx context.Context, server *connection) tableFacts {
@@ -96,6 +97,30 @@ where ` + named + ` and table_type = 'BASE TABLE' and engine = 'InnoDB'
 		or exists (select 1 from information_schema.user_privileges where ` + granted + `)
 		or exists (select 1 from information_schema.schema_privileges p where ` + granted + ` and t.table_schema like p.table_schema)
 		or exists (select 1 from information_schema.table_privileges where ` + granted + ` and ` + named + `))`
+	)
+	return l.query(ctx, query, mysqlNames(table, query)...)
+}
+
+// postgresRelated implements dialect.related. Tables of one name in two databases usually differ in their OIDs.
+func postgresRelated(ctx context.Context, l *link, table string) ([][]string, error) {
+	return l.query(ctx, `
+with own as (select to_regclass($1)::oid)
+table own
+union select confrelid from pg_constraint where conrelid = (table own) and contype = 'f'
+union select objid from pg_depend where refobjid = (table own) and classid = 'pg_class'::regclass
+union select refobjid from pg_depend join pg_attrdef a on a.oid = objid
+	where adrelid = (table own) and classid = 'pg_attrdef'::regclass and refclassid = 'pg_class'::regclass`, literal(table))
+}
+
+// mysqlRelated implements dialect.related. It takes all sequences for one.
+func mysqlRelated(ctx context.Context, l *link, table string) ([][]string, error) {
+	const (
+		named = "table_schema = coalesce(nullif(?, ''), database()) and table_name = ?"
+		query = `
+select lower(concat(table_schema, '.', table_name)) from information_schema.tables where ` + named + `
+union select lower(concat(referenced_table_schema, '.', referenced_table_name)) from information_schema.key_column_usage
+	where ` + named + ` and referenced_table_name is not null
+union select 'sequence' from information_schema.columns where ` + named + ` and column_default like '%val(%'`
 	)
 	return l.query(ctx, query, mysqlNames(table, query)...)
 }

@@ -44,6 +44,8 @@ type dialect struct {
 	withoutRollback string
 	// passive returns a row if a table is tableFacts.passive, with plainColumns and builtIn as 0 or 1.
 	passive func(ctx context.Context, l *link, table string) ([][]string, error)
+	// related returns a row for each result of Related.
+	related func(ctx context.Context, l *link, table string) ([][]string, error)
 	// indirect returns a row if one of the comma-separated words in each of its parameters names something that may read another table,
 	// such as a view or a function.
 	indirect string
@@ -86,7 +88,7 @@ const queueLock = "1970500725, hashtext(f.tableoid::text || ' ' || f.adapter)"
 
 var postgres = dialect{
 	dialer: postgresDialer,
-	mask:   maskPostgres, passive: postgresPassive, indirect: postgresIndirect, pipelines: true,
+	mask:   maskPostgres, passive: postgresPassive, related: postgresRelated, indirect: postgresIndirect, pipelines: true,
 	joinStatements: "join them, as in with a as (insert ...) update ..., or call a procedure",
 	mayCommit:      func(statement string) bool { return commits.MatchString(maskPostgres(statement)) },
 	placeholder:    func(i int) string { return "$" + strconv.Itoa(i) },
@@ -130,7 +132,7 @@ var postgres = dialect{
 
 var mysqlDialect = dialect{
 	dialer: mysqlDialer,
-	mask:   maskMySQL, passive: mysqlPassive, indirect: mysqlIndirect,
+	mask:   maskMySQL, passive: mysqlPassive, related: mysqlRelated, indirect: mysqlIndirect,
 	joinStatements: "put them into a procedure and call that, or on MariaDB between begin not atomic and end",
 	mayCommit:      func(statement string) bool { return !mysqlVerb.MatchString(maskMySQL(statement)) },
 	placeholder:    func(int) string { return "?" },

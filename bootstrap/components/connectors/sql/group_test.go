@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -137,18 +138,27 @@ func bookRandomly(t *testing.T, p ports.Producer, random *rand.Rand, largest int
 	for i := range contents {
 		contents[i] = fmt.Sprintf("[%d,%d]", random.IntN(8), random.IntN(9)-3)
 	}
+	kept := notes{}
+	ctx := ports.WithCall(t.Context(), func(c *ports.Call) { c.Notes = kept })
 	for done, term := 0, 1; done < len(contents); {
 		var writes []ports.Write
 		for i := range min(1+random.IntN(largest), len(contents)-done) {
-			writes = append(writes, ports.Write{Context: t.Context(), Batch: batch(fmt.Sprint("m", done+i), fmt.Sprint(term, ":a"), contents[done+i])})
+			writes = append(writes, ports.Write{Context: ctx, Batch: batch(fmt.Sprint("m", done+i), fmt.Sprint(term, ":a"), contents[done+i])})
 		}
-		results := bridge.ForwardGroup(t.Context(), p, ports.Group{Writes: writes}, len(writes))
+		var results []error
+		if len(writes) == 1 {
+			results = []error{p.Produce(ctx, writes[0].Batch)}
+		} else {
+			results = p.ProduceGroup(ctx, ports.Group{Writes: writes, Selective: true, SetNotes: kept.setAll})
+		}
 		if largest > 1 && random.IntN(2) == 0 {
 			results, term = results[:random.IntN(len(results))], term+1
 		}
-		for _, err := range results {
+		for i, err := range results {
 			if errors.Is(err, component.ErrNotAttempted) {
 				break
+			} else if flow.ConcernsGroup(err) {
+				err = p.Produce(ctx, writes[i].Batch)
 			}
 			if component.IsContent(err) {
 				refused, err = append(refused, done), nil

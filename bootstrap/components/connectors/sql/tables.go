@@ -36,6 +36,23 @@ func (g *groupWriter) tables(ctx context.Context) ([]string, bool) {
 	return wordsOf(columnName(g.target.table)), wordsOf(g.target.table) != nil && g.target.facts(ctx, g.connection).builtIn
 }
 
+// Related identifies the table into which the producer at a path inserts, the tables that it references, and its sequences. It returns nil
+// if an insert may depend on anything else.
+func Related(ctx context.Context, adapter *component.Scope, path string) []string {
+	found, _ := tableUsersOf(adapter).Load(path)
+	g, is := found.(*groupWriter)
+	if !is || !g.target.facts(ctx, g.connection).builtIn {
+		return nil
+	}
+	return g.target.related.get(ctx, g.connection, func(l *link) ([]string, error) {
+		rows, err := g.dialect.related(ctx, l, g.target.table)
+		if err != nil {
+			return nil, err
+		}
+		return slices.Concat(rows...), nil
+	})
+}
+
 // reader is the tableUser of a query. Instead of parsing it, it takes each word for a possible name.
 type reader struct {
 	server *connection

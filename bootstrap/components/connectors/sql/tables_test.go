@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -17,7 +18,12 @@ func tablesOf(t *testing.T, s *server, kind component.Definition, options ...str
 	c := bridgetest.Build(t, kind, own, append(options, "url: "+s.url)...).Component
 	must(t, c.Open(t.Context()))
 	t.Cleanup(func() { must(t, c.Close(context.Background())) })
-	return []ports.Tables{func(ctx context.Context) ([]string, bool) { return sql.Tables(ctx, own.Adapter, own.Path) }}
+	return []ports.Tables{func(ctx context.Context) ([]string, error) {
+		if names, proven := sql.Tables(ctx, own.Adapter, own.Path); proven {
+			return names, nil
+		}
+		return nil, errors.New("not proven")
+	}}
 }
 
 func TestLookupIsDisjointOnlyIfItCannotSeeTheInsert(t *testing.T) {
@@ -63,7 +69,7 @@ func TestLookupIsDisjointOnlyIfItCannotSeeTheInsert(t *testing.T) {
 		}
 		for _, p := range pairs {
 			writes := tablesOf(t, s, producerType, s.statement("insert into apart."+p.table+" (n) values ($1)"), "values: this")
-			if ports.AreDisjoint(t.Context(), tablesOf(t, s, serviceType, s.statement(p.lookup)), writes) != p.disjoint {
+			if err := ports.CheckDisjoint(t.Context(), tablesOf(t, s, serviceType, s.statement(p.lookup)), writes); (err == nil) != p.disjoint {
 				t.Errorf("want %+v", p)
 			}
 		}

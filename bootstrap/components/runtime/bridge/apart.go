@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -12,13 +13,33 @@ import (
 // errUnfinished makes the engine produce a message again, alone. That is no retry, and resumes at the first member that lacks the message.
 var errUnfinished = errors.New("its group ended before all producers had the message")
 
-// ProducerOfApart is ProducerOf for the producer "all", if no member can see what another writes.
-func (in *Instance) ProducerOfApart(members Members) ports.Producer {
-	return apart{&group{port{in}, members}}
+// ProducerOfAll is ProducerOf for the producer "all". check returns nil if no member can see what another writes.
+func (in *Instance) ProducerOfAll(members Members, check func(context.Context) error) ports.Producer {
+	return apart{&group{port{in}, members}, check, &atomic.Pointer[error]{}}
 }
 
 // apart gives a whole group to one member after the other.
-type apart struct{ *group }
+type apart struct {
+	*group
+	check func(context.Context) error
+	// checked is the latest result of check.
+	checked *atomic.Pointer[error]
+}
+
+// Ledger implements ports.Producer.
+func (a apart) Ledger() ports.Ledger { return ports.Ledger{Obstacle: a.obstacle} }
+
+func (a apart) obstacle() string {
+	for _, m := range a.members {
+		if !ports.RecognisesGroups(m.Grouping(), m.Idempotent()) {
+			return "has a branch of the type " + m.Type + " that would not recognise the repeat of a group"
+		}
+	}
+	if err := a.checked.Load(); err != nil && *err != nil {
+		return "gives each message to all branches before the next, because " + (*err).Error()
+	}
+	return ""
+}
 
 // passage is a message of one part on its way through the members.
 type passage struct {
@@ -29,6 +50,10 @@ type passage struct {
 
 // ProduceGroup implements ports.Producer.
 func (a apart) ProduceGroup(ctx context.Context, messages ports.Group) []error {
+	related := a.check(ctx)
+	if a.checked.Store(&related); related != nil {
+		return a.group.ProduceGroup(ctx, messages)
+	}
 	results := component.NotAttempted(len(messages.Writes))
 	var due []passage
 	for i, write := range messages.Writes {

@@ -5,22 +5,30 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // metaFallbackError has the failure of the previous branch, as in Benthos.
 const metaFallbackError = "fallback_error"
 
 // Fallback gives each part to its branches in turn, until one accepts it. It is safe for concurrent use.
-type Fallback struct{ router }
+type Fallback struct {
+	router
+	// diverting is set if the latest message has met an outage of the first branch, or gone to one that would not recognise its repeat.
+	diverting atomic.Bool
+	// forwards is set once a window has let the first branch get a group.
+	forwards atomic.Bool
+}
 
 // NewFallback returns the producer for a valid step.
 func NewFallback(step *steptree.Step, members bridge.Members) *Fallback {
-	return &Fallback{router{members, step}}
+	return &Fallback{router: router{members, step}}
 }
 
 // Idempotent is false: a repeat may reach another receiver.
@@ -32,7 +40,13 @@ func (f *Fallback) Produce(ctx context.Context, batch ports.Batch) error {
 	if err != nil {
 		return err
 	}
-	return a.walk(ctx)
+	return f.deliver(ctx, a)
+}
+
+func (f *Fallback) deliver(ctx context.Context, a *attempt) error {
+	err := a.walk(ctx)
+	f.diverting.Store(slices.ContainsFunc(a.progress, func(p *progress) bool { return p.State(0) == ports.InDoubt || f.needsTurn(p.chosen) }))
+	return err
 }
 
 func (a *attempt) walk(ctx context.Context) error {
@@ -44,7 +58,7 @@ func (a *attempt) walk(ctx context.Context) error {
 		for branch := range a.Members {
 			var due []int
 			for i, p := range a.progress {
-				if p.Furthest() < ports.Accepted && slices.Contains(walks[i].first, branch) == bound {
+				if p.Furthest() < ports.Accepted && slices.Contains(walks[i].first, branch) == bound && (branch == 0 || !p.pinned) {
 					due = append(due, i)
 				}
 			}
@@ -54,7 +68,9 @@ func (a *attempt) walk(ctx context.Context) error {
 		}
 	}
 	for i := range a.failed {
-		a.bind(i, walks[i].holder)
+		if !a.progress[i].pinned {
+			a.bind(i, walks[i].holder)
+		}
 	}
 	return a.end()
 }
@@ -107,12 +123,13 @@ func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []w
 func (a *attempt) review(branch int, due []int, walks []walk, result error) (end error) {
 	for at, i := range due {
 		w, reason := &walks[i], a.record(branch, i, at, result)
-		switch {
+		p := a.progress[i]
+		switch p.pinned = p.pinned && !component.IsContent(reason); {
 		case reason == nil:
 			delete(a.failed, i)
 		case endsWork(reason):
 			end = reason
-		case branch == len(a.Members)-1:
+		case branch == len(a.Members)-1, p.pinned:
 			a.failed[i] = reason
 		}
 		if w.previous = reason; w.holder == nil && ports.StateAfter(reason) > ports.NotSent {

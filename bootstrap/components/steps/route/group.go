@@ -6,10 +6,14 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
+
+// A group of largeGroup messages is reported if its branches get fewer than shortSection of them in a call, on average.
+const largeGroup, shortSection = 16, 4
 
 // Grouping implements ports.Producer.
 func (s *Switch) Grouping() ports.Grouping {
@@ -28,21 +32,28 @@ func (s *Switch) ProduceGroup(ctx context.Context, group ports.Group) []error {
 	if err != nil { // Produce reports it
 		return component.NotAttempted(len(group.Writes))
 	}
+	sections := 0
 	attempted := bridge.InSections(ctx, len(attempts), func(from int) []error {
 		branch, to := attempts[from].onlyBranch(), from+1
-		if branch < 0 {
+		if sections++; branch < 0 || s.drops(branch) {
 			_ = attempts[from].sendToChosen(group.Writes[from].Context) // end has the failure too
 			return []error{attempts[from].end()}
 		}
 		for to < len(attempts) && attempts[to].onlyBranch() == branch {
 			to++
 		}
-		results := s.forward(ctx, branch, attempts[from:to], ports.Group{Writes: group.Writes[from:to], SetNotes: group.SetNotes})
+		results := s.forward(ctx, branch, attempts[from:to], ports.Group{Writes: group.Writes[from:to], SetNotes: group.SetNotes, Selective: group.Selective})
 		for i, a := range attempts[from:to] {
 			results[i] = a.endWith(branch, results[i])
 		}
+		if group.Selective && !s.fitsGroups([]int{branch}) { // a fallback has diverted its last message
+			return append(results, ports.ErrNotAttempted)
+		}
 		return results
 	})
+	if len(attempts) >= largeGroup {
+		s.alternates.Store(sections*shortSection > len(attempts))
+	}
 	return append(attempted, component.NotAttempted(len(group.Writes)-len(attempts))...)
 }
 
@@ -54,7 +65,9 @@ func (s *Switch) chooseAll(group ports.Group) (attempts []*attempt, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.choose(a); group.Selective && slices.ContainsFunc(a.progress, func(p *progress) bool { return s.needsTurn(p.chosen) }) {
+		s.choose(a)
+		fits := !slices.ContainsFunc(a.progress, func(p *progress) bool { return s.needsTurn(p.chosen) })
+		if group.Selective && !fits && (a.onlyBranch() < 0 || !s.fitsGroups(a.progress[0].chosen)) {
 			break
 		}
 		if c := a.choices; c.dirty && c.notes != nil {
@@ -105,14 +118,17 @@ func (a *attempt) endWith(branch int, result error) error {
 	return a.end()
 }
 
-// Grouping implements ports.Producer. Only a window allows groups: if the first branch fails with one, the next branch gets all of it.
+// Grouping implements ports.Producer. Without a window, Ledger decides.
 func (f *Fallback) Grouping() ports.Grouping { return min(f.Members[0].Grouping(), ports.TakesGroups) }
 
-// ProduceGroup implements ports.Producer. The first branch gets the messages together, and the others get them one by one. The group ends
-// before a message that a branch may have already.
+// ProduceGroup implements ports.Producer. With a window, the first branch gets the messages together, and the others get them one by one.
+// That group ends before a message that a branch may have already.
 //
 //nolint:contextcheck // each message has its own
 func (f *Fallback) ProduceGroup(ctx context.Context, group ports.Group) []error {
+	if f.forwards.Store(!group.Selective); group.Selective {
+		return bridge.InSections(ctx, len(group.Writes), func(from int) []error { return f.producePinned(ctx, group, group.Writes[from:]) })
+	}
 	var attempts []*attempt
 	for _, write := range group.Writes {
 		a, err := f.begin(write.Context, write.Batch)
@@ -130,7 +146,7 @@ func (f *Fallback) ProduceGroup(ctx context.Context, group ports.Group) []error 
 			_, results[i] = a.endWith(0, results[i]), stuck
 		default:
 			a.forwarded = &results[i]
-			if results[i] = a.walk(group.Writes[i].Context); results[i] != nil && !component.IsContent(results[i]) {
+			if results[i] = f.deliver(group.Writes[i].Context, a); results[i] != nil && !component.IsContent(results[i]) {
 				stuck = errors.New("no branch has taken an earlier message of its group")
 			}
 		}
@@ -225,23 +241,66 @@ func (o Observed) enter(write *ports.Write) (leave func([]ports.Batch, error)) {
 // Ledger implements ports.Producer.
 func (s *Switch) Ledger() ports.Ledger {
 	if s.untilSuccess || s.sortsDuplicates || s.forecasts == nil {
-		return ports.Ledger{NotesFirst: true}
+		return ports.Ledger{NotesFirst: true, Obstacle: s.obstacle}
 	}
-	return ports.Ledger{NotesFirst: true, Recognises: s.recognises}
+	return ports.Ledger{NotesFirst: true, Recognises: s.recognises, Obstacle: s.obstacle}
 }
 
 func recognisesGroups(m bridge.Member) bool {
 	return ports.RecognisesGroups(m.Grouping(), m.Idempotent())
 }
 
-func (s *Switch) needsTurn(branches []int) bool {
-	return slices.ContainsFunc(branches, func(branch int) bool { return !recognisesGroups(s.Members[branch]) })
+func (r *router) drops(branch int) bool {
+	return r.step.Branches[branch].Type == "drop" && len(r.step.Branches[branch].Services) == 0
+}
+
+// isLone reports whether the repeat of a group would cause duplicates at a branch.
+func (r *router) isLone(branch int) bool {
+	return !r.drops(branch) && !recognisesGroups(r.Members[branch])
+}
+
+func (r *router) needsTurn(branches []int) bool { return slices.ContainsFunc(branches, r.isLone) }
+
+// fitsGroups reports whether a message may go to these branches in a group. A fallback has to be the only one, to get it by ProduceGroup.
+func (s *Switch) fitsGroups(branches []int) bool {
+	if len(branches) != 1 || s.step.Branches[branches[0]].Type != steptree.Fallback {
+		return !s.needsTurn(branches)
+	}
+	recognises := s.Members[branches[0]].Ledger().Recognises
+	return recognises != nil && recognises(nil)
+}
+
+// obstacle implements ports.Ledger.Obstacle.
+func (s *Switch) obstacle() string {
+	switch lone := s.lone.Load(); {
+	case s.untilSuccess:
+		return "has retry_until_success"
+	case s.sortsDuplicates:
+		return "has a check that reads " + ports.MetaPossibleDuplicate
+	case s.forecasts == nil && s.Grouping() == ports.NoGroups:
+		return "has a check that uses count(), and a branch that takes no groups"
+	case lone != nil && !lone.Routes:
+		return "does so for the messages to " + lone.ID + ", which would not recognise the repeat of a group"
+	case s.alternates.Load():
+		return "keeps the order of messages that alternate between its branches"
+	}
+	for i, m := range s.Members {
+		if inner := m.Ledger().Obstacle; inner != nil && inner() != "" {
+			return "does so for the messages to " + s.step.Branches[i].ID + ", which " + inner()
+		}
+	}
+	return ""
 }
 
 // recognises implements ports.Ledger.Recognises.
 func (s *Switch) recognises(batch ports.Batch) bool {
 	if batch == nil {
-		return slices.ContainsFunc(s.Members, recognisesGroups)
+		for branch := range s.Members {
+			if !s.drops(branch) && s.fitsGroups([]int{branch}) {
+				return true
+			}
+		}
+		return false
 	}
 	messages, err := message.Lend(batch, message.WritesInside)
 	if err != nil {
@@ -252,7 +311,10 @@ func (s *Switch) recognises(batch ports.Batch) bool {
 		if unreadable[part] != nil {
 			return false
 		}
-		if chosen, err := s.match(checks, part); err != nil || s.needsTurn(chosen) {
+		if chosen, err := s.match(checks, part); err != nil {
+			return false
+		} else if s.needsTurn(chosen) && (len(messages) > 1 || !s.fitsGroups(chosen)) {
+			s.lone.Store(s.step.Branches[chosen[slices.IndexFunc(chosen, s.isLone)]])
 			return false
 		}
 	}
@@ -260,12 +322,18 @@ func (s *Switch) recognises(batch ports.Batch) bool {
 }
 
 // Ledger implements ports.Producer.
-func (*Fallback) Ledger() ports.Ledger { return ports.Ledger{} }
+func (f *Fallback) Ledger() ports.Ledger {
+	return ports.Ledger{Recognises: f.recognises, Obstacle: f.obstacle}
+}
 
 // Ledger implements ports.Producer.
 func (keyed) Ledger() ports.Ledger { return ports.Ledger{} }
 
 // Ledger implements ports.Producer. The receiver has no key of a part that the processors have deleted.
 func (p Prepared) Ledger() ports.Ledger {
-	return ports.Ledger{NotesFirst: p.Processors.Pure() && p.Producer.Ledger().NotesFirst}
+	if !p.Processors.Pure() {
+		return ports.Ledger{Obstacle: func() string { return "has processors that may have an effect" }}
+	}
+	inner := p.Producer.Ledger()
+	return ports.Ledger{NotesFirst: inner.NotesFirst, Obstacle: inner.Obstacle}
 }

@@ -28,6 +28,8 @@ type progress struct {
 	// chosen are the indexes of the branches that the part is bound to.
 	chosen []int
 	bridge.Row
+	// pinned is set while only the first branch of a fallback may get the part; see pins.go.
+	pinned bool
 	// begun is set when the notes have been read, and noted if they had the choice of an earlier attempt.
 	begun, noted bool
 }
@@ -59,6 +61,7 @@ func (r *router) begin(ctx context.Context, batch ports.Batch) (*attempt, error)
 		if !p.begun {
 			chosen, changed := a.choices.get(i)
 			*p = progress{Row: r.Row(ctx, batch, i), chosen: chosen, begun: true, noted: changed || len(chosen) > 0}
+			p.pinned = !p.noted && r.step.Type == steptree.Fallback && a.wasPinned()
 			if changed || a.isMarked(i) {
 				p.RecordUnattributed()
 			}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -41,6 +42,9 @@ type Switch struct {
 	untilSuccess            bool
 	// sortsDuplicates is set if a check reads the duplicate mark, and so is meant to give a repeat another route.
 	sortsDuplicates bool
+	// lone is the latest branch that got a message outside of groups. alternates is set if the latest large group changed its branch often.
+	lone       atomic.Pointer[steptree.Step]
+	alternates atomic.Bool
 }
 
 // NewSwitch returns the producer for a valid step. files has the mappings that checks import.
