@@ -10,10 +10,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/internal/kubeapi"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // roleLabel is the label of a pod that holds the role of its node.
@@ -112,17 +112,18 @@ const askTime = 5 * time.Second
 
 // ask sends a request to the API server. A request without an answer is repeated: without the label the master's requests go elsewhere.
 func (p pod) ask(ctx context.Context, method, path string, body, answer any) error {
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+	var err error
+	began := time.Now()
+	for range wait.Attempts(ctx, 100*time.Millisecond, 2*time.Second) {
 		asking, cancel := context.WithTimeout(ctx, askTime)
-		defer cancel()
-		err := p.client.Do(asking, method, p.pods+path, body, answer)
-		if code := kubeapi.Refused(err); code != 0 && code < 500 && code != http.StatusTooManyRequests && code != http.StatusConflict {
-			return struct{}{}, backoff.Permanent(err)
+		err = p.client.Do(asking, method, p.pods+path, body, answer)
+		cancel()
+		code := kubeapi.Refused(err)
+		permanent := code != 0 && code < 500 && code != http.StatusTooManyRequests && code != http.StatusConflict
+		if err == nil || permanent || time.Since(began) >= labelPatience {
+			break
 		}
-		return struct{}{}, err
-	}, backoff.WithMaxElapsedTime(labelPatience), backoff.WithBackOff(&backoff.ExponentialBackOff{
-		InitialInterval: 100 * time.Millisecond, Multiplier: 2, RandomizationFactor: 0.2, MaxInterval: 2 * time.Second,
-	}))
+	}
 	if err != nil {
 		return fmt.Errorf("label the pod: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/ipv4"
 
 	"github.com/understudy-ha/understudy/failover"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 const (
@@ -57,7 +58,7 @@ func (t *Transport) read(conn *net.UDPConn, filter bool) {
 				t.shut(fmt.Errorf("receive on %v: %w", conn.LocalAddr(), err))
 				return
 			}
-			if !t.pause(min(firstReadPause<<min(failures, 10), maxReadPause)) {
+			if !t.pause(wait.Doubled(firstReadPause, maxReadPause, failures)) {
 				return
 			}
 			continue

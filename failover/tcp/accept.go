@@ -9,13 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // accept accepts connections until the listener is closed. It retries after a pause if the system is out of resources.
 func (t *Transport) accept(listener net.Listener) {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = 5*time.Millisecond, time.Second
+	pause := wait.Backoff{First: 5 * time.Millisecond, Longest: time.Second}
 	for {
 		raw, err := listener.Accept()
 		if err != nil {
@@ -23,7 +22,7 @@ func (t *Transport) accept(listener net.Listener) {
 				return
 			}
 			t.refuse("accept-failed")
-			timer := time.NewTimer(pause.NextBackOff())
+			timer := time.NewTimer(pause.Next())
 			select {
 			case <-timer.C:
 				continue

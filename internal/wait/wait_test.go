@@ -27,3 +27,11 @@ func TestSleep(t *testing.T) {
 		})
 	}
 }
+
+func TestDoubled(t *testing.T) {
+	for earlier, want := range map[int]time.Duration{-1: 3, 0: 3, 1: 6, 3: 24, 4: 25, 62: 25, 1000: 25} {
+		if got := Doubled(3, 25, earlier); got != want {
+			t.Errorf("after %d pauses: %s, want %s", earlier, got, want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -203,5 +204,5 @@ func decode(part *component.Message, decoder *charset.Decoder, log *slog.Logger)
 
 // Pause returns how long a file or a record waits after so many failures in a row: 100 ms, and then twice as long each time, up to 30 s.
 func Pause(failures int) time.Duration {
-	return min(30*time.Second, 100*time.Millisecond<<min(max(0, failures-1), 9))
+	return wait.Doubled(100*time.Millisecond, 30*time.Second, failures-1)
 }

@@ -3,6 +3,8 @@ package host
 import (
 	"fmt"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // After its first failure a node does not preempt another master for firstYield. Each further failure doubles that time, up to
@@ -68,12 +70,8 @@ func (s *setbacks) note(now, ran time.Duration, d departure, preempt bool) {
 	if !preempt {
 		return
 	}
-	yield := longestYield
-	if s.inARow < 6 {
-		yield = firstYield << s.inARow
-	}
+	s.yields = now + wait.Doubled(firstYield, longestYield, s.inARow)
 	s.inARow++
-	s.yields = now + yield
 }
 
 // forgive resets the backoff after a change of configuration. A running cooldown continues.

@@ -70,7 +70,7 @@ func (r *replica) write() {
 		}
 		for resynced := false; !resynced; failures++ {
 			if failures > 0 {
-				wait.Sleep(r.life, min(retryFirst<<min(failures, 10), retryMax))
+				wait.Sleep(r.life, wait.Doubled(retryFirst, retryMax, failures))
 			}
 			resynced = r.resync(writer, failures)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -112,11 +113,9 @@ func (p *puller) delay(msg jetstream.Msg, failure error) time.Duration {
 	if errors.Is(failure, component.ErrHandover) {
 		return 0
 	}
-	delay := p.config.NakDelay
+	earlier := 0
 	if meta, err := msg.Metadata(); err == nil {
-		for n := uint64(1); n < meta.NumDelivered && delay < p.config.MaxNakDelay; n++ {
-			delay *= 2
-		}
+		earlier = int(meta.NumDelivered) - 1
 	}
-	return min(delay, p.config.MaxNakDelay)
+	return wait.Doubled(p.config.NakDelay, p.config.MaxNakDelay, earlier)
 }

@@ -79,7 +79,9 @@ func (c *connection) clientOptions(config *component.Config) []kgo.Opt {
 		kgo.SeedBrokers(d.seeds()...), kgo.ClientID(config.String("client-id")), kgo.DisableClientMetrics(),
 		kgo.Dialer(d.dial), kgo.RequestTimeoutOverhead(c.timeout),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(c.refresh),
-		kgo.RetryBackoffFn(func(failures int) time.Duration { return 10 * time.Millisecond << min(max(failures, 0), 6) }),
+		kgo.RetryBackoffFn(func(failures int) time.Duration {
+			return wait.Doubled(10*time.Millisecond, 640*time.Millisecond, failures)
+		}),
 		kgo.RetryTimeoutFn(func(key int16) time.Duration {
 			// If these were repeated, the first request could arrive late and overwrite a newer commit, or end the next transaction.
 			if key == kmsg.OffsetCommit.Int16() || key == kmsg.EndTxn.Int16() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -85,7 +86,7 @@ const (
 
 func (s *rowState) postpone(problem error) {
 	s.busy, s.problem = false, problem
-	s.until = time.Now().Add(min(firstPause<<min(s.failures, 10), maxPause))
+	s.until = time.Now().Add(wait.Doubled(firstPause, maxPause, s.failures))
 	s.failures++
 }
 
