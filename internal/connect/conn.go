@@ -1,12 +1,14 @@
 package connect
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
 	"sync"
 	"syscall"
 	"time"
+	"weak"
 )
 
 const (
@@ -17,6 +19,8 @@ const (
 	checkEvery      = time.Second
 	// timePerByte extends Dialer.AnswerWithin, because a ping waits behind the data that a slow line is still sending.
 	timePerByte = time.Second / (16 << 10)
+	// tlsRecord begins a TLS handshake.
+	tlsRecord = "\x16\x03"
 )
 
 // Conn is a TCP connection that closes itself when its server is dead or frozen and there is another one to try. Without another one, the
@@ -31,8 +35,9 @@ type Conn struct {
 	// life ends with Close.
 	life context.Context
 	end  context.CancelFunc
-	// patience is the wait after which the server is probed. Only check uses it.
-	patience time.Duration
+	// Only check uses patience and pulse.
+	patience patience
+	pulse    pulse
 
 	mu    sync.Mutex // guards the rest
 	timer *time.Timer
@@ -41,6 +46,10 @@ type Conn struct {
 	written int
 	// reading is when the current Read began, or zero.
 	reading time.Time
+	// heard is when data last arrived.
+	heard time.Time
+	// encrypted is set if the connection has begun with a TLS handshake.
+	encrypted bool
 	// answeredAfter is how long the first answer took, or 0 before it.
 	answeredAfter time.Duration
 	// cause is why the connection has closed itself.
@@ -51,11 +60,19 @@ type Conn struct {
 }
 
 func newConn(tcp *net.TCPConn, dialer Dialer, address string) *Conn {
-	c := &Conn{Conn: tcp, TCP: tcp, dialer: dialer, address: address, opened: time.Now(), asked: time.Now(), patience: probeAfter, onSilence: func(error) {}}
+	c := &Conn{Conn: tcp, TCP: tcp, dialer: dialer, address: address, opened: time.Now(), asked: time.Now(), onSilence: func(error) {}}
 	c.life, c.end = context.WithCancel(context.Background())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.timer = time.AfterFunc(checkEvery, c.check)
+	// Some libraries drop a connection without closing it, so the timer must not keep it from the garbage collector.
+	self, end := weak.Make(c), c.end
+	c.timer = time.AfterFunc(checkEvery, func() {
+		if conn := self.Value(); conn != nil {
+			conn.check()
+		} else {
+			end()
+		}
+	})
 	return c
 }
 
@@ -86,7 +103,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 			c.answeredAfter = max(time.Since(c.opened), 1)
 			silent.remove(c.address, c.RemoteAddr().String())
 		}
-		c.asked, c.reading, c.written = time.Time{}, time.Time{}, 0
+		c.asked, c.reading, c.written, c.heard = time.Time{}, time.Time{}, 0, time.Now()
 		c.mu.Unlock()
 	}
 	return n, c.explain("read", err)
@@ -95,6 +112,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
+	if c.answeredAfter == 0 && c.written == 0 {
+		c.encrypted = bytes.HasPrefix(p, []byte(tlsRecord))
+	}
 	if c.written += len(p); c.asked.IsZero() {
 		c.asked = time.Now()
 	}
@@ -167,13 +187,16 @@ func (silenceError) Unwrap() error { return net.ErrClosed }
 func (c *Conn) check() {
 	dead := c.isDead()
 	frozen := !dead && c.isFrozen()
+	if c.dialer.OneWay && !dead && !frozen {
+		stalls.set(c, c.stall())
+	}
 	c.mu.Lock()
 	switch limit := c.dialer.AnswerWithin; {
 	case c.life.Err() != nil:
 	case dead:
 		c.cause = silenceError(deadAfter)
 	case frozen:
-		c.cause = silenceError(c.patience + probeTime)
+		c.cause = silenceError(c.patience.limit() + probeTime)
 	case limit > 0 && c.waitedLocked() >= limit+time.Duration(c.written)*timePerByte:
 		c.cause = silenceError(limit)
 	default:

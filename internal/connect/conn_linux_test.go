@@ -16,7 +16,7 @@ func pair(t *testing.T, dialer Dialer, dead bool) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
+	t.Cleanup(func() { _ = listener.Close() })
 	client, err := dialer.DialContext(t.Context(), "tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -60,6 +60,51 @@ func TestOnlyADeadHostWithAnAlternativeIsGivenUp(t *testing.T) {
 			_, _ = conn.Write(make([]byte, test.bytes))
 			if _, err := conn.Read(make([]byte, 1)); errors.As(err, new(silenceError)) != want {
 				t.Errorf("%+v: the connection ends with %v", test, err)
+			}
+		})
+	}
+}
+
+func TestSilenceOfAOneWayServerIsReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for the kernel's timers")
+	}
+	t.Parallel()
+	probed := func(connections int) net.Conn {
+		conn, err := Dialer{OneWay: true, Greeting: Send(""), ProbeEvery: checkEvery}.DialContext(t.Context(), "tcp", greeter(t, connections).Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = conn.Read(make([]byte, 1))
+		return conn
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	for name, test := range map[string]struct {
+		conn  net.Conn
+		bytes int
+		want  error
+	}{
+		"dead":                     {pair(t, Dialer{OneWay: true}, true), 1, errDead},
+		"dead and idle":            {pair(t, Dialer{OneWay: true}, true), 0, errDead},
+		"not reading":              {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 32 << 20, errUnread},
+		"quiet":                    {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 1, nil},
+		"frozen":                   {probed(2), 1, errFrozen},
+		"answering":                {probed(100), 1, nil},
+		"one connection at a time": {probed(1), 1, nil},
+	} {
+		all.Go(func() { _, _ = test.conn.Write(make([]byte, test.bytes)) })
+		all.Go(func() {
+			address, limit := test.conn.RemoteAddr().String(), deadAfter+3*checkEvery/2
+			if test.want != nil {
+				limit = time.Minute
+			}
+			var got error
+			for began := time.Now(); got == nil && time.Since(began) < limit; time.Sleep(checkEvery / 10) {
+				got = Stalled(address)
+			}
+			if err := test.conn.Close(); !errors.Is(got, test.want) || err != nil || Stalled(address) != nil {
+				t.Errorf("%s: reported %v; Close returns %v, and leaves %v", name, got, err, Stalled(address))
 			}
 		})
 	}

@@ -33,9 +33,14 @@ type Dialer struct {
 	Greeting Greeting
 	Peers    []string
 	// OneWay is set if the server confirms nothing, so that closing a connection can lose data. An established connection is then given up
-	// only if its host is dead while another one answers.
+	// only if its host is dead while another one answers. Otherwise [Stalled] reports its silence.
 	OneWay bool
+	// ProbeEvery, if not zero, is how often the server of a OneWay connection gets the Greeting while it sends nothing. It is only for servers
+	// that do not take a new connection for a message, or for the successor of this one.
+	ProbeEvery time.Duration
 
+	// unreadAfter replaces the constant in tests.
+	unreadAfter time.Duration
 	// lookup replaces the resolver in tests.
 	lookup func(ctx context.Context, host string) ([]string, error)
 }

@@ -16,11 +16,35 @@ import (
 // The difference is that the slow server answers a new connection.
 
 const (
-	// probeAfter is the wait for an answer after which the server is probed. It doubles for a connection whose server was only slow.
+	// probeAfter is the wait for an answer after which the server is probed.
 	probeAfter = 2 * time.Second
 	// probeTime is how long a probe waits, in addition to twice the time that the server took for its first answer.
 	probeTime = 3 * time.Second
+	// quickFor is how long a slow server must have answered quickly to be probed after probeAfter again.
+	quickFor = 30 * time.Second
 )
+
+// patience spares a slow server most probes. The wait before the next one doubles with each that it answers.
+type patience struct {
+	answered int
+	// slow is when a wait last exceeded probeAfter.
+	slow time.Time
+}
+
+func (p *patience) limit() time.Duration { return probeAfter << p.answered }
+
+// exhausted is called at each check, with the length of the current wait. A new wait keeps at most one doubling.
+func (p *patience) exhausted(waited time.Duration, now time.Time) bool {
+	switch {
+	case waited >= probeAfter:
+		p.slow = now
+	case now.Sub(p.slow) >= quickFor:
+		p.answered = 0
+	default:
+		p.answered = min(p.answered, 1)
+	}
+	return waited >= p.limit()
+}
 
 // Greeting makes a server send something on a new connection, and reads it. host is the name of the server.
 type Greeting func(conn net.Conn, host string)
@@ -38,8 +62,18 @@ func Handshake(conn net.Conn, host string) {
 	_ = tls.Client(conn, &tls.Config{ServerName: host}).Handshake()
 }
 
-// HTTP is the greeting for a web server without TLS.
+// HTTP is the greeting for a web server.
 var HTTP = Send("OPTIONS * HTTP/1.0\r\n\r\n")
+
+// greeting is that of the dialer, or Handshake if the connection has begun with one.
+func (c *Conn) greeting() Greeting {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.encrypted {
+		return Handshake
+	}
+	return c.dialer.Greeting
+}
 
 // probe returns nil if a server answers the greeting, or accepts a connection if there is no greeting.
 func (c *Conn) probe(ctx context.Context, address string, limit time.Duration) error {
@@ -55,7 +89,7 @@ func (c *Conn) probe(ctx context.Context, address string, limit time.Duration) e
 	}
 	defer context.AfterFunc(ctx, func() { _ = opened.Close() })()
 	host, _, _ := net.SplitHostPort(c.address) // the dial has checked it
-	c.dialer.Greeting(opened, host)
+	c.greeting()(opened, host)
 	if conn, _ := opened.(*Conn); conn.firstAnswer() > 0 {
 		return nil
 	}
@@ -79,11 +113,13 @@ func (c *Conn) probeOwn(limit time.Duration) (time.Time, error) {
 	return result()
 }
 
+func timedOut(err error) bool { return errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err) }
+
 // isFrozen reports whether the server answers neither this connection nor a new one, while another server does.
 func (c *Conn) isFrozen() bool {
 	firstAnswer := c.firstAnswer()
 	switch {
-	case c.dialer.Greeting == nil, c.waited() < c.patience:
+	case c.dialer.Greeting == nil, !c.patience.exhausted(c.waited(), time.Now()):
 		return false
 	case firstAnswer == 0 && c.dialer.Listed: // the caller tries the others meanwhile, and may need just this one
 		return false
@@ -98,8 +134,8 @@ func (c *Conn) isFrozen() bool {
 	if errors.Is(err, context.Canceled) { // the connection that sent the probe was closed
 		return false
 	}
-	if !errors.Is(err, context.DeadlineExceeded) && !os.IsTimeout(err) { // a server that refuses may still finish its requests
-		c.patience *= 2
+	if !timedOut(err) { // a server that refuses may still finish its requests
+		c.patience.answered++
 		return false
 	}
 	return c.anyAnswers(others) && c.waited() > time.Since(began)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -114,5 +115,30 @@ func TestOpenConnectionIsNoIsolation(t *testing.T) {
 	defer conn.Close()
 	if reportDial(ctx, io.EOF); dials.Isolated() != nil {
 		t.Error("a failed dial is reported beside an open connection")
+	}
+}
+
+func TestPatienceReturns(t *testing.T) {
+	p, now := patience{answered: 5}, time.Now()
+	for i, check := range []struct{ after, waited, limit time.Duration }{
+		{0, time.Minute, 32 * probeAfter}, {time.Second, 0, 2 * probeAfter}, {quickFor, 2 * probeAfter, 2 * probeAfter}, {quickFor, 0, probeAfter},
+	} {
+		now = now.Add(check.after)
+		if due := p.exhausted(check.waited, now); p.limit() != check.limit || due != (check.waited >= check.limit) {
+			t.Errorf("check %d: the limit is %s, and a probe is due: %t", i, p.limit(), due)
+		}
+	}
+}
+
+func TestDroppedConnectionIsCollected(t *testing.T) {
+	t.Parallel()
+	conn, err := Dialer{}.DialContext(t.Context(), "tcp", greeter(t, 0).Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for life, began := conn.(*Conn).life, time.Now(); life.Err() == nil; time.Sleep(checkEvery / 4) {
+		if runtime.GC(); time.Since(began) > time.Minute {
+			t.Fatal("the connection is still open")
+		}
 	}
 }

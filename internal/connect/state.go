@@ -96,6 +96,14 @@ func reportOpen(ctx context.Context, conn *Conn) {
 	}
 }
 
+// Detach returns a context that never ends, and has nothing of ctx but its [Dials]. It is for sessions that outlive a call.
+func Detach(ctx context.Context) context.Context {
+	return context.WithValue(context.Background(), dialsKey{}, ctx.Value(dialsKey{}))
+}
+
+// ReportReuse ends the report of a failed dial in the [Dials] of the context, because a pool has supplied a connection that works.
+func ReportReuse(ctx context.Context) { reportDial(ctx, nil) }
+
 func reportDial(ctx context.Context, err error) {
 	if d, observed := ctx.Value(dialsKey{}).(*Dials); observed && !errors.Is(err, context.Canceled) {
 		d.latest.Store(&dialResult{err, time.Now()})

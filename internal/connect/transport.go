@@ -89,7 +89,7 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	reportDial(request.Context(), nil)
+	ReportReuse(request.Context())
 	body := &pooledBody{ReadCloser: response.Body, release: func(failed bool) { t.release(pool, failed) }}
 	body.failed.Store(response.StatusCode >= http.StatusBadGateway && response.StatusCode <= http.StatusGatewayTimeout)
 	if response.Body == http.NoBody { // callers compare it

@@ -1,6 +1,7 @@
 package benthos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,7 +185,7 @@ func (c *Consumer) Unconnected() error {
 	if c.input == nil {
 		return nil
 	}
-	return c.input.unconnected()
+	return cmp.Or(c.input.unconnected(), c.input.stalled())
 }
 
 // Redelivers is false: without ids a redelivered message cannot be recognized.

@@ -1,6 +1,7 @@
 package benthos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -269,7 +270,7 @@ func (p *Producer) Unconnected() error {
 	if p.output == nil {
 		return nil
 	}
-	return p.output.unconnected()
+	return cmp.Or(p.output.unconnected(), p.output.stalled())
 }
 
 // Idempotent is false: what a second write does is up to the receiver.

@@ -14,6 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/internal/connect"
 )
 
 // stream runs one input, output or resource of the user's in a stream of Benthos.
@@ -24,6 +25,8 @@ type stream struct {
 	slots   map[resourceKey]*slot
 	// connectBy is when the first attempt of a client counts as unanswered. It is zero for other components.
 	connectBy time.Time
+	// servers is that of streamConfig.
+	servers []string
 	// parsed is the configuration of its input, if that is ours.
 	parsed *service.ParsedConfig
 	// out is where the messages of the user's input come out.
@@ -63,7 +66,7 @@ type streamKey struct{}
 // start runs a stream; slots have the resources that it needs.
 func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 	s := &stream{
-		section: d.section, mux: d.runtime.config.Mux, slots: slots, ownReady: d.servesReady,
+		section: d.section, mux: d.runtime.config.Mux, slots: slots, ownReady: d.servesReady, servers: d.servers,
 		in: make(chan job), started: make(chan struct{}), ended: make(chan struct{}),
 	}
 	if d.dials {
@@ -186,6 +189,18 @@ func (s *stream) unconnected() error {
 		}
 	}
 	return nil
+}
+
+// stalled returns why an open connection of a socket or websocket client makes no progress, or nil. Unlike after unconnected, the server may
+// have a part of the current write.
+func (s *stream) stalled() error {
+	why := connect.Stalled(s.servers...)
+	for at, slot := range s.slots {
+		if resource := slot.current.Load(); why == nil && at.connects() && resource != nil {
+			why = resource.stream.stalled()
+		}
+	}
+	return why
 }
 
 // responseBuffer keeps what a handler writes.

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/sockets"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 )
 
@@ -36,11 +37,16 @@ type streamConfig struct {
 	servesReady bool
 	// dials: the component is or contains a socket or websocket client.
 	dials bool
+	// servers has the host:port of those clients, except in resources.
+	servers []string
 }
 
 // streamConfig reads the configuration of a stream with a guarded component in a section, such as its input.
 func (r *Runtime) streamConfig(section string, node *yaml.Node, needs []resource, log *logHandler) (*streamConfig, error) {
 	d := &streamConfig{runtime: r, section: section, line: node.Line, needs: needs, dials: r.Contains(node, "socket", "websocket") != ""}
+	for _, options := range slices.Concat(OptionsOf("socket", node), OptionsOf("websocket", node)) {
+		d.servers = append(d.servers, sockets.Address(options))
+	}
 	ours, nothing := map[string]any{plugin: struct{}{}}, map[string]any{"drop": struct{}{}}
 	sections := map[string]any{"metrics": ours, section: node}
 	lists := map[string][]any{}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
+	"github.com/understudy-ha/understudy/internal/connect"
 )
 
 // CheckConfig configures the node's health check.
@@ -136,7 +137,7 @@ const maxCheckBody = 64 << 10
 // show that the server accepts connections. Redirects are followed, and proxies are not used.
 func URLProbe(address string) func(ctx context.Context) error {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DisableKeepAlives, transport.Proxy = true, nil
+	transport.DisableKeepAlives, transport.Proxy, transport.DialContext = true, nil, connect.Dialer{}.DialContext
 	client := &http.Client{Transport: transport}
 	return func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)

@@ -3,20 +3,28 @@
 package sockets
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/url"
+	"time"
 
 	"github.com/gorilla/websocket"
 	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/internal/connect"
 )
 
+// probeEvery is how often a websocket server that sends nothing is probed on a new connection. Pings could lose messages: a side that
+// closes with an unread ping or pong resets the connection.
+const probeEvery = 15 * time.Second
+
 // Benthos's websocket components copy this dialer for each connection.
 func init() {
-	websocket.DefaultDialer.NetDialContext = connect.Dialer{OneWay: true, Greeting: connect.HTTP}.DialContext
+	websocket.DefaultDialer.NetDialContext = connect.Dialer{OneWay: true, Greeting: connect.HTTP, ProbeEvery: probeEvery}.DialContext
 }
 
 // Register replaces the input and the output socket.
@@ -39,6 +47,24 @@ func specOf(original *service.ConfigView, found bool) (*service.ConfigSpec, erro
 	}
 	spec := service.NewConfigSpec()
 	return spec, spec.EncodeJSON(text)
+}
+
+// Address returns the host:port that a socket or websocket client with these options dials, or "".
+func Address(options *yaml.Node) string {
+	var given struct {
+		Address, URL string
+		Proxy        string `yaml:"proxy_url"`
+	}
+	_ = options.Decode(&given) // Benthos checks the options
+	target, err := url.Parse(cmp.Or(given.Proxy, given.URL))
+	if err != nil || target.Host == "" {
+		return given.Address
+	}
+	port := "80"
+	if target.Scheme == "wss" || target.Scheme == "https" {
+		port = "443"
+	}
+	return net.JoinHostPort(target.Hostname(), cmp.Or(target.Port(), port))
 }
 
 // server has the options that the input and the output share.

@@ -70,7 +70,6 @@ func (d dialer) open(ctx context.Context, address string) (net.Conn, error) {
 	if d.tls == nil {
 		return shared.DialContext(ctx, "tcp", address)
 	}
-	shared.Greeting = connect.Handshake
 	return shared.DialTLS(ctx, address, d.tls.Client())
 }
 

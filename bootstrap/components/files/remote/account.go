@@ -162,7 +162,7 @@ func (a *account[S]) reuse(p *Pool[S]) (l *lease[S], room, stuck bool) {
 }
 
 func (a *account[S]) open(ctx context.Context, p *Pool[S]) (*lease[S], error) {
-	l := &lease[S]{wire: newWire(p.limits.Timeout), settings: p.login.Settings}
+	l := &lease[S]{wire: newWire(ctx, p.limits.Timeout), settings: p.login.Settings}
 	if err := l.wire.run(ctx, func() (err error) { l.session, err = p.login.Open(ctx, l.wire); return err }); err != nil {
 		if l.wire.Cut(err); errors.Is(err, fs.ErrPermission) { // of a local file or a firewall; callers would take it for that of the folder
 			err = errors.New(err.Error())

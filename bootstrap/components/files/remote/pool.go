@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/connect"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -93,6 +94,7 @@ func (p *Pool[S]) take(ctx context.Context) (*lease[S], error) {
 			return l, err
 		}
 		if l.wire.Err() == nil && (time.Since(l.used) < pingAfter || l.wire.run(ctx, l.session.Ping) == nil) {
+			connect.ReportReuse(ctx)
 			return l, nil
 		}
 		l.wire.Cut(net.ErrClosed)

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/connect"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -220,5 +221,25 @@ func TestCertificateWithOnlyACommonName(t *testing.T) {
 		if err := (trust{host: c.host, roots: roots}).verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}); (err == nil) != c.want {
 			t.Errorf("%+v: got %v", c, err)
 		}
+	}
+}
+
+func TestFailedDialIsReportedUntilASessionIsShared(t *testing.T) {
+	var dials connect.Dials
+	down, nothing := true, func(*fakeSession) error { return nil }
+	pool := NewPool(nil, Limits{Timeout: time.Minute}, Login[*fakeSession]{Open: func(_ context.Context, wire *Wire) (_ *fakeSession, err error) {
+		if down {
+			_, err = wire.Dial("no port", nil)
+		}
+		return &fakeSession{wire: wire}, err
+	}})
+	defer pool.Close()
+	ctx := dials.Observe(t.Context())
+	if err := pool.Do(ctx, nothing); err == nil || !errors.Is(dials.Isolated(), err) {
+		t.Errorf("the call returns %v, and %v is reported", err, dials.Isolated())
+	}
+	down = false
+	if err := errors.Join(pool.Do(t.Context(), nothing), pool.Do(ctx, nothing), dials.Isolated()); err != nil {
+		t.Errorf("with the session of another component: %v", err)
 	}
 }

@@ -20,8 +20,9 @@ type Wire struct {
 	cut  context.CancelCauseFunc
 }
 
-func newWire(timeout time.Duration) *Wire {
-	life, cut := context.WithCancelCause(context.Background())
+// newWire reports the dials to the component that calls with ctx.
+func newWire(ctx context.Context, timeout time.Duration) *Wire {
+	life, cut := context.WithCancelCause(connect.Detach(ctx))
 	return &Wire{Watchdog: NewWatchdog(timeout, cut), life: life, cut: cut}
 }
 

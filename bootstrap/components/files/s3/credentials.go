@@ -12,6 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/understudy-ha/understudy/internal/connect"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -131,7 +132,7 @@ func (l *lookup) provider(source string) (credentials.Provider, error) {
 		return &credentials.FileAWSCredentials{Profile: l.profile}, nil
 	}
 	// Only STS is reached through a proxy. The other endpoints are local to the machine.
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: connect.Dialer{Timeout: roleTimeout}.DialContext, DisableKeepAlives: true}
 	role := &credentials.IAM{Region: l.region, Client: &http.Client{Transport: transport, Timeout: roleTimeout}}
 	switch {
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":

@@ -35,9 +35,6 @@ func newTransport(config *tls.Config, timeout time.Duration, files ...string) *t
 		}
 	}
 	dialer := connect.Dialer{Timeout: timeout, Greeting: connect.HTTP}
-	if config != nil {
-		dialer.Greeting = connect.Handshake
-	}
 	return &transport{timeout: timeout, Transport: &connect.Transport{Dialer: dialer, Files: files, NewPool: newPool}}
 }
 
