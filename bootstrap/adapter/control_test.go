@@ -306,7 +306,7 @@ func TestBrokenConsumerIsRestarted(t *testing.T) {
 			t.Errorf("opened %d times", n)
 		}
 		for _, want := range []string{
-			`a workflow failed and is restarted`, `the consumer failed 3 times in a row, last with: broken pipe`, `still down`, `the workflow works again`,
+			`a workflow failed and is restarted`, `the consumer failed 3 times in a row, last with: broken pipe`, `still down`, `the workflow has started again`,
 		} {
 			if !strings.Contains(w.logged(), want) {
 				t.Errorf("the log lacks %q:\n%s", want, w.logged())
