@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/steps/fanout"
+	"github.com/understudy-ha/understudy/internal/connect"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -120,7 +121,7 @@ type replaceable struct {
 // Produce implements ports.Producer.
 func (r replaceable) Produce(ctx context.Context, batch ports.Batch) error { //nolint:contextcheck // Stopping is a context of the call
 	limit, stopping := connectionWait, ports.CallOf(ctx).Stopping
-	if r.Unconnected() != nil {
+	if why := r.Unconnected(); why != nil && !errors.Is(why, connect.ErrStalled) { // a stalled connection still takes messages
 		limit = 0
 	}
 	waiting, cancel := context.WithTimeout(stopping, limit)
