@@ -70,14 +70,12 @@ func TestSilenceOfAOneWayServerIsReported(t *testing.T) {
 		t.Skip("it waits for the kernel's timers")
 	}
 	t.Parallel()
-	probed := func(connections int) net.Conn {
-		conn, err := Dialer{OneWay: true, Greeting: Send(""), ProbeEvery: checkEvery}.DialContext(t.Context(), "tcp", greeter(t, connections).Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = conn.Read(make([]byte, 1))
-		return conn
+	frozen, err := Dialer{OneWay: true, Greeting: Send(""), ProbeEvery: checkEvery}.DialContext(t.Context(), "tcp", greeter(t, 1).Addr().String())
+	if err != nil {
+		t.Fatal(err)
 	}
+	frozen.(*Conn).pulse.note(nil, time.Now()) // probes begin after the first read
+	_, _ = frozen.Read(make([]byte, 1))
 	var all sync.WaitGroup
 	defer all.Wait()
 	for name, test := range map[string]struct {
@@ -85,13 +83,11 @@ func TestSilenceOfAOneWayServerIsReported(t *testing.T) {
 		bytes int
 		want  error
 	}{
-		"dead":                     {pair(t, Dialer{OneWay: true}, true), 1, errDead},
-		"dead and idle":            {pair(t, Dialer{OneWay: true}, true), 0, errDead},
-		"not reading":              {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 32 << 20, errUnread},
-		"quiet":                    {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 1, nil},
-		"frozen":                   {probed(2), 1, errFrozen},
-		"answering":                {probed(100), 1, nil},
-		"one connection at a time": {probed(1), 1, nil},
+		"dead":          {pair(t, Dialer{OneWay: true}, true), 1, errDead},
+		"dead and idle": {pair(t, Dialer{OneWay: true}, true), 0, errDead},
+		"not reading":   {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 32 << 20, errUnread},
+		"quiet":         {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 1, nil},
+		"frozen":        {frozen, 1, errFrozen},
 	} {
 		all.Go(func() { _, _ = test.conn.Write(make([]byte, test.bytes)) })
 		all.Go(func() {

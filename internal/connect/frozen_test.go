@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -140,5 +141,22 @@ func TestDroppedConnectionIsCollected(t *testing.T) {
 		if runtime.GC(); time.Since(began) > time.Minute {
 			t.Fatal("the connection is still open")
 		}
+	}
+}
+
+func TestOnlyAServerThatHasAnsweredAProbeCanMissOne(t *testing.T) {
+	var single, usual pulse
+	now := time.Now()
+	later := now.Add(time.Second)
+	for i := range firstProbes + 1 {
+		if due := single.due(now, later); due != (i < firstProbes) || single.note(context.DeadlineExceeded, now) {
+			t.Errorf("a server for one connection, probe %d: due is %t, or it is reported", i, due)
+		}
+	}
+	if usual.note(io.EOF, now) || usual.due(now, now) || usual.due(later, later) {
+		t.Error("a server that answers is reported, or probed too early")
+	}
+	if !usual.due(now, later) || !usual.note(context.DeadlineExceeded, later) || usual.note(nil, later) {
+		t.Error("a frozen server is not reported exactly until it answers")
 	}
 }

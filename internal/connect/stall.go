@@ -70,29 +70,43 @@ func (c *Conn) stall() error {
 	return nil
 }
 
+// firstProbes is how many probes a server gets that has never answered one. It may accept only one connection at a time.
+const firstProbes = 3
+
 // pulse is the state of the probes of Dialer.ProbeEvery.
 type pulse struct {
-	// answered is when a probe last ended in time.
+	// answered is when a probe last ended in time. ignored counts the others.
 	answered time.Time
-	// useless is set if the first one did not. The server may accept only one connection at a time, so it gets no more.
-	useless bool
+	ignored  int
 }
 
-// ignoresProbes sends a probe if one is due, and reports whether a server that has answered an earlier one ignores it.
+// due reports whether to probe a server that has last sent something at heard, and should have since limit.
+func (p *pulse) due(heard, limit time.Time) bool {
+	if p.answered.IsZero() {
+		return p.ignored < firstProbes
+	}
+	return heard.Before(limit) && p.answered.Before(limit)
+}
+
+// note takes the result of a probe, and reports whether a server that has answered an earlier one has ignored it.
+func (p *pulse) note(result error, now time.Time) bool {
+	if timedOut(result) {
+		p.ignored++
+		return !p.answered.IsZero()
+	}
+	if !errors.Is(result, context.Canceled) {
+		p.answered = now
+	}
+	return false
+}
+
 func (c *Conn) ignoresProbes() bool {
 	c.mu.Lock()
-	heard, first := c.heard, c.pulse.answered.IsZero()
+	heard := c.heard
 	c.mu.Unlock()
-	if heard.IsZero() || c.pulse.useless || !first && min(time.Since(heard), time.Since(c.pulse.answered)) < c.dialer.ProbeEvery {
+	if heard.IsZero() || !c.pulse.due(heard, time.Now().Add(-c.dialer.ProbeEvery)) {
 		return false
 	}
 	_, err := c.probeOwn(probeTime + 2*c.firstAnswer())
-	if timedOut(err) {
-		c.pulse.useless = first
-		return !first
-	}
-	if !errors.Is(err, context.Canceled) {
-		c.pulse.answered = time.Now()
-	}
-	return false
+	return c.pulse.note(err, time.Now())
 }
