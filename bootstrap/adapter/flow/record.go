@@ -76,6 +76,9 @@ func (r *Record) ForRetry(stored *ports.Failed) Record {
 	return retry
 }
 
+// ReturnTo updates the record that the message began with, if the work is given up after parts may have been split off.
+func (m *Message) ReturnTo(r *Record) { r.Parts, r.diverted = m.parts, m.children.diverted }
+
 // rest makes the message wait, with its payload.
 func (m *Message) rest(status Status, reason string) {
 	state := cluster.EntryReceived

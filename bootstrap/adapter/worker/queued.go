@@ -99,6 +99,9 @@ func (l *Loop) FailAwaited(id, reason string) *inflight.FailOrder {
 			<-order.Done
 		}
 		if t.dequeue() {
+			if t.message != nil {
+				t.message.ReturnTo(&was.Record)
+			}
 			table.Put(was)
 			t.release()
 			l.awaitSource(l.receiving)

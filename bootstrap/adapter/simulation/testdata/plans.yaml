@@ -397,3 +397,16 @@
   faults: 24
   events: {3: deploy, 55: upgrade, 56: deploy, 67: deploy, 133: retry}
   format: 4
+
+# An operator fails a message that waits for its source, and the store takes only its first part.
+- seed: 10022
+  source: folder
+  receiver: to_queue
+  groups: true
+  ahead: true
+  settings: {max-takeovers: "1", pool: "1", retry: '{max: 1, steps: producer}', window: "3"}
+  releases: [{services: [{type: split}, {type: call0}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: producer}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2, bad: producer}]}]
+  faults: 12
+  events: {11: fail, 68: retry, 69: full, 87: correct, 93: correct, 94: fail}
+  memory: 2048
