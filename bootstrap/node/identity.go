@@ -32,7 +32,7 @@ func newIdentity(e *engine) *identity {
 	i := &identity{engine: e, mark: e.mark(adapter.ClusterPath), name: e.setup.cluster()}
 	i.stored = replicated.Value{
 		File: filepath.Join(e.setup.cfg.DataDir, identityFile), Mark: i, Set: &e.setup.values, Line: true, Encode: func() string { return *i.kept.Load() },
-		Merge: func(text string, _ replicated.Source) error {
+		Report: i.report, Merge: func(text string, _ replicated.Source) error {
 			i.kept.Store(new(cmp.Or(text, *i.kept.Load())))
 			return nil
 		},
@@ -63,7 +63,7 @@ func (i *identity) cluster() adapter.Cluster {
 	return adapter.Cluster{Name: i.name, Kept: *i.kept.Load()}
 }
 
-func (i *identity) follow(ctx context.Context) { i.stored.Follow(ctx, time.Second, i.report) }
+func (i *identity) follow(ctx context.Context) { i.stored.Follow(ctx, time.Second) }
 
 func (i *identity) report(err error) {
 	i.engine.log.Warn("the identity of the cluster is not kept on this node, so a key rotation may change the keys of redelivered messages", "error", err)

@@ -239,5 +239,7 @@ func (e *engine) watchLevel(ctx context.Context, commands *control.Service) (sto
 	return func() {
 		cancel()
 		watching.Wait()
+		e.setup.level.keys.stored.Stop()
+		e.setup.level.stored.Stop()
 	}
 }

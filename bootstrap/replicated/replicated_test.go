@@ -45,7 +45,8 @@ func TestBothCopiesGetTheMergedState(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			v.Follow(ctx, time.Second, func(error) { reports++ })
+			v.Report = func(error) { reports++ }
+			v.Follow(ctx, time.Second)
 			if file, _ := os.ReadFile(v.File); string(file) != "2\n" || m.text != "2" || m.writes != c.writes || reports != c.reports {
 				t.Errorf("%+v: file %q, mark %+v, %d reports", c, file, m, reports)
 			}
@@ -56,9 +57,55 @@ func TestBothCopiesGetTheMergedState(t *testing.T) {
 func TestAFailingFileDoesNotStopTheMark(t *testing.T) {
 	m := &mark{}
 	v := Value{File: t.TempDir(), Mark: m, Encode: func() string { return "1" }}
+	v.Stop()
 	if err := v.Save(t.Context()); err == nil || m.text != "1" {
 		t.Errorf("%v, and the mark has %q", err, m.text)
 	}
+}
+
+func TestAFailedSaveIsRepeatedUntilStop(t *testing.T) {
+	for _, c := range []struct {
+		failures, writes, reports int
+		marked                    string
+	}{{0, 1, 0, "1"}, {1, 2, 0, "1"}, {4, 5, 1, "1"}, {100, 6, 1, ""}} {
+		synctest.Test(t, func(t *testing.T) {
+			reports, m := 0, &mark{failures: c.failures}
+			v := Value{Mark: m, Encode: func() string { return "1" }, Report: func(error) { reports++ }}
+			err := v.Save(t.Context())
+			time.Sleep(4 * time.Second) // between the attempts after 3 s and 5 s
+			v.Stop()
+			time.Sleep(time.Minute)
+			if (err != nil) != (c.failures > 0) || m.text != c.marked || m.writes != c.writes || reports != c.reports {
+				t.Errorf("%+v: %v, mark %+v, %d reports", c, err, m, reports)
+			}
+		})
+	}
+}
+
+// blockedMark is a mirror that waits for a standby.
+type blockedMark struct{ mark }
+
+func (*blockedMark) SaveState(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestABlockedMarkDelaysNeitherTheFileNorTheCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var state atomic.Pointer[string]
+		v := Value{File: filepath.Join(t.TempDir(), "value"), Mark: &blockedMark{}, Encode: func() string { return *state.Load() }}
+		defer v.Stop()
+		state.Store(new("1"))
+		v.SaveSoon()
+		time.Sleep(time.Second)
+		state.Store(new("2"))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := v.Save(ctx)
+		if file, _ := os.ReadFile(v.File); string(file) != "2" || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the file has %q: %v", file, err)
+		}
+	})
 }
 
 func TestSlowAndFailingNodesDelayNoOther(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
@@ -37,7 +39,7 @@ const (
 // Value keeps some state of its owner in a file, for restarts and backups, and in a mark, for takeovers.
 //
 // The file is read first, so that the mirror has the last word. It is also written first, so that it has what a master could no longer
-// commit. A failure of one copy does not keep the other from being written, and each save repeats what has failed before.
+// commit. A failure of one copy does not keep the other from being written, and a failed save is repeated until Stop.
 //
 // It is safe for concurrent use, if Encode and Merge are. The fields must not change after the first call.
 type Value struct {
@@ -52,10 +54,15 @@ type Value struct {
 	Encode func() string
 	// Merge decodes a copy, and joins it with the state.
 	Merge func(text string, from Source) error
+	// Report gets the first failure of each series of saves in the background. It may be nil.
+	Report func(error)
 
+	setUp sync.Once
+	saver *saver
 	// marking keeps the writes of the mark in their order. It is separate, because a mirror may block for long.
-	marking sync.Mutex
+	marking *semaphore.Weighted
 	filing  sync.Mutex
+	text    string // guarded by filing; the last result of Encode
 	filed   string // guarded by filing; the content of File
 }
 
@@ -110,49 +117,88 @@ func (v *Value) LoadMark(ctx context.Context) error {
 	return nil
 }
 
-// Save writes the copies that differ from the state.
+func (v *Value) prepare() {
+	v.setUp.Do(func() {
+		v.marking = semaphore.NewWeighted(1)
+		v.saver = &saver{report: v.report, save: func(ctx context.Context) (time.Duration, error) {
+			err := v.save(ctx)
+			return timeFor(v.encoded()), err
+		}}
+	})
+}
+
+func (v *Value) report(err error) {
+	if v.Report != nil {
+		v.Report(err)
+	}
+}
+
+// Save writes the copies that differ from the state. After an error it continues in the background.
 func (v *Value) Save(ctx context.Context) error {
-	_, err := v.save(ctx)
+	err := v.save(ctx)
+	if err != nil {
+		v.SaveSoon()
+	}
 	return err
 }
 
-func (v *Value) save(ctx context.Context) (string, error) {
-	v.marking.Lock()
-	defer v.marking.Unlock()
-	text, err := v.saveFile()
+// SaveSoon saves in the background. It does not block, and calls that follow each other closely share one save.
+func (v *Value) SaveSoon() {
+	v.prepare()
+	v.saver.request()
+}
+
+// Stop ends the saves in the background, so that the next owner of the copies is their only writer. Save then makes a single attempt.
+func (v *Value) Stop() {
+	v.prepare()
+	v.saver.stop()
+}
+
+func (v *Value) save(ctx context.Context) error { return errors.Join(v.SaveFile(), v.saveMark(ctx)) }
+
+func (v *Value) saveMark(ctx context.Context) error {
 	if v.Mark == nil {
-		return text, err
+		return nil
 	}
-	if marked, unknown := v.Mark.LoadState(ctx); unknown != nil || marked != text {
-		err = errors.Join(err, v.Mark.SaveState(ctx, text))
+	if v.prepare(); !v.marking.TryAcquire(1) {
+		if err := v.marking.Acquire(ctx, 1); err != nil {
+			return err
+		}
 	}
-	return text, err
+	defer v.marking.Release(1)
+	text := v.encoded()
+	if marked, err := v.Mark.LoadState(ctx); err == nil && marked == text {
+		return nil
+	}
+	return v.Mark.SaveState(ctx, text)
 }
 
-// SaveFile is Save without the mirror.
-func (v *Value) SaveFile() error {
-	_, err := v.saveFile()
-	return err
-}
-
-func (v *Value) saveFile() (text string, err error) {
+func (v *Value) encoded() string {
 	v.filing.Lock()
 	defer v.filing.Unlock()
-	text = v.Encode()
-	content := text
+	return v.text
+}
+
+// SaveFile makes one attempt to write the file.
+func (v *Value) SaveFile() error {
+	v.filing.Lock()
+	defer v.filing.Unlock()
+	v.text = v.Encode()
+	content := v.text
 	if v.Line {
 		content += "\n"
 	}
 	if v.File == "" || content == v.filed {
-		return text, nil
+		return nil
 	}
 	f := v.Set.file(v.File)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err = write(v.File, content); err == nil {
-		v.filed, f.isCopy = content, false
+	if err := write(v.File, content); err != nil {
+		return err
 	}
-	return text, err
+	v.filed, f.isCopy = content, false
+	return nil
 }
 
 func write(path, content string) error {
@@ -165,38 +211,17 @@ func write(path, content string) error {
 	return durable.WriteFile(path, []byte(content))
 }
 
-// saveSpacing is the least time between two saves of SaveChanges, and saveRate the most bytes that are written in a second.
-const saveSpacing, saveRate = 200 * time.Millisecond, 1 << 20
+// saveRate is the most bytes of a value that are written in a second in the background.
+const saveRate = 1 << 20
 
 func timeFor(text string) time.Duration { return time.Duration(len(text)) * time.Second / saveRate }
 
-// SaveChanges saves after each signal, and repeats a failed save, until ctx ends. report gets the first failure of each series.
-func (v *Value) SaveChanges(ctx context.Context, changed <-chan struct{}, report func(error)) {
-	for failing := false; ; {
-		if !failing {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
-			}
-		}
-		text, err := v.save(ctx)
-		if err != nil && !failing && ctx.Err() == nil {
-			report(err)
-		}
-		if failing = err != nil; !wait.Sleep(ctx, max(saveSpacing, timeFor(text))) {
-			return
-		}
-	}
-}
-
 // Follow merges the mark and saves the result at intervals, until ctx ends. That gives a standby its file, and repeats failed writes.
-// report gets the first failure of each series.
-func (v *Value) Follow(ctx context.Context, interval time.Duration, report func(error)) {
+func (v *Value) Follow(ctx context.Context, interval time.Duration) {
 	for pause, failing := time.Duration(0), false; wait.Sleep(ctx, pause); pause = interval {
-		err := errors.Join(v.LoadMark(ctx), v.Save(ctx))
+		err := errors.Join(v.LoadMark(ctx), v.save(ctx))
 		if err != nil && !failing && ctx.Err() == nil {
-			report(err)
+			v.report(err)
 		}
 		failing = err != nil
 	}

@@ -35,10 +35,6 @@ type Memory struct {
 	stored replicated.Value
 	log    *slog.Logger
 
-	wake   chan struct{}
-	stop   context.CancelFunc
-	saving sync.WaitGroup
-
 	mu       sync.Mutex
 	progress map[string]progress    // guarded by mu; by the id of the file
 	kept     map[uint64]keptFile    // guarded by mu; by the hash of the id
@@ -137,18 +133,16 @@ func decodeKept(entry []byte) keptFile {
 // OpenMemory loads the memory of a consumer, and saves changes until Close.
 func OpenMemory(ctx context.Context, config *ConsumerConfig) (*Memory, error) {
 	m := &Memory{
-		host: component.HostFrom(ctx), log: config.Logger, wake: make(chan struct{}, 1), progress: map[string]progress{}, kept: map[uint64]keptFile{},
+		host: component.HostFrom(ctx), log: config.Logger, progress: map[string]progress{}, kept: map[uint64]keptFile{},
 		rescued: map[string]rescuedFile{}, readings: map[uint64]reading{}, markers: map[string]bool{},
 	}
-	m.stored = replicated.Value{File: config.memoryFile(), Mark: m.host, Set: config.Values, Encode: m.encode, Merge: m.merge}
+	m.stored = replicated.Value{File: config.memoryFile(), Mark: m.host, Set: config.Values, Encode: m.encode, Merge: m.merge, Report: m.reportUnsaved}
 	if err := m.stored.Load(ctx); err != nil {
 		return nil, fmt.Errorf("the record of finished files cannot be read; without it they may be read again: %w", err)
 	}
 	if len(m.progress)+len(m.kept) > 0 || !m.round.IsZero() || m.encoded == "" && m.origin.Inode != 0 {
 		m.changedLocked() // one of the two places may lack something
 	}
-	ctx, m.stop = context.WithCancel(context.WithoutCancel(ctx))
-	m.saving.Go(func() { m.stored.SaveChanges(ctx, m.wake, m.reportUnsaved) })
 	return m, nil
 }
 
@@ -188,7 +182,7 @@ func (m *Memory) merge(text string, from replicated.Source) error {
 
 func (m *Memory) changedLocked() {
 	m.dirty = true
-	signal(m.wake)
+	m.stored.SaveSoon()
 }
 
 func (m *Memory) reportUnsaved(err error) {
@@ -227,8 +221,7 @@ func (m *Memory) Close(ctx context.Context) {
 	if m == nil {
 		return
 	}
-	m.stop()
-	m.saving.Wait()
+	m.stored.Stop()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if err := m.stored.Save(ctx); err != nil { // as a rule, this node does not lead any more

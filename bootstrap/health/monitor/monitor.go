@@ -119,7 +119,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		replicated.Rounds[string]{Peers: m.peers, Exchange: m.exchange, Interval: time.Hour, Wake: m.share}.Run(ctx)
 	})
 	work.Go(func() { repeat(ctx, time.Hour, m.save, m.store) })
-	work.Go(func() { m.stored.Follow(ctx, interval, m.reportUnstored) })
+	work.Go(func() { m.stored.Follow(ctx, interval) })
 	repeat(ctx, interval, nil, func() {
 		for _, n := range m.step(m.node.Status(ctx)) {
 			work.Go(func() { m.send(ctx, n) })

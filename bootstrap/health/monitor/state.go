@@ -66,6 +66,7 @@ func (m *Monitor) encodedState() string {
 func (m *Monitor) load() {
 	m.stored = replicated.Value{
 		File: filepath.Join(m.options.DataDir, stateFileName), Mark: m.node, Set: m.options.Values, Encode: m.encodedState, Merge: m.mergeCopy,
+		Report: m.reportUnstored,
 	}
 	if err := m.stored.LoadFile(); err != nil {
 		m.options.Log.Warn("the stored incidents cannot be read; open ones may be notified again", "error", err)

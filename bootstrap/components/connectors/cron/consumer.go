@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
@@ -56,8 +57,8 @@ type ticks struct {
 	mu sync.Mutex
 	// state is guarded by mu. Only the receiving goroutine changes its setBackFrom, and may read that without the lock.
 	state state
-	// text is the state as stored keeps it. Both are guarded by mu.
-	text   string
+	// text is the state as stored keeps it.
+	text   atomic.Pointer[string]
 	stored replicated.Value
 }
 
@@ -229,6 +230,10 @@ func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
 func (c *Consumer) Close(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.open != nil {
+		c.open.stored.Stop()
+		_ = c.open.stored.SaveFile() // it writes only after a failure, which has been reported
+	}
 	c.open = nil
 	return nil
 }

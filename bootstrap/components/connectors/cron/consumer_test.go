@@ -363,3 +363,23 @@ func TestTickInATakeover(t *testing.T) {
 		}
 	})
 }
+
+func TestLastTickIsSavedWhenTheDiskWorksAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, dir := config(t, "@daily"), filepath.Join(t.TempDir(), "schedules")
+		cfg.Once, cfg.StateFile = true, filepath.Join(dir, "it")
+		c := open(t, cfg)
+		d := receive(t, c)
+		must(t, errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)))
+		if d.Settle(t.Context(), nil) == nil {
+			t.Error("the failure is not reported")
+		}
+		time.Sleep(time.Second)
+		must(t, os.Remove(dir))
+		time.Sleep(time.Minute)
+		if text, err := os.ReadFile(cfg.StateFile); string(text) != "2000-01-01T00:00:00Z @daily\n" {
+			t.Errorf("%q, %v", text, err)
+		}
+		must(t, c.Close(t.Context()))
+	})
+}

@@ -57,7 +57,7 @@ func (c *Consumer) noteDone(ctx context.Context, t *ticks, s state) error {
 	if c.repeats(s.done, s.setBackFrom) {
 		text += setBackLine + s.setBackFrom.UTC().Format(time.RFC3339)
 	}
-	t.text = text + "\n"
+	t.text.Store(new(text + "\n"))
 	if err := t.stored.Save(ctx); err != nil {
 		return fmt.Errorf("%s: remember the last tick: %w", c.config.Path, err)
 	}
@@ -67,12 +67,17 @@ func (c *Consumer) noteDone(ctx context.Context, t *ticks, s state) error {
 // recall returns the latest state of this schedule, zero if there is none. A later state in the mirror replaces the state file.
 func (c *Consumer) recall(ctx context.Context, t *ticks) (latest state, _ error) {
 	var schedule string
-	t.stored = replicated.Value{Set: c.config.Values, Mark: t.host, Encode: func() string { return t.text }, Merge: func(text string, from replicated.Source) error {
-		if there, of := c.read(text, string(from)); there.supersedes(latest) {
-			latest, schedule, t.text = there, of, text
-		}
-		return nil
-	}}
+	t.text.Store(new(""))
+	t.stored = replicated.Value{
+		Set: c.config.Values, Mark: t.host, Encode: func() string { return *t.text.Load() },
+		Merge: func(text string, from replicated.Source) error {
+			if there, of := c.read(text, string(from)); there.supersedes(latest) {
+				latest, schedule = there, of
+				t.text.Store(&text)
+			}
+			return nil
+		},
+	}
 	if c.config.Once {
 		t.stored.File = c.config.StateFile
 	}
@@ -81,6 +86,7 @@ func (c *Consumer) recall(ctx context.Context, t *ticks) (latest state, _ error)
 	}
 	if err := t.stored.SaveFile(); err != nil {
 		c.config.Logger.Warn("this node does not remember the last tick: it may do it again if it is the first to start after a stop of all", "error", err)
+		t.stored.SaveSoon()
 	}
 	if schedule != "" && schedule != c.config.Text {
 		c.config.Logger.Info("the schedule has changed, and counts from now", "before", schedule, "now", c.config.Text)

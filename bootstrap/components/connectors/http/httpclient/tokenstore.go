@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
@@ -36,8 +37,8 @@ type tokenStore struct {
 	id     string
 	cipher cipher.AEAD
 	newest refreshToken
-	// sealed is newest as stored keeps it, or "" before the first rotation.
-	sealed string
+	// sealed is newest as stored keeps it, or "" before the first rotation. A repeated save reads it in the background.
+	sealed atomic.Pointer[string]
 	stored replicated.Value
 }
 
@@ -49,9 +50,11 @@ func newTokenStore(shared *Shared, c oauth2Config) *tokenStore {
 	block, _ := aes.NewCipher(key[:]) // neither call fails with a key of 32 bytes
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
 	s := &tokenStore{shared: shared, id: hex.EncodeToString(id[:16]), cipher: aead, newest: refreshToken{Value: c.refreshToken()}}
-	s.stored = replicated.Value{Set: shared.Values, Mark: s, Encode: func() string { return s.sealed }, Merge: func(sealed string, _ replicated.Source) error {
+	s.sealed.Store(new(""))
+	s.stored = replicated.Value{Set: shared.Values, Mark: s, Encode: func() string { return *s.sealed.Load() }, Merge: func(sealed string, _ replicated.Source) error {
 		if token := s.open(sealed); token.Serial > s.newest.Serial {
-			s.newest, s.sealed = token, sealed
+			s.newest = token
+			s.sealed.Store(&sealed)
 		}
 		return nil
 	}}
@@ -77,7 +80,7 @@ func (s *tokenStore) load(ctx context.Context) (string, error) {
 func (s *tokenStore) rotate(value string) {
 	if value != "" && value != s.newest.Value {
 		s.newest = refreshToken{Serial: s.newest.Serial + 1, Value: value}
-		s.sealed = s.seal()
+		s.sealed.Store(new(s.seal()))
 	}
 }
 
@@ -101,7 +104,7 @@ func (s *tokenStore) LoadState(context.Context) (string, error) {
 // SaveState implements replicated.Mark. A store outlasts terms, so the mirror may have a later token from another master.
 func (s *tokenStore) SaveState(ctx context.Context, sealed string) error {
 	mirror := s.shared.currentMirror()
-	if mirror == nil || mirror.Format() < component.FormatParts || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.newest.Serial {
+	if mirror == nil || mirror.Format() < component.FormatParts || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.open(sealed).Serial {
 		return nil
 	}
 	return mirror.Remember(ctx, s.mirrorPath(), sealed)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -17,11 +19,17 @@ import (
 type testMirror struct {
 	texts map[string]string
 	forms ports.FormatVersion
+	// failures is the number of writes that are still to fail.
+	failures int
 }
 
 func (m *testMirror) Recall(path string) string   { return m.texts[path] }
 func (m *testMirror) Format() ports.FormatVersion { return m.forms }
 func (m *testMirror) Remember(_ context.Context, path, text string) error {
+	if m.failures > 0 {
+		m.failures--
+		return context.DeadlineExceeded
+	}
 	m.texts[path] = text
 	return nil
 }
@@ -81,6 +89,19 @@ func TestRotatedRefreshTokenSurvives(t *testing.T) {
 	if err := deliver(t, senderOn(t, a, rotating("second"), loginWith("second"))); err != nil {
 		t.Errorf("with a new token in the file: %v", err)
 	}
+}
+
+func TestRefreshTokenIsSavedWithoutAnotherRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		to, mirror := rotating("first"), &testMirror{texts: map[string]string{}, forms: component.FormatNewest, failures: 3}
+		for _, master := range []string{"first", "next"} {
+			if err := deliver(t, senderOn(t, &Shared{mirror: mirror}, to, loginWith("first"))); err != nil {
+				t.Fatalf("the %s master: %v", master, err)
+			}
+			time.Sleep(time.Minute)
+			synctest.Wait()
+		}
+	})
 }
 
 // Version 0.1.0 would hold the entry as a message of an unknown workflow.
