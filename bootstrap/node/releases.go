@@ -76,7 +76,7 @@ func (r *releases) checkRenamesAtStart(digest string) error {
 	switch {
 	case err == nil:
 	case r.running.Config.Compatibility.Level.AtLeast(compatibility.V05):
-		return fmt.Errorf("%w; keep the ids, or move those files away and remove %s", err, r.store.Path(""))
+		return fmt.Errorf("%w; start with the old ids, and change them with reload --force when the folder has no such files", err)
 	default:
 		r.setup.warnings = append(r.setup.warnings, err.Error()+"; keep the ids, or move those files away")
 	}

@@ -43,10 +43,28 @@ func (m *Mount) Check() error {
 }
 
 func (m *Mount) require(point string) error {
-	if point == "" || isMounted(point) {
+	if point == "" || isMounted(point) || m.hasMoved() {
 		return nil
 	}
-	return fmt.Errorf("%s, which has the folder %s, is no longer mounted: mount it or, if the folder has moved for good, remove %s", point, m.dir, m.note)
+	return fmt.Errorf("%s, which has the folder %s, is no longer mounted: mount it or, if the folder has moved for good, run: touch %s",
+		point, m.dir, filepath.Join(m.dir, movedFile))
+}
+
+// movedFile, in a folder, is the operator's statement that this is the right folder although a mount is missing.
+const movedFile = ".understudy-moved"
+
+// hasMoved removes the note if the operator has confirmed the folder since. The confirmation stays for the other nodes, and does not count
+// for a later mount.
+func (m *Mount) hasMoved() bool {
+	moved, err := os.Stat(filepath.Join(m.dir, movedFile))
+	if err != nil {
+		return false
+	}
+	if noted, err := os.Stat(m.note); err == nil && !moved.ModTime().After(noted.ModTime()) {
+		return false
+	}
+	_ = os.Remove(m.note) // if it stays, the next check has the same result
+	return true
 }
 
 // Open is Check, and notes the present mount point.

@@ -1,6 +1,31 @@
 package fs
 
-import "testing"
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+func TestAMovedFolderIsConfirmedInTheFolder(t *testing.T) {
+	for age, usable := range map[time.Duration]bool{-time.Hour: true, time.Hour: false} {
+		dir := t.TempDir()
+		m, moved := NewMount(dir, t.TempDir()), filepath.Join(dir, movedFile)
+		if m == nil {
+			t.Skip("mounts are not noted for", dir)
+		}
+		if err := errors.Join(os.MkdirAll(filepath.Dir(m.note), 0o700), os.WriteFile(m.note, []byte(dir), 0o600)); err != nil || m.Check() == nil {
+			t.Fatal("the mount is not missed:", err)
+		}
+		if err := errors.Join(os.WriteFile(moved, nil, 0o600), os.Chtimes(moved, time.Time{}, time.Now().Add(-age))); err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(m.Check(), m.Open()); (err == nil) != usable {
+			t.Errorf("confirmed %s before the mount was noted: %v", age, err)
+		}
+	}
+}
 
 func TestMountsOfASandboxDoNotCount(t *testing.T) {
 	const table = `1 0 8:1 /@ / ro
