@@ -31,14 +31,17 @@ type Recovery struct {
 
 // Recover prepares the recovery on a node that is stopped; lost are the voters that will never run again. Nothing is written
 // before Save. If lost is only this node, it discards its vote and its list of voters, and starts like a new node that has its data.
-func (s *FileStore) Recover(lost []string) (Recovery, error) { return s.prepareRecovery(lost, false) }
+func (s *FileStore) Recover(lost []string) (Recovery, error) { return s.RecoverAs(Survivor{}, lost) }
 
-// RecoverWithWideTerms is Recover for a cluster that may begin its first generation.
-func (s *FileStore) RecoverWithWideTerms(lost []string) (Recovery, error) {
-	return s.prepareRecovery(lost, true)
+// Survivor describes the node on which the voters are recovered.
+type Survivor struct {
+	// WideTerms is set if its cluster may begin its first generation.
+	WideTerms bool
+	Witness   bool
 }
 
-func (s *FileStore) prepareRecovery(lost []string, wideTerms bool) (Recovery, error) {
+// RecoverAs is Recover with what the store does not record about its node.
+func (s *FileStore) RecoverAs(node Survivor, lost []string) (Recovery, error) {
 	if damaged := s.damaged(); len(lost) == 1 && len(damaged) > 0 { // The node's own name may have been in one of them.
 		return Recovery{store: s, Damaged: damaged}, nil
 	}
@@ -82,7 +85,7 @@ func (s *FileStore) prepareRecovery(lost []string, wideTerms bool) (Recovery, er
 	// The new list is newer than every existing list, and every future term is higher than its stamp.
 	known := max(saved.Term, vote.Granted.Number, voters.Stamp.Number, vote.Set.Term.Number, vote.Roster.Generation.FirstTerm(), vote.SupersededBy.FirstTerm())
 	number := generation.Skip(known, 0, generation.Recovered)
-	if wideTerms || generation.Of(known) != 0 {
+	if node.WideTerms || generation.Of(known) != 0 {
 		number = generation.After(known, time.Now(), generation.Recovered)
 	}
 	if number >= wire.MaxNumber {
@@ -92,9 +95,13 @@ func (s *FileStore) prepareRecovery(lost []string, wideTerms bool) (Recovery, er
 	saved.Pause.Counter, saved.Pause.Node = max(saved.Pause.Counter, number), cmp.Or(saved.Pause.Node, vote.Node) // above any pause of the lost nodes
 	left.Stamp, left.Settled = quorum.Stamp{Number: number, Count: 1}, true
 	vote.Voters, vote.SupersededBy, vote.Roster.Generation = left, 0, generation.Of(number)
-	for _, id := range slices.Concat(saved.Nodes, lost) {
-		vote.Roster = vote.Roster.With(id, !left.Has(id), number)
+	// Only a master can readmit a removed node. A witness never leads, so if it is alone, new nodes may take the names of the lost ones.
+	if !node.Witness || len(r.After) > 1 {
+		for _, id := range slices.Concat(saved.Nodes, lost) {
+			vote.Roster = vote.Roster.With(id, !left.Has(id), number)
+		}
 	}
+	saved.Nodes = slices.DeleteFunc(saved.Nodes, isLost)
 	if set := vote.Set; !set.IsZero() {
 		// Take the removed nodes out of the in-sync set, so that no election waits for their mirrors. The surviving voters still have the old
 		// set, so the new one gets a later stamp.
@@ -128,7 +135,7 @@ func (r Recovery) Save() (err error) {
 		}
 		return err
 	}
-	if err := errors.Join(r.store.SaveTerm(r.saved.Term, r.saved.Boot), r.store.SavePause(r.saved.Pause)); err != nil {
+	if err := errors.Join(r.store.SaveTerm(r.saved.Term, r.saved.Boot), r.store.SavePause(r.saved.Pause), r.store.SaveNodes(r.saved.Nodes)); err != nil {
 		return err
 	}
 	return r.store.SaveVote(r.saved.Vote)

@@ -31,7 +31,7 @@ func TestRecover(t *testing.T) {
 		for _, test := range []struct {
 			lost, why string
 		}{{"c", "are a majority"}, {"b typo", "typo is no voter"}, {"a b c", "none would be left"}} {
-			if _, err := disk.RecoverWithWideTerms(strings.Fields(test.lost)); err == nil || !strings.Contains(err.Error(), test.why) {
+			if _, err := disk.RecoverAs(failover.Survivor{WideTerms: true}, strings.Fields(test.lost)); err == nil || !strings.Contains(err.Error(), test.why) {
 				t.Errorf("%+v: %v", test, err)
 			}
 		}
@@ -68,7 +68,7 @@ func TestRecover(t *testing.T) {
 // TestRecoverWithoutVoters: there is nothing to recover where no vote was ever cast.
 func TestRecoverWithoutVoters(t *testing.T) {
 	t.Parallel()
-	if _, err := openStore(t, t.TempDir()).RecoverWithWideTerms([]string{"b"}); err == nil || !strings.Contains(err.Error(), "has no list of voters") {
+	if _, err := openStore(t, t.TempDir()).RecoverAs(failover.Survivor{WideTerms: true}, []string{"b"}); err == nil || !strings.Contains(err.Error(), "has no list of voters") {
 		t.Error(err)
 	}
 }
@@ -136,7 +136,7 @@ func recovered(t *testing.T, saved failover.Saved, lost ...string) *memoryStore 
 	if err := errors.Join(disk.SaveVote(saved.Vote), disk.SaveTerm(saved.Term, saved.Boot)); err != nil {
 		t.Fatal(err)
 	}
-	recovery, err := disk.RecoverWithWideTerms(lost)
+	recovery, err := disk.RecoverAs(failover.Survivor{WideTerms: true}, lost)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,10 +230,10 @@ func TestRecoverResetsDamagedFilesAndKeepsTheTerm(t *testing.T) {
 	if err := errors.Join(disk.SaveTerm(7, 2), damage("vote"), damage("pause"), damage("boots")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := disk.RecoverWithWideTerms([]string{"b", "c"}); err == nil || !strings.Contains(err.Error(), "members recover ID") {
+	if _, err := disk.RecoverAs(failover.Survivor{WideTerms: true}, []string{"b", "c"}); err == nil || !strings.Contains(err.Error(), "members recover ID") {
 		t.Errorf("a recovery of the majority: %v", err)
 	}
-	recovery, err := disk.RecoverWithWideTerms([]string{"a"})
+	recovery, err := disk.RecoverAs(failover.Survivor{WideTerms: true}, []string{"a"})
 	if err == nil {
 		err = recovery.Save()
 	}

@@ -17,8 +17,8 @@ To replace the key of a running cluster, run these steps on one node.
   1. bootstrap keygen --add FILE adds a new key, which no node signs with yet.
   2. bootstrap keygen --promote FILE puts the new key first.
   3. bootstrap keygen --drop FILE removes the old key.
-With failover.key.live=true and adapter.deploy=true, as init writes them, each step sends the file to the other nodes, and names those
-that need a copy by hand. Without failover.key.live, copy the file to every node after each step, and restart them one after the other.`
+With cluster.compatibility=0.5 and adapter.deploy=true, as init writes them, each step sends the file to the other nodes, and names those
+that need a copy by hand. At an older level, copy the file to every node after each step, and restart them one after the other.`
 
 // newKeygenCommand makes and changes key files.
 func newKeygenCommand(dataDir func() (string, error), configuration config.Options) *cobra.Command {
@@ -32,7 +32,7 @@ func newKeygenCommand(dataDir func() (string, error), configuration config.Optio
 			}
 			rotate := func(path, flag string, change func(keyring.Ring) (keyring.Ring, error), next string) error {
 				cfg, _, _ := config.Load(configuration) // a key file can be changed without a configuration
-				return keyStep{dataDir, cfg.FailoverKeyLive, path, flag, change, next}.run(cmd.Context(), cmd.OutOrStdout())
+				return keyStep{dataDir, cfg.ClusterV05, path, flag, change, next}.run(cmd.Context(), cmd.OutOrStdout())
 			}
 			switch {
 			case output != "":

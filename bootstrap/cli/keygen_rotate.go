@@ -23,7 +23,7 @@ const keysSettle = 5 * keyring.FollowInterval
 // keyStep is one step of a key rotation.
 type keyStep struct {
 	dataDir func() (string, error)
-	// live is failover.key.live. Without it, a node that is starting or frozen does not fail the step.
+	// live is set if the nodes follow their key files. Otherwise a node that is starting or frozen does not fail the step.
 	live       bool
 	path, flag string
 	change     func(keyring.Ring) (keyring.Ring, error)

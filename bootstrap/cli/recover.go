@@ -43,11 +43,7 @@ func newRecoverCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			prepare := store.Recover
-			if record.WideTerms {
-				prepare = store.RecoverWithWideTerms
-			}
-			recovery, err := prepare(lost)
+			recovery, err := store.RecoverAs(failover.Survivor{WideTerms: record.WideTerms, Witness: record.Witness}, lost)
 			if err != nil {
 				return fmt.Errorf("members recover: %w", err)
 			}

@@ -138,8 +138,8 @@ type Config struct {
 	FailoverMembers int
 	// FailoverKeyFile is an absolute path; empty if nothing is authenticated.
 	FailoverKeyFile string
-	// FailoverKeyLive is set if the plugins follow the changes of that file.
-	FailoverKeyLive bool
+	// ClusterV05 is set from cluster.compatibility=0.5 on. The plugins then follow the changes of that file.
+	ClusterV05 bool
 	// Witness: this node votes and never leads. AdapterFile may be empty then.
 	Witness bool
 

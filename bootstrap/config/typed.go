@@ -33,7 +33,7 @@ func (c *Config) take(v property.Values) {
 	c.FailoverEvidence = Toggle(v.String(evidenceKey))
 	c.FailoverLiveness = v.String("failover.liveness.listen")
 	c.FailoverPreempt = Toggle(v.String("failover.preempt"))
-	c.FailoverKeyLive = v.Bool("failover.key.live")
+	c.ClusterV05 = v.ClusterV05()
 	c.FailoverFitness = v.Bool("failover.fitness")
 	c.FailoverMembers = v.Int(membersKey)
 	c.CacheSyncEnabled = Toggle(v.String("cachesync.enabled"))

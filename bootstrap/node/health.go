@@ -13,7 +13,6 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/pgp"
 	"github.com/understudy-ha/understudy/bootstrap/health"
@@ -33,10 +32,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 		Compatibility: &r.setup.level, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime, Values: &r.setup.values,
 	}
 	options.Loopback = r.setup.onLoopback()
-	options.AcceptsWaiting = func() bool {
-		file := r.engine.Config()
-		return file != nil && !file.Compatibility.Level.AtLeast(compatibility.V05)
-	}
+	options.AcceptsWaiting = func() bool { return r.engine.Config() != nil && !r.clusterV05() }
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)
 	}
@@ -108,7 +104,8 @@ func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
 	if status.GetMirror().GetDamaged() {
 		reasons = []health.Reason{{
 			Code: code, Level: health.Degraded, Text: "the mirror of " + m.runner.nodeID + " is damaged on disk",
-			Remedy: "Check the disk. A node that cannot lead copies the mirror from the next master; if there is none, see its log. Otherwise run " +
+			Remedy: "Check the disk. A node that cannot lead copies the mirror from the next master; if no other node has the messages, restore a " +
+				"backup, or run `bootstrap accept-loss` here to continue without them. If the node can lead, run " +
 				"`bootstrap backup` and, while another node is in sync, replace this node by one with a new data.dir.",
 		}}
 	}

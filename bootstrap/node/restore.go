@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -67,6 +68,10 @@ func Restore(ctx context.Context, from io.ReadSeeker, o RestoreOptions) (m backu
 		isCopy, err := o.chooseRelease(&setup{cfg: cfg}, m)
 		if err == nil && !isCopy && m.BeginsGeneration() {
 			err = refuseLiveCluster(ctx, cfg, m)
+		}
+		if err == nil && !isCopy && (m.BeginsGeneration() || o.Release == OwnRelease) {
+			o.Note("this cluster replaces the old cluster " + m.Cluster + ", and stops it whenever it reaches its nodes or its receivers; " +
+				"a test copy needs another cluster.name and --release own")
 		}
 		return isCopy, errors.Join(err, election.MarkRestored())
 	})
@@ -131,17 +136,11 @@ func (o *RestoreOptions) useOwnFiles(s *setup, m *backup.Manifest) (isCopy bool,
 	if isCopy = s.cluster() != m.Cluster; isCopy {
 		o.Note("cluster " + s.cluster() + " is a separate copy, and does not replace cluster " + m.Cluster)
 		err = os.RemoveAll(filepath.Join(s.cfg.DataDir, identityFile))
-	} else {
-		o.Note("this cluster replaces the old cluster " + m.Cluster + ", which stops if they share a receiver; a test copy needs another cluster.name")
 	}
 	return isCopy, errors.Join(err, os.RemoveAll(filepath.Join(s.cfg.DataDir, release.Folder)))
 }
 
-// allowsWideTerms reports whether receivers are prepared for the term numbers of generations. A program has no level that could state it.
-func (r *runner) allowsWideTerms() bool {
-	cfg := r.engine.Config()
-	return cfg != nil && cfg.Compatibility.Level.AtLeast(compatibility.V05)
-}
+func (r *runner) clusterV05() bool { return control.ClusterV05(r.setup.cfg, r.engine.Config()) }
 
 // watchSuperseded reports, until ctx ends, that a later generation has replaced that of this node.
 func (r *runner) watchSuperseded(ctx context.Context) {

@@ -31,13 +31,17 @@ func shopNode(t *testing.T, cluster, level, workflow string) (config.Options, *s
 
 func TestRestoreChoosesNoReleaseSilently(t *testing.T) {
 	for _, c := range []struct{ level, cluster, own, choice, says, runs string }{
-		{"0.5", "shop", "live", "", "", "live"}, {"0.5", "shop", "test", "", "differs", ""}, {"0.5", "copy", "live", "", "cluster.name is copy", ""},
+		{"0.5", "shop", "live", "", "a test copy needs", "live"},
+		{"0.5", "shop", "test", "", "differs", ""}, {"0.5", "copy", "live", "", "cluster.name is copy", ""},
 		{"0.5", "shop", "test", BackupRelease, "release of the backup", "live"}, {"0.4", "shop", "test", "", "release of the backup", "live"},
 		{"0.5", "shop", "test", OwnRelease, "replaces the old", "test"}, {"0.5", "copy", "test", OwnRelease, "separate copy", "test"},
 	} {
 		var file bytes.Buffer
 		_, old := shopNode(t, "shop", c.level, "live")
 		w := backup.NewWriter(&file, "shop", "a", 1)
+		if c.level == "0.5" {
+			w.AllowWideTerms()
+		}
 		if err := old.loadAdapter(); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +52,7 @@ func TestRestoreChoosesNoReleaseSilently(t *testing.T) {
 		}
 		var note string
 		options, s := shopNode(t, c.cluster, c.level, c.own)
-		_, err = Restore(t.Context(), bytes.NewReader(file.Bytes()), RestoreOptions{Config: options, Release: c.choice, Note: func(text string) { note = text }})
+		_, err = Restore(t.Context(), bytes.NewReader(file.Bytes()), RestoreOptions{Config: options, Release: c.choice, Note: func(text string) { note += text }})
 		if left, _ := contentOf(s.cfg.DataDir); !strings.Contains(fmt.Sprint(note, err), c.says) || (len(left) == 0) != (c.runs == "") {
 			t.Fatalf("%+v: %q, %v; the folder has %v", c, note, err, left)
 		}

@@ -73,11 +73,6 @@ func electionSection() Section {
 				Note: "It can hold a second key during a key rotation. Without a key file nothing is authenticated: any sender on the group's network can take part in the election.",
 			},
 			{
-				Key: "failover.key.live", Type: Bool, Default: "false", Example: "true", Users: []string{Host, Failover, CacheSync},
-				Help: "Whether a changed key file takes effect at once instead of at the next start.",
-				Note: "With `adapter.deploy=true`, the steps of a key rotation then also send the file to the other nodes.",
-			},
-			{
 				Key: "failover.observe", Type: Bool, Default: "false", Users: []string{Failover},
 				Help: "Whether this node only watches: it logs what it would have done, and never leads.",
 			},

@@ -56,6 +56,7 @@ func properties(written Written, options Options) string {
 node.id=%s
 # The same on all machines.
 cluster.name=%s
+cluster.compatibility=0.5
 data.dir=%s
 %s
 %s
@@ -65,8 +66,6 @@ failover.socket.mode=tcp
 failover.tcp.port=%d
 failover.tcp.peers=%s
 failover.key.file=%s
-# A key rotation needs no restart.
-failover.key.live=true
 %s
 # With three nodes, or two and a witness: at most one master, even during a network partition.
 %s

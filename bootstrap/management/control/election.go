@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -22,8 +24,13 @@ const successorWait = 8 * time.Second
 // electionHandler serves handover, pause, resume and members.
 type electionHandler struct {
 	*router
-	delay   time.Duration
-	dataDir string
+	cfg *config.Config
+}
+
+// ClusterV05 reports whether restores, recoveries and removals follow the rules of 0.5.0. Either the properties or the adapter file may
+// state that level. file is nil on a witness, and on a node that runs only a program.
+func ClusterV05(cfg *config.Config, file *spec.Config) bool {
+	return cfg.ClusterV05 || file != nil && file.Compatibility.Level.AtLeast(compatibility.V05)
 }
 
 // Handover implements management.Source.
@@ -84,7 +91,7 @@ func (s *electionHandler) AcceptLoss(ctx context.Context, request *controlv1.Acc
 
 // abandonMirror lets the node lead with an empty mirror from its next start. The damaged one is kept, under the name of an earlier one.
 func (s *electionHandler) abandonMirror() (*controlv1.AcceptLossResponse, error) {
-	damaged := filepath.Join(s.dataDir, "mirror", "damaged")
+	damaged := filepath.Join(s.cfg.DataDir, "mirror", "damaged")
 	if err := os.Rename(damaged, damaged+time.Now().UTC().Format("-20060102T150405")); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%v; restart the node", err)
 	}
@@ -114,7 +121,7 @@ func (s *electionHandler) Pause(ctx context.Context, request *controlv1.PauseReq
 	} else {
 		s.log.Warn("the pause of the cluster has ended: who can lead may be promoted", "by", s.nodeID)
 	}
-	election, err := waitUntilConfirmed(ctx, failover, s.delay)
+	election, err := waitUntilConfirmed(ctx, failover, s.cfg.FailoverDelay)
 	if err != nil {
 		return nil, status.Errorf(codes.Unknown, "the change was sent to the cluster, but it is not known which nodes received it: %v", err)
 	}
@@ -164,8 +171,7 @@ func (s *electionHandler) ChangeMembers(ctx context.Context, request *controlv1.
 		return nil, status.Errorf(codes.FailedPrecondition, "only the master can change the voters, and that is %s; ask there", role.MasterID)
 	}
 	defer s.audit(ctx, change(request.Who, membersCommand(request)))(&err)
-	file := s.engine.Config()
-	keep := file == nil || !file.Compatibility.Level.AtLeast(compatibility.V05)
+	keep := !ClusterV05(s.cfg, s.engine.Config())
 	voters, err := failover.ChangeMembers(ctx, contract.MembersChange{Remove: request.Remove, Add: request.Add, KeepStandby: keep})
 	if err != nil {
 		return nil, grpcError(err)

@@ -92,7 +92,7 @@ func (s *keysHandler) offerKeys(ctx context.Context, offer *controlv1.ExchangeKe
 		case err == nil:
 			node.Answered, node.Fingerprints, node.Obstacle = true, answer.GetFingerprints(), answer.GetObstacle()
 		case status.Code(err) == codes.Unimplemented:
-			node.Obstacle = "it runs without failover.key.live=true, so restart it too"
+			node.Obstacle = "it runs without cluster.compatibility=0.5, so restart it too"
 		case wait.Sleep(ctx, keyring.FollowInterval):
 			continue
 		default:
@@ -105,7 +105,7 @@ func (s *keysHandler) offerKeys(ctx context.Context, offer *controlv1.ExchangeKe
 // exchangeKeys serves offerKeys.
 func (s *keysHandler) exchangeKeys(_ context.Context, offer *controlv1.ExchangeKeysRequest) (*controlv1.NodeKeys, error) {
 	if !s.live {
-		return nil, status.Error(codes.Unimplemented, "failover.key.live is off")
+		return nil, status.Error(codes.Unimplemented, "cluster.compatibility is below 0.5")
 	}
 	s.installing.Lock()
 	defer s.installing.Unlock()

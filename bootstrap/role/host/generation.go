@@ -160,6 +160,7 @@ func (g *Generations) save() {
 	defer g.mu.Unlock()
 	r, opt := g.Record(), g.nodes.opt
 	r.WideTerms = opt.Lineage.WideTerms != nil && opt.Lineage.WideTerms()
+	r.Witness = opt.Part == Witness
 	if r == g.saved || opt.Lineage.Save == nil {
 		return
 	}

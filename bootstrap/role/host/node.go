@@ -294,6 +294,7 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		n.running.Go(func() { n.positions.run(background) })
 	}
 	if n.opt.Part == Witness {
+		n.generations.save() // for members recover
 		n.witness(ctx)
 		return nil
 	}

@@ -29,6 +29,8 @@ type Record struct {
 	Excluded bool `json:"excluded,omitempty"`
 	// WideTerms is set while the node's compatibility level allows the term numbers of generations.
 	WideTerms bool `json:"wideTerms,omitempty"`
+	// Witness is set if the node only votes.
+	Witness bool `json:"witness,omitempty"`
 	// Recovered is when the voters were last recovered on this node.
 	Recovered time.Time `json:"recovered,omitzero"`
 }

@@ -37,7 +37,7 @@ type member struct {
 	transport failover.Transport
 	words     string          // how its datagrams go
 	cfg       failover.Config // what the status shows of it
-	// followKeys applies the changes of the key file until ctx ends. It is nil without keys or failover.key.live.
+	// followKeys applies the changes of the key file until ctx ends. It is nil without keys or LiveKeys.
 	followKeys func(ctx context.Context)
 }
 

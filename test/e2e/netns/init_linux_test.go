@@ -29,10 +29,11 @@ func (s *stage) initialise(seed string, options func(node string) []string) {
 		if err := errors.Join(err, os.RemoveAll(node.ConfigFile(""))); err != nil {
 			s.t.Fatal(err)
 		}
-		args := slices.Concat(s.net.enter(node.ID), []string{binaries.Bootstrap, "init", "--dir", "config", "--node-id", node.ID}, options(node.ID))
+		args := slices.Concat(s.net.enter(node.ID), []string{binaries.Bootstrap, "init", "--dir", "config", "--node-id", node.ID})
 		if i > 0 {
 			args = append(args, "--join", seed, "--key", s.Nodes[0].ConfigFile("cluster.key"))
 		}
+		args = append(args, options(node.ID)...)
 		cmd := exec.CommandContext(s.t.Context(), args[0], args[1:]...)
 		cmd.Dir = node.Dir
 		if out, err := cmd.CombinedOutput(); err != nil {

@@ -182,14 +182,6 @@ func (l *life) join(node *cluster.Node) {
 	l.check(node.Start())
 }
 
-// members changes the voters. The master refuses until a new node has joined.
-func (l *life) members(change string) {
-	l.eventually("members "+change, func() error {
-		_, err := l.leads(l.running()).Command(l.within(), strings.Fields("members "+change)...)
-		return err
-	})
-}
-
 func (l *life) do(node *cluster.Node, command string) string {
 	l.t.Helper()
 	out, err := l.onMachine(node, strings.Fields(command)...)
@@ -246,4 +238,12 @@ func (s *stage) health() error {
 		err = fmt.Errorf("the reasons are %v", status.GetHealth().GetReasons())
 	}
 	return err
+}
+
+// members changes the voters. The master refuses until a new node has joined.
+func (s *stage) members(change string) {
+	s.eventually("members "+change, func() error {
+		_, err := s.leads(s.running()).Command(s.within(), strings.Fields("members "+change)...)
+		return err
+	})
 }

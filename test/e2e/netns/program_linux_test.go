@@ -3,9 +3,15 @@ package netns_test
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/cluster/generation"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -83,4 +89,80 @@ func TestProgramPartition(t *testing.T) {
 	for _, fault := range faults {
 		t.Error(fault)
 	}
+}
+
+// TestProgramRecovery has what init writes for a program on two nodes and a witness. No adapter file states a level there.
+func TestProgramRecovery(t *testing.T) {
+	t.Parallel()
+	s := layOut(t, 3, nil)
+	nodes, witness := s.Nodes[:2], s.Nodes[2]
+	s.initialise("10.77.0.1", func(node string) []string {
+		if node == witness.ID {
+			return []string{"--members=3", "--witness"}
+		}
+		return []string{"--members=3", "--", "sh", "-c", "printf $UNDERSTUDY_TERM > term; exec sleep 600"}
+	})
+	for _, node := range nodes {
+		s.configure(node, "workload.stop.timeout=500ms") // It must fit into the short lease.
+	}
+	s.startQuickly()
+	s.eventually("health is OK", s.health)
+	master := s.leads(nodes)
+	standby := s.others(master)[0]
+	s.members("remove " + standby.ID)
+	s.awaitReason(standby, "it has been removed")
+	s.members("add " + standby.ID)
+	s.eventually("health is OK", s.health)
+
+	// Only the witness is left. One node returns under its name with an empty disk, and the other with its old data.
+	for _, node := range s.Nodes {
+		node.Kill()
+	}
+	s.recoverOn(witness, master, standby)
+	s.eventually("the data is lost", func() error { return os.RemoveAll(filepath.Join(standby.Dir, "data")) })
+	s.check(standby.Start())
+	first := s.awaitGeneration(standby, 0)
+	s.check(master.Start())
+	s.awaitReason(master, "it is from before")
+	master.Kill()
+	s.members("add " + standby.ID)
+
+	witness.Kill()
+	standby.Kill()
+	s.recoverOn(standby, witness)
+	s.awaitGeneration(standby, first)
+}
+
+// recoverOn runs members recover on a node that was killed, and starts it.
+func (s *stage) recoverOn(node *cluster.Node, lost ...*cluster.Node) {
+	args := []string{"members", "recover", "--force"}
+	for _, other := range lost {
+		args = append(args, other.ID)
+	}
+	s.eventually("the recovery", func() error {
+		_, err := node.Command(s.within(), args...)
+		return err
+	})
+	s.check(node.Start())
+}
+
+// awaitGeneration waits until the program of TestProgramRecovery has a term that no node of an earlier generation can reach.
+func (s *stage) awaitGeneration(node *cluster.Node, earlier generation.Generation) (g generation.Generation) {
+	s.t.Helper()
+	s.eventually("the program runs in a new generation", func() error {
+		text, unread := os.ReadFile(filepath.Join(node.Dir, "term"))
+		term, err := strconv.ParseUint(string(text), 10, 64)
+		if g = generation.Of(term); g <= earlier {
+			return errors.Join(fmt.Errorf("its term is %d", term), unread, err)
+		}
+		return nil
+	})
+	return g
+}
+
+func (s *stage) awaitReason(node *cluster.Node, text string) {
+	s.t.Helper()
+	s.awaitStatus(node, "reports that "+text, func(status *controlv1.StatusResponse) bool {
+		return !cluster.Leads(status) && strings.Contains(fmt.Sprint(status.GetHealth().GetReasons()), text)
+	})
 }

@@ -151,8 +151,8 @@ func (p payments) restore(file string) {
 	p.expect("200/card true")
 }
 
-// replaceDamagedMirror flips a bit in the log of a standby's mirror, which the node then copies from the master.
-func (p payments) replaceDamagedMirror(node *cluster.Node) {
+// damageMirror restarts a node with a flipped bit in the log of its mirror.
+func (p payments) damageMirror(node *cluster.Node) {
 	must := func(_ any, err error) {
 		if p.t.Helper(); err != nil {
 			p.t.Fatal(err)
@@ -203,7 +203,7 @@ func TestRestore(t *testing.T) {
 		p.prints(standby, "is in use", "restore", file)
 		b.block("")
 		p.expect("400/card true")
-		p.replaceDamagedMirror(standby)
+		p.damageMirror(standby) // It copies the master's.
 		for range 2 {
 			p.prints(p.settled(), "", "handover")
 		}
@@ -219,5 +219,33 @@ func TestRestore(t *testing.T) {
 			s, _ := newEngineStage(t, engine, properties)
 			newPayments(s, b).restore(file)
 		})
+	}
+}
+
+// TestLossOfTheOnlyMirror: no master can replace the damaged mirror, so the node waits for the operator, also after a restart.
+func TestLossOfTheOnlyMirror(t *testing.T) {
+	t.Parallel()
+	s := layOutWith(t, cluster.Options{Dir: folder(t), Nodes: 1, Adapter: paymentsAdapter})
+	s.initialise("10.77.0.1", func(string) []string { return nil })
+	p, node := newPayments(s, &bank{term: "0:none", keys: map[string][]string{}}), s.Nodes[0]
+	restart := func() {
+		s.check(s.Stop(s.within()), node.Start())
+	}
+	s.startQuickly()
+	p.post("1", "2", "3")
+	p.expect("100/card", "200/card", "300/card")
+	if out, err := node.Command(s.within(), "accept-loss"); err == nil {
+		t.Fatalf("with a sound mirror: %s", out)
+	}
+	p.damageMirror(node)
+	s.awaitReason(node, "accept-loss")
+	restart()
+	s.awaitReason(node, "accept-loss")
+	p.prints(node, "restart this node", "accept-loss")
+	restart()
+	p.post("5")
+	p.expect("500/card")
+	if kept, _ := filepath.Glob(filepath.Join(node.Dir, "data", "mirror", "damaged-*")); len(kept) != 1 {
+		t.Errorf("the damaged mirror is kept as %q", kept)
 	}
 }
