@@ -15,11 +15,6 @@ const (
 // WorkloadEnv begins a key whose rest is the name of an environment variable of the workload's program.
 const WorkloadEnv = "workload.env."
 
-const clusterLevelKey = "cluster.compatibility"
-
-// ClusterV05 reports whether cluster.compatibility is at least 0.5.
-func (v Values) ClusterV05() bool { return v.String(clusterLevelKey) != "0.4" }
-
 // Sections returns the table.
 func Sections() []Section {
 	return []Section{
@@ -55,7 +50,7 @@ func nodeSection() Section {
 				Note: "Without it the id of the adapter is the name.",
 			},
 			{
-				Key: clusterLevelKey, Type: Choice, Choices: []string{"0.4", "0.5"}, Default: "0.4", Example: "0.5", Shared: true,
+				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.4", "0.5"}, Default: "0.4", Example: "0.5", Shared: true,
 				Users: []string{Host, Failover, CacheSync},
 				Help:  "The release whose rules apply to key rotations, restores and changes of the members.",
 				Note:  "`bootstrap init` writes the newest. With 0.5, term numbers can need 64 bits.",

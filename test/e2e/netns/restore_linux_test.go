@@ -133,7 +133,7 @@ func (p payments) restore(file string) {
 	for _, node := range p.Nodes {
 		p.prints(node, "1 in flight, 1 failed, 2 finished", byManual(p.t, "restore", file)...)
 	}
-	_, err := os.Stat(filepath.Join(p.Nodes[0].Dir, "data", "tokens", "of-an-earlier-release"))
+	_, err := os.Stat(filepath.Join(p.Nodes[0].Dir, "data", "oauth2", "of-an-earlier-release"))
 	p.check(err)
 	p.prints(p.Nodes[0], "is in use", "restore", file)
 	if err := p.Start(); err != nil {
@@ -198,7 +198,7 @@ func TestRestore(t *testing.T) {
 		p.post("3", "4")
 		p.expect("100/card", "300/card")
 		p.prints(standby, "409", "inflight", "list")
-		tokens := filepath.Join(standby.Dir, "data", "tokens")
+		tokens := filepath.Join(standby.Dir, "data", "oauth2")
 		p.check(os.MkdirAll(tokens, 0o700), os.WriteFile(filepath.Join(tokens, "of-an-earlier-release"), []byte("sealed"), 0o600))
 		for _, node := range []*cluster.Node{p.settled(), standby} {
 			p.prints(node, "delivered", "history", "show", "shop/web/pay/consumer@1") // The history is written and copied asynchronously.
