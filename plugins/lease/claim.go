@@ -44,7 +44,7 @@ func (m *Machine) holderTTL() time.Duration {
 // claim returns the write that takes the role, in a term higher than any known to this node.
 func (m *Machine) claim(now time.Duration) Step {
 	last := &m.key.record
-	r := Record{Node: m.node, Session: m.session, Offset: last.Offset, Liveness: m.host.Liveness, Set: last.Set, Pause: last.Pause}
+	r := Record{Node: m.node, Session: m.session, Offset: last.Offset, Liveness: m.host.Liveness, Set: last.Set, Pause: last.Pause, Roster: last.Roster}
 	// The term will be the offset plus the revision of this write, which is greater than the current one.
 	if latest := max(m.host.LatestTerm, m.key.latestTerm); generation.Of(latest) > generation.Of(m.key.revision) {
 		r.Claim, r.Offset = 1, latest // terms are counted instead, because revisions would soon leave the generation

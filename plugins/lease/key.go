@@ -35,13 +35,16 @@ func (k *keyView) update(now time.Duration, revision uint64, r Record) {
 			k.renewedAt, k.followed = now, later
 		}
 	}
-	// The in-sync set and the pause survive a deleted key, a restore from old data, and a master of the first version, which writes
-	// neither.
+	// The in-sync set, the pause and the roster survive a deleted key, a restore from old data, and a master of an older version, which
+	// does not write them.
 	if k.record.Set.Supersedes(r.Set) {
 		r.Set = k.record.Set
 	}
 	if r.Pause == (Pause{}) {
 		r.Pause = k.record.Pause
+	}
+	if r.Roster.Version < k.record.Roster.Version {
+		r.Roster = k.record.Roster
 	}
 	k.known, k.revision, k.record, k.staleSince = true, revision, r, 0
 	k.latestTerm = max(k.latestTerm, k.term())

@@ -82,7 +82,7 @@ func (m *Machine) Next(now time.Duration) Step {
 		return Step{For: idle} // The host's next report ends the wait.
 	case m.leads():
 		return m.renew(now)
-	case !m.host.CanLead || m.key.record.Pause.On:
+	case !m.host.CanLead || m.key.record.Pause.On || m.Removed(m.node):
 		return Step{For: idle}
 	case m.holderDied() && m.key.record.Challenger == "":
 		return m.challenge(now)

@@ -22,6 +22,8 @@ type masterState struct {
 	successor string
 	// crashed: the host process has exited, and this process resigns for it.
 	crashed bool
+	// roster is the last result of ChangeRoster in this term.
+	roster Roster
 }
 
 func (m *Machine) leads() bool { return m.masterState.term != 0 }
@@ -37,11 +39,13 @@ func (m *Machine) writeOwn(now time.Duration, r Record) Step {
 	return m.requests.write(now, r, m.key.revision)
 }
 
-// renew renews the lease once a beat, and at once for a challenge or a new in-sync set.
+// renew renews the lease once a beat, and at once for a challenge, a new in-sync set or a new roster.
 func (m *Machine) renew(now time.Duration) Step {
 	r, due := m.key.copy(), m.masterState.lastWriteAt+m.timing.Beat
 	if set := m.host.Set; set.Term == m.ownTerm() && set.Supersedes(r.Set) {
 		r.Set = set
+	} else if roster := m.masterState.roster; roster.Version > r.Roster.Version {
+		r.Roster = roster
 	} else if now < due && r.Challenger == "" {
 		return Step{For: due - now}
 	}
@@ -67,6 +71,7 @@ func (m *Machine) hold(now time.Duration) {
 func (m *Machine) endTerm(reason string) {
 	t := &m.masterState
 	t.ended, t.term, t.until, m.reason = max(t.ended, t.term), 0, 0, reason
+	t.roster = Roster{}
 }
 
 // Resign gives up the role. All work of the term must have stopped. The resignation is pending until Resigning returns false.

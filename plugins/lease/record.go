@@ -33,8 +33,9 @@ type Record struct {
 	Challenger string `json:"doubter,omitempty"`
 	// Set is the last in-sync set recorded for a master's mirror. It carries over to the next holder, and determines which nodes may claim.
 	Set cluster.InSyncSet `json:"set,omitzero"`
-	// Pause carries over to the next holder.
-	Pause Pause `json:"pause,omitzero"`
+	// Pause and Roster carry over to the next holder.
+	Pause  Pause  `json:"pause,omitzero"`
+	Roster Roster `json:"roster,omitzero"`
 }
 
 // writeID identifies a claim, a renewal or a resignation. It stays the same when a node amends the record with a challenge or a pause.

@@ -61,6 +61,7 @@ func (c *campaign) hostLost() {
 // updateHostLocked passes the host's last report and this node's rank to the machine.
 func (c *campaign) updateHostLocked() {
 	r := &c.host.report
+	c.forgetRemovedLocked()
 	c.host.veto = c.vetoLocked()
 	c.machine.SetHost(lease.Host{
 		At: c.host.reportedAt, CanLead: c.host.canLead(), Set: c.wantedSetLocked(), Liveness: r.Liveness,

@@ -45,8 +45,12 @@ func (c *campaign) mirrorLocked() insync.Mirror {
 	return m
 }
 
-// vetoLocked is why this node must not lead although its host could: its mirror lacks messages, or another node has its id. Empty if it may.
+// vetoLocked is why this node must not lead although its host could: it is removed, its mirror lacks messages, or another node has its id.
+// Empty if it may.
 func (c *campaign) vetoLocked() string {
+	if c.machine.Removed(c.node) {
+		return removedText
+	}
 	if c.yieldsLocked() {
 		return twinAdvice
 	}

@@ -104,7 +104,7 @@ func (c *campaign) peerChangedLocked(now time.Duration, node string, e Entry) {
 	if err := c.peers.update(now, e); err != nil {
 		c.log.Warn(err.Error())
 	}
-	if p := c.peers.find(node); !maps.Equal(before.Settings, p.Settings) {
+	if p := c.peers.find(node); !maps.Equal(before.Settings, p.Settings) && !c.machine.Removed(p.Node) {
 		for _, d := range p.differences(c.shared) {
 			c.log.Warn("another node has a setting that should be the same on all: make them equal", "peer", p.Node, "setting", d.Setting, "there", d.There, "here", d.Here)
 		}
@@ -163,18 +163,4 @@ func (c *campaign) memberLocked() member {
 		CanLead: c.host.canLead(), Obstacle: c.host.obstacle(), InSync: r.MirrorInSync || r.NoMirror, Mirror: r.Mirror,
 		MirrorAddress: r.MirrorAddress, AdapterDigest: c.host.digest, Forms: r.Forms, Settings: c.shared, Handicap: r.Handicap, Fitness: r.Fitness,
 	}
-}
-
-// forget removes the key of a node that is down, as a clean stop of that node would have done.
-func (c *campaign) forget(ctx context.Context, node string) error {
-	c.mu.Lock()
-	p, known := c.peers[node]
-	c.mu.Unlock()
-	switch {
-	case node == c.node || p.recent(c.clock(), c.timing.TTL):
-		return fmt.Errorf("%s is running, and any node that can log in to %s is a member: stop it first", node, c.servers)
-	case !known:
-		return fmt.Errorf("%s is not a member", node)
-	}
-	return c.bucket.Remove(ctx, c.prefix+nodeKeys+keyOf(node))
 }

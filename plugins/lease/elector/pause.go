@@ -8,7 +8,8 @@ import (
 )
 
 // rules is this node's version of the election protocol. Version 1 added the pause and the in-sync sets; earlier nodes announce none.
-const rules = 1
+// Version 2 added the roster.
+const rules, pauseRules, rosterRules = 2, 1, 2
 
 // pause stops all promotions in the cluster, or allows them again. The change holds when pause returns nil. After an error it is withdrawn, so
 // that it does not take effect later.
@@ -35,7 +36,7 @@ func (c *campaign) pause(ctx context.Context, on bool) error {
 func (c *campaign) outdatedPeersLocked() []contract.HeardAge {
 	var outdated []contract.HeardAge
 	for _, p := range c.peers.ranked() {
-		if age := c.clock() - p.updated; p.Rules < rules && age <= 2*c.timing.TTL {
+		if age := c.clock() - p.updated; p.Rules < pauseRules && age <= 2*c.timing.TTL {
 			outdated = append(outdated, contract.HeardAge{NodeID: p.Node, Age: age})
 		}
 	}

@@ -190,14 +190,11 @@ func (p *plugin) Pause(ctx context.Context, on bool) error {
 	return c.pause(ctx, on)
 }
 
-// ChangeMembers can only remove a node that is down, because this election has no voters among the nodes.
+// ChangeMembers removes or readmits a node. This election has no voters among the nodes.
 func (p *plugin) ChangeMembers(ctx context.Context, change contract.MembersChange) ([]string, error) {
-	if change.Add == "" {
-		c, err := p.running()
-		if err != nil {
-			return nil, err
-		}
-		return nil, c.forget(ctx, change.Remove)
+	c, err := p.running()
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("profiler.plugin.factory=%s: the nodes do not vote, %s do, and any node may join or leave", p.engine.Name, p.engine.Servers)
+	return nil, c.changeMembers(ctx, change)
 }

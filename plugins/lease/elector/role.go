@@ -26,7 +26,7 @@ type summary struct {
 	master           string
 	// leased: the lease holds. resigning, pausing: such a write is pending.
 	leased, resigning, pausing bool
-	recorded                   uint64
+	recorded, roster           uint64
 	mirrors                    string
 }
 
@@ -36,7 +36,8 @@ func (c *campaign) publishLocked() {
 	s := c.machine.State(now)
 	last, next := c.published.last, summary{
 		role: roleOf(s), term: s.Term, masterTerm: s.HolderTerm, master: s.Holder, leased: now < s.Until,
-		resigning: c.machine.Resigning(), pausing: c.machine.Pausing(), recorded: s.Recorded, mirrors: strings.Join(c.mirrorsLocked(now), " "),
+		resigning: c.machine.Resigning(), pausing: c.machine.Pausing(), recorded: s.Recorded, roster: c.machine.Roster().Version,
+		mirrors: strings.Join(c.mirrorsLocked(now), " "),
 	}
 	c.watchHolderLocked()
 	if next == last {

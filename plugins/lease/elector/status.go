@@ -23,6 +23,9 @@ func (c *campaign) status() contract.ElectionStatus {
 	if r.Role != contract.RoleMaster {
 		s.Obstacle = c.host.obstacle()
 	}
+	if c.machine.Removed(c.node) {
+		s.Excluded, s.Remedy = removedText, "Stop this node, or readmit it with `bootstrap members add "+c.node+"` on the master."
+	}
 	if p := c.machine.Pause(); p.On {
 		s.Paused, s.PausedBy, s.Unconfirmed = true, p.Node, c.outdatedPeersLocked()
 	}

@@ -1,0 +1,39 @@
+package lease
+
+import "slices"
+
+// maxRemoved bounds the size of the record. Older removals are forgotten.
+const maxRemoved = 64
+
+// Roster lists the nodes that an operator has removed. They do not claim the role. Only the holder changes the list, and a claim is a
+// compare-and-swap, so no claim can miss a stored removal.
+type Roster struct {
+	// Version counts the changes.
+	Version uint64   `json:"version"`
+	Removed []string `json:"removed,omitempty"`
+}
+
+// ChangeRoster removes one node and readmits another; either may be empty. The change is in the key once Roster has the returned version.
+// It is dropped if this node does not lead until then.
+func (m *Machine) ChangeRoster(remove, add string) (version uint64) {
+	last := m.key.record.Roster
+	if pending := m.masterState.roster; pending.Version > last.Version {
+		last = pending
+	}
+	removed := slices.DeleteFunc(slices.Clone(last.Removed), func(id string) bool { return id == remove || id == add })
+	if remove != "" && remove != add {
+		removed = append(removed[max(0, len(removed)+1-maxRemoved):], remove)
+	}
+	if m.leads() {
+		m.masterState.roster = Roster{Version: last.Version + 1, Removed: removed}
+	}
+	return last.Version + 1
+}
+
+// Roster is the roster in the key.
+func (m *Machine) Roster() Roster { return m.key.record.Roster }
+
+// Removed reports whether the roster in the key lists a node.
+func (m *Machine) Removed(node string) bool {
+	return slices.Contains(m.key.record.Roster.Removed, node)
+}
