@@ -13,8 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
@@ -59,8 +57,8 @@ type Value struct {
 
 	setUp sync.Once
 	saver *saver
-	// marking keeps the writes of the mark in their order. It is separate, because a mirror may block for long.
-	marking *semaphore.Weighted
+	// marking keeps the writes of the mark in their order. It is a lock that a context can interrupt, because a mirror may block.
+	marking chan struct{}
 	filing  sync.Mutex
 	text    string // guarded by filing; the last result of Encode
 	filed   string // guarded by filing; the content of File
@@ -119,7 +117,7 @@ func (v *Value) LoadMark(ctx context.Context) error {
 
 func (v *Value) prepare() {
 	v.setUp.Do(func() {
-		v.marking = semaphore.NewWeighted(1)
+		v.marking = make(chan struct{}, 1)
 		v.saver = &saver{report: v.report, save: func(ctx context.Context) (time.Duration, error) {
 			err := v.save(ctx)
 			return timeFor(v.encoded()), err
@@ -160,17 +158,31 @@ func (v *Value) saveMark(ctx context.Context) error {
 	if v.Mark == nil {
 		return nil
 	}
-	if v.prepare(); !v.marking.TryAcquire(1) {
-		if err := v.marking.Acquire(ctx, 1); err != nil {
-			return err
-		}
+	if err := v.lockMark(ctx); err != nil {
+		return err
 	}
-	defer v.marking.Release(1)
+	defer func() { <-v.marking }()
 	text := v.encoded()
 	if marked, err := v.Mark.LoadState(ctx); err == nil && marked == text {
 		return nil
 	}
 	return v.Mark.SaveState(ctx, text)
+}
+
+// lockMark takes a free lock even if ctx has ended: the mark may need no write.
+func (v *Value) lockMark(ctx context.Context) error {
+	v.prepare()
+	select {
+	case v.marking <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case v.marking <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 func (v *Value) encoded() string {
