@@ -112,7 +112,9 @@ func TestProgramRecovery(t *testing.T) {
 	s.members("remove " + standby.ID)
 	s.awaitReason(standby, "it has been removed")
 	s.members("add " + standby.ID)
-	s.awaitStatus(witness, "has three voters", func(status *controlv1.StatusResponse) bool { return len(status.GetElection().GetQuorum().GetVoters()) == 3 })
+	s.awaitStatus(witness, "has three voters", func(status *controlv1.StatusResponse) bool {
+		return len(status.GetElection().GetQuorum().GetVoters()) == 3
+	})
 	s.eventually("health is OK", s.health)
 
 	// Only the witness is left. One node returns under its name with an empty disk, and the other with its old data.
