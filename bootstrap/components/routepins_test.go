@@ -178,3 +178,12 @@ func TestWhichBranchesLetLookupsRunAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyACacheInMemoryIsReadAhead(t *testing.T) {
+	made := factory(t, components.Options{Resources: parse(t, "cache_resources: [{label: near, memory: {}}, {label: disk, file: {directory: .}}]")})
+	for options, want := range map[string]bool{"near, operator: get": true, "near, operator: delete": false, "disk, operator: get": false} {
+		if _, err := made.Inspect(spec(t, profiler.KindService, "cache: {key: k, resource: "+options+"}")).Tables(t.Context()); (err == nil) != want {
+			t.Errorf("%s: %v", options, err)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package route
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -129,7 +130,9 @@ func (a *attempt) review(branch int, due []int, walks []walk, result error) (end
 			delete(a.failed, i)
 		case endsWork(reason):
 			end = reason
-		case branch == len(a.Members)-1, p.pinned:
+		case p.pinned:
+			a.failed[i] = fmt.Errorf("it waits for the first branch, which may have it from an interrupted group: %w", reason)
+		case branch == len(a.Members)-1:
 			a.failed[i] = reason
 		}
 		if w.previous = reason; w.holder == nil && ports.StateAfter(reason) > ports.NotSent {
