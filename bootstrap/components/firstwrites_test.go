@@ -11,8 +11,10 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-func TestRetryMarksOnlyTheStepsThatWereReached(t *testing.T) {
-	calls := &logBuffer{}
+// markRecorder starts a receiver that records paths and marks, and refuses a body that is its path.
+func markRecorder(t *testing.T) (url string, calls *logBuffer) {
+	t.Helper()
+	calls = &logBuffer{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		_, _ = fmt.Fprint(calls, r.URL.Path+r.Header.Get("Possible-Duplicate")+" ")
@@ -22,8 +24,41 @@ func TestRetryMarksOnlyTheStepsThatWereReached(t *testing.T) {
 		_, _ = w.Write(body)
 	}))
 	t.Cleanup(server.Close)
+	return server.URL, calls
+}
+
+func TestRefusalByAReplyMarksOnlyTheStepsThatWereReached(t *testing.T) {
+	const refuse = `{check: 'content() != "good"', output: {reply: {status: 400}}}`
+	for name, test := range map[string]struct{ services, producer, want string }{
+		"branch": {"", "{switch: {cases: [" + refuse + ", {output: {http: {url: URL/1}}}]}}", "/1 "},
+		"after another branch": {
+			"", "{switch: {cases: [{continue: true, output: {http: {url: URL/1}}}, " + refuse + "]}}", "/1 /1true /1true ",
+		},
+		"service": {
+			`{http: {url: URL/1}}, {mapping: 'root = if content() == "bad" { throw("no") }'}, {http: {url: URL/2}}, ` +
+				`{mapping: 'root = if content() == "worse" { throw("no") }'}, {http: {url: URL/3}}`,
+			"{http: {url: URL/4}}", "/1 /1true /2 /1true /2true /3 /4 ",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			url, calls := markRecorder(t)
+			s := openShop(t, plainServer, "on-error: {producer: {reply: {status: 400}}}",
+				strings.ReplaceAll("services: ["+test.services+"]", "URL", url), strings.ReplaceAll("producer: "+test.producer, "URL", url))
+			s.expect("k", "bad", "400")
+			s.takeOver()
+			s.expect("k", "worse", "400")
+			s.expect("k", "good", "200")
+			if got := calls.String(); got != test.want {
+				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestRetryMarksOnlyTheStepsThatWereReached(t *testing.T) {
+	url, calls := markRecorder(t)
 	text := newestWorkflow(fromFolder, "services: [{http: {url: URL/1}}, {http: {url: URL/2}}, {http: {url: URL/3}}]", "producer: {http: {url: URL/4}}")
-	w := run(t, strings.ReplaceAll(text, "URL", server.URL))
+	w := run(t, strings.ReplaceAll(text, "URL", url))
 	w.drop(t, "order", "/2")
 	id := w.awaitStored(t).MessageID
 	w.editAndRetry(t, id, "/1", adapter.RetryFailedAgain)

@@ -17,7 +17,7 @@ func (m *Message) finish(o Outcome) {
 			return
 		}
 		refused := component.IsContent(o.Err) || o.Err == nil && m.origin.reply.Status < statusFailed
-		m.rememberReturn(RememberReturned{Commit: true, Complete: o.Kind == Done, Return: Return{Refused: refused}})
+		m.rememberReturn(RememberReturned{Commit: true, Complete: o.Kind == Done, Return: Return{Refused: refused, Unreached: max(0, len(m.policy.Services)-m.lastingWrites(false).Services)}})
 		m.await(Release{}, finished)
 	})
 }

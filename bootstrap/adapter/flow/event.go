@@ -21,8 +21,8 @@ type Event struct {
 	Content Content
 	// Made is the result of a service.
 	Made Made
-	// Attempted says that the mirror or the producer was called, whatever the result.
-	Attempted bool
+	// Attempted says that the mirror or the producer was called, whatever the result. OnlyResponded is that of ports.Ledger.
+	Attempted, OnlyResponded bool
 	// Producing says that the mirror has recorded the produce together with the reception.
 	Producing bool
 	// Ahead says that the reception was committed while earlier messages are unfinished.

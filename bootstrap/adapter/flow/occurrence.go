@@ -24,6 +24,8 @@ type Return struct {
 	// Whole and Unanswered are those of ports.Writes.
 	Whole      ports.WriteState `json:"exposure,omitempty"`
 	Unanswered bool             `json:"inDoubt,omitempty"`
+	// Unreached is the number of services at the end of Route that no attempt has called.
+	Unreached int `json:"unreached,omitempty"`
 	// Refused is set if every attempt has ended in a refusal, so that the sender may correct the message.
 	Refused bool `json:"refused,omitempty"`
 }
@@ -54,7 +56,11 @@ func (r *Return) Excludes(digest string) bool {
 // inherit applies the record of the earlier attempts to a message with this envelope.
 func (m *Message) inherit(earlier *Return, e *Envelope) {
 	m.origin.earlier = earlier
-	m.merge(ports.Writes{Whole: earlier.Whole, Unanswered: earlier.Unanswered, Services: ports.AllServices})
+	reached := ports.AllServices
+	if earlier.Unreached > 0 && earlier.Route == m.policy.Route.text && earlier.Format >= component.FormatReplies && !m.policy.AllNodes {
+		reached = len(m.policy.Services) - earlier.Unreached
+	}
+	m.merge(ports.Writes{Whole: earlier.Whole, Unanswered: earlier.Unanswered, Services: reached})
 	if earlier.Whole > ports.NotSent && (earlier.Occurrence != e.Occurrence || earlier.Layout != e.Layout) { // no receiver recognises the key
 		m.expose(ports.MaybeSent)
 	}

@@ -17,10 +17,10 @@ type sending struct {
 	cause   *Failure
 	// givenUp is set when the retries are used up after some parts were delivered. The remaining parts are split off with this failure.
 	givenUp *Failure
-	// attempted says that the last request has reached the producer.
-	attempted bool
-	taken     func()
-	refused   func(*Failure)
+	// attempted says that the last request has reached the producer, and onlyResponded that all of the message went to its sender.
+	attempted, onlyResponded bool
+	taken                    func()
+	refused                  func(*Failure)
 }
 
 func (s *sending) isOnError() bool { return s.cause != nil }
@@ -87,7 +87,7 @@ func (s *sending) nextBatch() {
 
 // arrival is the state after a successful produce. A mere response reaches no receiver.
 func (s *sending) arrival() ports.WriteState {
-	if s.onError.OnlyResponds && !s.onError.Affects {
+	if s.onlyResponded || s.onError.OnlyResponds && !s.onError.Affects {
 		return ports.NotSent
 	}
 	return s.reach(s.isOnError())
@@ -155,7 +155,7 @@ func (s *sending) send(try int) {
 
 func (s *sending) sent(e Event, try int) {
 	s.close(Close{Span: SpanTrial})
-	s.attempted = e.Attempted
+	s.attempted, s.onlyResponded = e.Attempted, e.OnlyResponded && s.cursor.isWhole() && len(s.payload.sizes) == 1
 	s.merge(ports.Writes{Here: e.Attempted})
 	s.cursor.alone = e.Err != nil && !component.IsContent(e.Err)
 	switch {

@@ -33,6 +33,8 @@ type Ledger struct {
 	Recognises func(Batch) bool
 	// Obstacle, if not nil, returns why branches get their messages one at a time, or "". The text follows the id of the producer.
 	Obstacle func() string
+	// OnlyResponded, if not nil, reports whether a produced batch has gone to its sender, and to no receiver.
+	OnlyResponded func(Batch) bool
 }
 
 // Singly is embedded by a Producer that takes no groups, and has no Ledger.

@@ -5,7 +5,7 @@ type excuse string
 
 // The excuses, each with the reason why it cannot be avoided, its invariant, and its words in docs/start/guarantees.md.
 const (
-	// The operator has ordered it.
+	// The operator has ordered it, so a delivery would be the error.
 	lostByDrop excuse = "loss: You order it"
 	// Reading removes the only copy, and a crash can come before any commit.
 	lostBySocket excuse = "loss: The source cannot redeliver"
@@ -38,15 +38,16 @@ const (
 	// Nothing shows which of the new routers is the old one.
 	unlabelled excuse = "branch: Give routers a `label`"
 
-	// A released name is the position of its part, and a retry applies a corrected filter, which moves the parts. To keep the name, one of
-	// these would have to be given up. The repeat has its key and the mark.
+	// Released versions name a file by the position of its part, and their retries apply a corrected filter. If the filter now keeps an
+	// earlier part, that part has the position of one that was written: one of the two needs another name, or the correction is lost.
+	// The repeat has its key and the mark.
 	nameByPosition excuse = "name: File names contain the position of a part"
 
 	// The message waits for an operator, or is with another receiver. Only blocking the workflow would keep the order.
 	orderByFailure excuse = "order: goes to an `on-error` or the store"
 	// The source decides when it delivers the message again.
 	orderByReturn excuse = "order: returns to its source"
-	// The message waits for an operator, likewise.
+	// A hold can last for days. Only blocking the workflow for that time would keep the order.
 	orderByHold excuse = "order: Later messages overtake one that is held"
 
 	// Which service is which would be a guess, and a wrong one repeats or skips an effect.

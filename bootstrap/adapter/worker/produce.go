@@ -51,6 +51,9 @@ func (t *task) produce(r *flow.Produce) (e flow.Event) {
 		t.producer.Counts.Failed(p.err)
 		e = t.interruptionOr(produceFailure(p.err))
 	}
+	if only := t.loop.Workflow.Ledger.OnlyResponded; only != nil && r.Cause == nil && t.loop.Workflow.Policy.Responds {
+		e.OnlyResponded = only(t.content.batches[r.Batch])
+	}
 	e.Attempted = true
 	return e
 }

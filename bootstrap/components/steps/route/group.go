@@ -243,7 +243,7 @@ func (s *Switch) Ledger() ports.Ledger {
 	if s.untilSuccess || s.sortsDuplicates || s.forecasts == nil {
 		return ports.Ledger{NotesFirst: true, Obstacle: s.obstacle}
 	}
-	return ports.Ledger{NotesFirst: true, Recognises: s.recognises, Obstacle: s.obstacle}
+	return ports.Ledger{NotesFirst: true, Recognises: s.recognises, Obstacle: s.obstacle, OnlyResponded: s.onlyResponded}
 }
 
 func recognisesGroups(m bridge.Member) bool {

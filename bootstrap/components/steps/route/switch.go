@@ -106,6 +106,19 @@ func (s *Switch) Produce(ctx context.Context, batch ports.Batch) error {
 	}
 }
 
+// onlyResponded implements ports.Ledger.OnlyResponded.
+func (s *Switch) onlyResponded(batch ports.Batch) bool {
+	all, err := message.Records(&s.router, batch, func() *progress { return &progress{} })
+	for _, p := range all {
+		for i, branch := range s.step.Branches {
+			if !p.begun || p.noted || p.State(i) > ports.NotSent && (branch.Type != "reply" || len(branch.Services) > 0) {
+				return false
+			}
+		}
+	}
+	return err == nil
+}
+
 // choose binds each part to its branches, or fails it.
 func (s *Switch) choose(a *attempt) {
 	messages := a.batch.LendRange(0, a.batch.Parts(), message.WritesInside)
