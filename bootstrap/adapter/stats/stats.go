@@ -136,6 +136,9 @@ func (w *Work) Observe(n *flow.Note) { w.failed = w.failed || n.Kind == flow.Not
 
 // End is called once. bytes is the size of the message as it is mirrored.
 func (w *Work) End(bytes int) {
+	if w.workflow == nil { // no worker has had the message
+		return
+	}
 	if !w.began.IsZero() {
 		w.workflow.times.add(w.began, bytes, w.failed)
 	}

@@ -79,6 +79,15 @@ func (w *worker) obey(t *task) bool {
 	return true
 }
 
+// putAside lets a dequeued message wait again. An order that the store has refused may have changed its parts.
+func (t *task) putAside(was inflight.Waiting) {
+	if t.message != nil {
+		t.message.ReturnTo(&was.Record)
+	}
+	t.loop.term.Table.Put(was)
+	t.release()
+}
+
 // FailAwaited orders a message into the failed-message store that waits for its source. It returns nil if there is no such message.
 func (l *Loop) FailAwaited(id, reason string) *inflight.FailOrder {
 	table := l.term.Table
@@ -99,11 +108,7 @@ func (l *Loop) FailAwaited(id, reason string) *inflight.FailOrder {
 			<-order.Done
 		}
 		if t.dequeue() {
-			if t.message != nil {
-				t.message.ReturnTo(&was.Record)
-			}
-			table.Put(was)
-			t.release()
+			t.putAside(was)
 			l.awaitSource(l.receiving)
 		}
 	})

@@ -44,9 +44,7 @@ func (l *Loop) replay(replays []Replay, handOut func(context.Context, *task) boo
 	receiving := true
 	for i, t := range tasks {
 		if receiving = receiving && l.receiving.Err() == nil && handOut(l.receiving, t); !receiving && t.dequeue() {
-			l.term.Table.Put(inflight.Waiting{Record: *t.record, Status: flow.Leftover})
-			t.memory.Release()
-			t.claim.Release()
+			t.putAside(inflight.Waiting{Record: *t.record, Status: flow.Leftover})
 		}
 		tasks[i] = nil // frees the payload
 	}
