@@ -187,6 +187,9 @@ func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m
 
 // splits reports whether a failed part becomes a message of its own.
 func (m *Message) splits() bool {
+	if m.at.revisits && m.at.next < len(m.policy.Services) { // the parts would get other positions, and so other file names
+		return false
+	}
 	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.children.renumbered, m.at.number())
 }
 

@@ -10,6 +10,8 @@ type position struct {
 	affected bool
 	// resumed says that the message continues from a record.
 	resumed bool
+	// revisits says that the producer may have got the message before the remaining services were deployed.
+	revisits bool
 }
 
 // number returns the Station.Number of the next step. The producer follows the last service.

@@ -157,6 +157,19 @@ type Bookmark struct {
 	Writers []ports.Writer
 }
 
+// remaining returns the numbers of the recorded steps that the message has yet to pass, with the producer. It is nil without a route.
+func (b Bookmark) remaining() (numbers []int) {
+	route, damaged := parseRoute(b.Route)
+	done, unknown := route.after(b.Step)
+	if b.Route == "" || damaged != nil || unknown != nil {
+		return nil
+	}
+	for next := route.following(done - 1); next < len(route.Stations); next = route.following(next) {
+		numbers = append(numbers, route.Stations[next].Number)
+	}
+	return append(numbers, route.Producer)
+}
+
 // Locate returns the route of a message through this workflow, and the index of its next step. The error says why the message could skip or
 // repeat a service.
 func (p *Policy) Locate(b Bookmark) (route Route, next int, err error) {

@@ -156,6 +156,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	}
 	if b.Route != p.Route.text { // the table has counted other services
 		m.merge(ports.Writes{Services: ports.AllServices})
+		m.at.revisits = r.Writes().Whole > ports.NotSent && len(b.remaining()) == 1
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	// An edit may have moved other parts to the known positions, so the steps get new numbers. The next service records them. That also
@@ -166,6 +167,16 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	}
 	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (r.Writes().Whole < ports.MaybeSent || !slices.ContainsFunc(p.Services, varies))
+	return m.checkUnnamed(b)
+}
+
+// checkUnnamed refuses a message that still contains split-off parts, and can find them neither by their numbers nor by their keys.
+func (m *Message) checkUnnamed(b Bookmark) error {
+	isAhead := func(step int) bool { return slices.Contains(b.remaining(), step) }
+	if b.Positional && !b.Released && slices.ContainsFunc(m.children.renumbered, isAhead) {
+		return errors.New("the steps have changed since parts were split off the message, so it would send those parts too, under other keys; " +
+			"change the adapter file back before you release it")
+	}
 	return nil
 }
 

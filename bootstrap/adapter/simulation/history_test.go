@@ -24,6 +24,8 @@ type history struct {
 	corrected map[string]moment
 	// refusals has the terms in which an on-error has responded to the sender of a message.
 	refusals map[string][]cluster.Term
+	// retrying counts the operators who wait for the retry of a message.
+	retrying map[string]int
 	// starts counts those of the workflow and of terms. repeats has the messages of which a receiver has got a second copy, by the start before the first.
 	starts  int
 	repeats map[int][]string
@@ -37,7 +39,7 @@ type history struct {
 func newHistory(rows map[string]*write) *history {
 	return &history{
 		rows: rows, deployments: []int{0}, filtered: map[string]bool{}, corrected: map[string]moment{}, refusals: map[string][]cluster.Term{},
-		repeats: map[int][]string{}, excused: map[excuse]int{},
+		retrying: map[string]int{}, repeats: map[int][]string{}, excused: map[excuse]int{},
 	}
 }
 

@@ -410,3 +410,39 @@
   faults: 12
   events: {11: fail, 68: retry, 69: full, 87: correct, 93: correct, 94: fail}
   memory: 2048
+
+# A deployment removes the service that has split off a part of a message in format version 3.
+- seed: 13143
+  source: folder
+  receiver: to_queue
+  gathers: true
+  settings: {max-takeovers: "0", pool: "1", retry: '{max: 0, steps: producer}'}
+  releases: [{services: [{type: split}, {type: call0, unnamed: true}, {type: call1, unnamed: true, checkpoint: true}]}, {services: [{type: split}, {type: call1, unnamed: true, checkpoint: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0, bad: call0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0, bad: call1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2, bad: call1}, {name: m4.3, bad: call0}]}, {name: m5, lines: [{name: m5.0}]}]
+  faults: 12
+  events: {8: correct, 24: deploy, 32: upgrade, 137: retry}
+  full: 20s
+  format: 3
+
+# The store refuses an order to fail a queued replay, and then a deployment stops the workflow.
+- seed: 18645
+  source: folder
+  receiver: to_table
+  gathers: true
+  ahead: true
+  settings: {acknowledge: early, max-takeovers: "1", on-error: store, pool: "1"}
+  releases: [{services: [{type: split}, {type: call0, unnamed: true}, {type: write1}, {type: now2}]}, {services: [{type: split}, {type: call0, unnamed: true}, {type: write1, revision: 1}, {type: now2}]}, {services: [{type: split}, {type: call0, unnamed: true}, {type: write1, revision: 1}, {type: now2}]}, {services: [{type: split}, {type: call0, unnamed: true}, {type: write1, revision: 2}, {type: now2}]}, {services: [{type: split}, {type: write1, revision: 2}, {type: call0, unnamed: true}, {type: now2}]}, {services: [{type: split}, {type: call0, unnamed: true}, {type: now2}]}, {services: [{type: split}, {type: write8}, {type: call0, unnamed: true}, {type: now2}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1, bad: call0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2, bad: producer}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0, bad: call0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2, bad: call0}]}]
+  events: {13: retry, 14: full, 23: retry, 33: deploy, 49: backup, 52: restore, 57: deploy, 73: deploy, 94: deploy, 96: fail, 120: deploy, 141: drop, 143: deploy}
+
+# In a retry, a new service fails a part that the producer has accepted.
+- seed: 18774
+  source: socket
+  receiver: to_queue
+  groups: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "0", pool: "1", retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: batches}]}, {services: [{type: batches}, {type: call3}]}, {services: [{type: batches}]}, {services: [{type: batches}, {type: call5, unnamed: true, checkpoint: true}]}, {services: [{type: batches}]}, {services: [{type: batches}, {type: map7}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0, bad: producer}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}]}]
+  faults: 24
+  events: {9: deploy, 26: deploy, 33: deploy, 76: correct, 77: fail, 80: deploy, 97: retry, 103: crash, 145: deploy, 153: retry, 160: retry}
