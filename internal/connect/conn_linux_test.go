@@ -87,6 +87,7 @@ func TestSilenceOfAOneWayServerIsReported(t *testing.T) {
 		"dead and idle": {pair(t, Dialer{OneWay: true}, true), 0, errDead},
 		"not reading":   {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 32 << 20, errUnread},
 		"quiet":         {pair(t, Dialer{OneWay: true, unreadAfter: checkEvery}, false), 1, nil},
+		"in handshake":  {pair(t, Dialer{OneWay: true, Greeting: HTTP}, false), 1, nil},
 		"frozen":        {frozen, 1, errFrozen},
 	} {
 		all.Go(func() { _, _ = test.conn.Write(make([]byte, test.bytes)) })

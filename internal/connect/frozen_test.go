@@ -160,3 +160,30 @@ func TestOnlyAServerThatHasAnsweredAProbeCanMissOne(t *testing.T) {
 		t.Error("a frozen server is not reported exactly until it answers")
 	}
 }
+
+func TestServerThatSendsWhileItIgnoresProbesIsNotFrozen(t *testing.T) {
+	now := time.Now()
+	heard, later := now.Add(time.Second), now.Add(time.Minute)
+	for _, full := range []bool{false, true} {
+		p := pulse{answered: now}
+		if !p.note(context.DeadlineExceeded, now) || !p.due(heard, now) {
+			t.Fatal("the server is not reported, or not probed as soon as it sends")
+		}
+		if !full {
+			p.note(nil, heard)
+		}
+		if reported := p.due(heard, later) && p.note(context.DeadlineExceeded, later); reported == full {
+			t.Errorf("the server is full: %t; it is reported again: %t", full, reported)
+		}
+	}
+}
+
+func TestStallOfOneConnectionSparesASource(t *testing.T) {
+	conn := &Conn{life: t.Context(), address: "source.test:1"}
+	for cause, want := range map[error]error{errDead: errDead, errFrozen: errFrozen, errUnread: nil} {
+		stalls.set(conn, cause)
+		if sender, receiver := Stalled(conn.address), StalledSource(conn.address); !errors.Is(sender, cause) || !errors.Is(receiver, want) {
+			t.Errorf("%v: a sender gets %v, and a receiver %v", cause, sender, receiver)
+		}
+	}
+}

@@ -13,8 +13,9 @@ import (
 
 // A one-way connection to a silent server is kept, because closing it loses data, and its user has no timeout. So it is reported instead.
 
-// unreadAfter is long, because the host of a slow reader announces free room only in large steps.
-const unreadAfter = 20 * time.Second
+// unreadAfter is long, because the host of a slow reader announces free room only in large steps. Linux does so about every 128 KiB, which
+// takes two minutes at ten short messages a second.
+const unreadAfter = 5 * time.Minute
 
 // ErrStalled matches the errors of [Stalled].
 var ErrStalled = errors.New("the server is silent")
@@ -26,16 +27,10 @@ var (
 )
 
 // Stalled returns why an open connection with [Dialer.OneWay] to one of these host:port makes no progress, or nil.
-func Stalled(addresses ...string) error {
-	stalls.mu.Lock()
-	defer stalls.mu.Unlock()
-	for life, s := range stalls.byLife {
-		if life.Err() == nil && slices.Contains(addresses, s.address) {
-			return fmt.Errorf("%s: %w: %w", s.address, ErrStalled, s.cause)
-		}
-	}
-	return nil
-}
+func Stalled(addresses ...string) error { return stalls.find(addresses, errDead, errFrozen, errUnread) }
+
+// StalledSource is [Stalled] for a user that only receives. Unread data is then that of another connection to the same server.
+func StalledSource(addresses ...string) error { return stalls.find(addresses, errDead, errFrozen) }
 
 type stall struct {
 	address string
@@ -51,6 +46,17 @@ type stallList struct {
 // stalls belongs to the process, because the users of such connections dial without the context of a component.
 var stalls = stallList{byLife: map[context.Context]stall{}}
 
+func (l *stallList) find(addresses []string, causes ...error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for life, s := range l.byLife {
+		if life.Err() == nil && slices.Contains(addresses, s.address) && slices.Contains(causes, s.cause) {
+			return fmt.Errorf("%s: %w: %w", s.address, ErrStalled, s.cause)
+		}
+	}
+	return nil
+}
+
 func (l *stallList) set(c *Conn, cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,13 +64,14 @@ func (l *stallList) set(c *Conn, cause error) {
 	maps.DeleteFunc(l.byLife, func(life context.Context, s stall) bool { return s.cause == nil || life.Err() != nil })
 }
 
+// stall leaves an unanswered handshake to the user that waits for it, because the other connections to that server may work.
 func (c *Conn) stall() error {
 	switch {
 	case unacknowledgedFor(c.TCP) >= deadAfter:
 		return errDead
 	case unreadFor(c.TCP) >= cmp.Or(c.dialer.unreadAfter, unreadAfter):
 		return errUnread
-	case c.dialer.Greeting != nil && c.firstAnswer() == 0 && c.waited() >= deadAfter, c.dialer.ProbeEvery > 0 && c.ignoresProbes():
+	case c.dialer.ProbeEvery > 0 && c.ignoresProbes():
 		return errFrozen
 	}
 	return nil
@@ -78,10 +85,15 @@ type pulse struct {
 	// answered is when a probe last ended in time. ignored counts the others.
 	answered time.Time
 	ignored  int
+	// reported is when the server began to count as frozen, or zero.
+	reported time.Time
 }
 
 // due reports whether to probe a server that has last sent something at heard, and should have since limit.
 func (p *pulse) due(heard, limit time.Time) bool {
+	if !p.reported.IsZero() && heard.After(p.reported) { // it runs, and may have no room for another connection
+		*p = pulse{}
+	}
 	if p.answered.IsZero() {
 		return p.ignored < firstProbes
 	}
@@ -91,11 +103,14 @@ func (p *pulse) due(heard, limit time.Time) bool {
 // note takes the result of a probe, and reports whether a server that has answered an earlier one has ignored it.
 func (p *pulse) note(result error, now time.Time) bool {
 	if timedOut(result) {
-		p.ignored++
-		return !p.answered.IsZero()
+		if p.ignored++; p.answered.IsZero() {
+			return false
+		}
+		p.reported = cmp.Or(p.reported, now)
+		return true
 	}
 	if !errors.Is(result, context.Canceled) {
-		p.answered = now
+		*p = pulse{answered: now}
 	}
 	return false
 }

@@ -41,6 +41,8 @@ type Config struct {
 	Resources *yaml.Node
 	// StrictInputs applies the rule of package uncaught to input resources. They process a message before any workflow has it.
 	StrictInputs bool
+	// ProbesWebsockets permits the additional connections that detect a frozen websocket server.
+	ProbesWebsockets bool
 	// Source is the file that resources and components come from.
 	Source document.Source
 	Logger *slog.Logger

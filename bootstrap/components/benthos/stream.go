@@ -13,6 +13,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/sockets"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
 	"github.com/understudy-ha/understudy/internal/connect"
 )
@@ -85,6 +86,9 @@ func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 		if err := instantiate(resources, need.key()); err != nil {
 			return nil, err
 		}
+	}
+	if d.dials && d.runtime.config.ProbesWebsockets {
+		sockets.Probe(s.abandoned, d.servers)
 	}
 	life, leave := context.WithCancel(context.Background())
 	s.leave = leave
@@ -194,7 +198,11 @@ func (s *stream) unconnected() error {
 // stalled returns why an open connection of a socket or websocket client makes no progress, or nil. Unlike after unconnected, the server may
 // have a part of the current write.
 func (s *stream) stalled() error {
-	why := connect.Stalled(s.servers...)
+	find := connect.Stalled
+	if s.section == sectionInput || s.section == kindInput {
+		find = connect.StalledSource
+	}
+	why := find(s.servers...)
 	for at, slot := range s.slots {
 		if resource := slot.current.Load(); why == nil && at.connects() && resource != nil {
 			why = resource.stream.stalled()

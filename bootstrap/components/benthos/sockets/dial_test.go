@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -21,6 +22,19 @@ func TestAddress(t *testing.T) {
 			t.Errorf("%s: got %q and %v, want %q", options, Address(&node), err, want)
 		}
 	}
+}
+
+func TestServerIsProbedOnlyOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		Probe(ctx, []string{"a:1"})
+		during, other := websocketDialer("a:1").ProbeEvery, websocketDialer("a:2").ProbeEvery
+		cancel()
+		synctest.Wait()
+		if after := websocketDialer("a:1").ProbeEvery; during != probeEvery || other != 0 || after != 0 {
+			t.Errorf("the server is probed every %s, and afterwards every %s; another one every %s", during, after, other)
+		}
+	})
 }
 
 // withoutDeadline hides the timeout of resolv.conf.

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"net"
 	"net/url"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -24,7 +26,28 @@ const probeEvery = 15 * time.Second
 
 // Benthos's websocket components copy this dialer for each connection.
 func init() {
-	websocket.DefaultDialer.NetDialContext = connect.Dialer{OneWay: true, Greeting: connect.HTTP, ProbeEvery: probeEvery}.DialContext
+	websocket.DefaultDialer.NetDialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return websocketDialer(address).DialContext(ctx, network, address)
+	}
+}
+
+// probed has the addresses of each call of Probe by its context. It belongs to the process, like the dialer.
+var probed sync.Map
+
+// Probe turns on the probes of the websocket connections that are made to these host:port until ctx ends.
+func Probe(ctx context.Context, addresses []string) {
+	probed.Store(ctx, addresses)
+	context.AfterFunc(ctx, func() { probed.Delete(ctx) })
+}
+
+func websocketDialer(address string) connect.Dialer {
+	dialer := connect.Dialer{OneWay: true, Greeting: connect.HTTP}
+	for _, value := range probed.Range {
+		if addresses, _ := value.([]string); slices.Contains(addresses, address) {
+			dialer.ProbeEvery = probeEvery
+		}
+	}
+	return dialer
 }
 
 // Register replaces the input and the output socket.
