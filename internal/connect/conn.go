@@ -132,6 +132,9 @@ func (c *Conn) Close() error {
 	if c.life.Err() == nil && (c.cause != nil || !c.dialer.OneWay && c.waitedLocked() >= unansweredAfter) {
 		silent.add(c.address, c.RemoteAddr().String())
 	}
+	if !c.dialer.OneWay && !c.reading.IsZero() && isResending(c.TCP) {
+		_ = c.TCP.SetLinger(0) // The kernel would deliver the abandoned request when the host returns, even after its repeat.
+	}
 	c.end()
 	c.timer.Stop()
 	c.mu.Unlock()

@@ -16,6 +16,12 @@ func unacknowledgedFor(tcp *net.TCPConn) time.Duration {
 	return 0
 }
 
+// isResending reports whether the host has not acknowledged a packet in time.
+func isResending(tcp *net.TCPConn) bool {
+	info := infoOf(tcp)
+	return max(info.Retransmits, info.Probes) > 0
+}
+
 // unreadFor returns for how long the server has had no room for data that waits, or 0.
 func unreadFor(tcp *net.TCPConn) time.Duration {
 	if info := infoOf(tcp); info.Notsent_bytes > 0 {

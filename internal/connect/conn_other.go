@@ -12,3 +12,6 @@ func unacknowledgedFor(*net.TCPConn) time.Duration { return 0 }
 
 // unreadFor is not measured either.
 func unreadFor(*net.TCPConn) time.Duration { return 0 }
+
+// isResending is not measured either.
+func isResending(*net.TCPConn) bool { return false }
