@@ -105,3 +105,17 @@ func TestShortLeaseWithAStandbyThatIsCutOffFromTheMaster(t *testing.T) {
 		t.Errorf("%d claims, masters %v; faults %v", claims, c.masters(), c.faults)
 	}
 }
+
+func TestHealthMissesAMasterAsSoonAsItIsReplaced(t *testing.T) {
+	t.Parallel()
+	c := newQuickVoters(0)
+	if !c.isOK() {
+		t.Fatalf("before the loss: %+v", c.health(c.nodes[0]))
+	}
+	c.kill(c.nodes[0])
+	for since := simDelay; since <= 2*simRetries*simDelay; since += simDelay {
+		if c.run(simDelay); !c.open(c.nodes[1]) || c.isOK() {
+			t.Errorf("%v after the loss: masters %v, health %+v", since, c.masters(), c.health(c.nodes[1]))
+		}
+	}
+}

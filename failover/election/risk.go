@@ -25,8 +25,11 @@ func (m *Machine) Risk() Finding {
 	if m.canLead() {
 		f.standbys = []string{m.cfg.ID}
 	}
+	state := m.State()
 	for _, p := range m.peers {
-		if !p.live(m.now) || p.left {
+		// A lost master can be replaced long before its patience ends.
+		replaced := state.Role == Master && p.about.Role == Master
+		if !p.live(m.now) || p.left || replaced {
 			continue
 		}
 		f.hears[p.id] = p.about.Hears
@@ -34,7 +37,6 @@ func (m *Machine) Risk() Finding {
 			f.standbys = append(f.standbys, p.id)
 		}
 	}
-	state := m.State()
 	if state.Leader.IsZero() || state.Role == Master && state.Lease <= m.now {
 		risk := f.withoutMaster(m.electorate())
 		if m.cfg.Witness && len(f.hears) == 1 && risk.Text != "" {
@@ -125,7 +127,8 @@ func (f *forecast) withoutMaster(nodes electorate) Finding {
 	}
 	return Finding{
 		"there is no majority without the votes of " + strings.Join(lost, ", "),
-		"Start the voters that are down, and check the network. If they or their data are lost for good, " + last + ".",
+		"Start the voters that are down, and check the network. If one of them is running, read `bootstrap health` there first. " +
+			"If they or their data are lost for good, " + last + ".",
 	}
 }
 
