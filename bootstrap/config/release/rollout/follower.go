@@ -59,6 +59,9 @@ func (f *Follower) Observe(v View) (activate *Record, obstacle string) {
 	if f.joined = f.joined || v.Quorate && (!unknown || v.Now.Sub(f.waitingSince) >= Patience); !f.joined {
 		return nil, Comparing
 	}
+	if v.Own.Example && len(f.unverified) > 0 {
+		return nil, "it has only the example, and gets no release from " + f.unverified[0] + "; if that node runs a program, configure it here too"
+	}
 	return nil, ""
 }
 
@@ -95,7 +98,7 @@ func (f *Follower) verify(v View) {
 	for _, p := range v.Peers {
 		if !p.Differs || !p.Silent {
 			f.unverified = slices.DeleteFunc(f.unverified, func(id string) bool { return id == p.ID })
-		} else if !f.joined && !slices.Contains(f.unverified, p.ID) {
+		} else if (!f.joined || v.Own.Example && p.Master) && !slices.Contains(f.unverified, p.ID) {
 			f.unverified = append(f.unverified, p.ID)
 		}
 	}

@@ -294,3 +294,21 @@ func TestExampleYields(t *testing.T) {
 		}
 	}
 }
+
+// A master that runs only a program sends no record.
+func TestExampleDoesNotSucceedAMasterWithOtherWork(t *testing.T) {
+	master := []Peer{{ID: "a", Master: true, Differs: true, Silent: true}}
+	for _, example := range []bool{true, false} {
+		for _, atStart := range [][]Peer{master, nil} {
+			var f Follower
+			v := View{Now: time.Unix(1, 0), Own: Record{Digest: "own", Example: example}, Peers: atStart, Quorate: true}
+			f.Observe(v)
+			for _, peers := range [][]Peer{master, nil} {
+				v.Now, v.Peers = v.Now.Add(Patience), peers
+				if _, obstacle := f.Observe(v); (obstacle != "") != example {
+					t.Errorf("example %t, peers %v and then %v: obstacle %q", example, atStart, peers, obstacle)
+				}
+			}
+		}
+	}
+}
