@@ -37,6 +37,9 @@ func (s keyStep) run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if s.flag == "--drop" && ring.AwaitsPromotion() {
+		s.next = "warning: THE OLD KEY STAYS IN USE: the new key was dropped, because it was not promoted; begin again with --add"
+	}
 	if ring, err = s.change(ring); err != nil {
 		return fmt.Errorf("%s: %w", s.path, err)
 	}

@@ -77,3 +77,18 @@ func TestRotationWaitsForANodeThatIsDown(t *testing.T) {
 		}
 	}
 }
+
+func TestDropReportsThatTheOldKeyStays(t *testing.T) {
+	for steps, stays := range map[string]bool{"--add": true, "--add --promote": false, "--add --promote --promote": true} {
+		path := filepath.Join(t.TempDir(), "cluster.key")
+		for step := range strings.FieldsSeq("-o " + steps) {
+			if _, err := keygen(t, step, path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		out, err := keygen(t, "--drop", path)
+		if err != nil || strings.Contains(out, "THE OLD KEY STAYS") != stays || strings.Contains(out, "no longer accepted") == stays {
+			t.Errorf("after %s: %q, %v", steps, out, err)
+		}
+	}
+}

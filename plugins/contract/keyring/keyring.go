@@ -27,12 +27,15 @@ const (
 	prefix = "understudy-key-1:"
 	// clusterComment precedes the quoted name of the cluster. Releases up to 0.4.0 ignore the line.
 	clusterComment = "# cluster "
+	// addedComment precedes the fingerprint of the new key during a rotation.
+	addedComment = "# the new key is "
 )
 
 // Ring is the keys of a file, in its order. It is never changed after it was made, and may be used concurrently.
 type Ring struct {
 	keys    [][KeySize]byte
 	cluster string
+	added   string
 }
 
 // Generate returns a ring with one new random key.
@@ -47,7 +50,8 @@ func (r Ring) Add() (Ring, error) {
 	if len(r.keys) != 1 {
 		return Ring{}, errors.New("there are two keys already: take the old one away first, with --drop")
 	}
-	return Ring{keys: append(slices.Clone(r.keys), Generate().keys...), cluster: r.Cluster()}, nil
+	added := Generate()
+	return Ring{keys: append(slices.Clone(r.keys), added.keys...), cluster: r.Cluster(), added: added.Fingerprints()[0]}, nil
 }
 
 // Promote returns a ring with the second key first.
@@ -55,8 +59,11 @@ func (r Ring) Promote() (Ring, error) {
 	if len(r.keys) != 2 {
 		return Ring{}, errors.New("there is only one key: add another one first, with --add")
 	}
-	return Ring{keys: [][KeySize]byte{r.keys[1], r.keys[0]}, cluster: r.Cluster()}, nil
+	return Ring{keys: [][KeySize]byte{r.keys[1], r.keys[0]}, cluster: r.Cluster(), added: r.added}, nil
 }
+
+// AwaitsPromotion reports whether the second key is known to be the new one, so that Drop would undo Add.
+func (r Ring) AwaitsPromotion() bool { return len(r.keys) == MaxKeys && r.Fingerprints()[1] == r.added }
 
 // Drop returns a ring without the second key.
 func (r Ring) Drop() (Ring, error) {
@@ -75,7 +82,7 @@ func (r Ring) Cluster() string {
 }
 
 // WithCluster returns a ring with the same keys and another name.
-func (r Ring) WithCluster(name string) Ring { return Ring{keys: r.keys, cluster: name} }
+func (r Ring) WithCluster(name string) Ring { return Ring{keys: r.keys, cluster: name, added: r.added} }
 
 // Compatible reports whether a node with this ring can communicate with one that has these fingerprints: each accepts the key with which
 // the other seals.
@@ -131,6 +138,9 @@ func Parse(text []byte, name string) (Ring, error) {
 		if quoted, found := strings.CutPrefix(line, clusterComment); found && ring.cluster == "" {
 			ring.cluster, _ = strconv.Unquote(quoted) // without quotes it is an ordinary comment
 		}
+		if added, found := strings.CutPrefix(line, addedComment); found {
+			ring.added = added
+		}
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
@@ -172,6 +182,9 @@ func (r Ring) Text() []byte {
 	text.WriteString("# The keys of an Understudy cluster. Anyone with this file can join it. The first key signs, and all are accepted.\n")
 	if r.cluster != "" {
 		fmt.Fprintf(&text, "%s%q\n", clusterComment, r.cluster)
+	}
+	if slices.Contains(r.Fingerprints(), r.added) {
+		text.WriteString(addedComment + r.added + "\n")
 	}
 	for i, key := range r.keys {
 		fmt.Fprintf(&text, "# key %s\n%s%s\n", r.Fingerprints()[i], prefix, base64.StdEncoding.EncodeToString(key[:]))
