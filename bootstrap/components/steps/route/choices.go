@@ -42,12 +42,12 @@ func (c choice) equal(other choice) bool {
 
 const keyPrefix = "#"
 
-// keysOf returns a digest of the key of each part; "" for an undivided message, and for a key that is a position or that parts share.
+// keysOf returns a digest of the key of each part; "" for a key that is a position or that parts share.
 // An edit changes all of them, because an edited message is routed again.
 func keysOf(batch *message.Batch) []string {
 	keys, first := make([]string, batch.Parts()), map[string]int{}
 	for i, m := range batch.View() {
-		if batch.Name(i) == 0 || message.ScopeOf(m).IsZero() {
+		if batch.Name(i) == 0 && len(keys) > 1 || message.ScopeOf(m).IsZero() {
 			continue
 		}
 		key := keyPrefix + ports.DigestOf(message.ScopeOf(m).Edit, message.PartID(batch.View(), i, component.FormatNewest)).String()
