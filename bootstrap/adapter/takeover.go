@@ -171,7 +171,7 @@ func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID ma
 				t.keeper.note(id, func(m *kept) { m.correction = edit })
 			}
 		case mark.Prefix == ports.SplitPrefix: // the part has ended before its parent
-			if part, _ := flow.ParsePartID(id); byID[part.Parent] != nil || t.claims != nil {
+			if part, _ := flow.ParsePartID(id); byID[part.Parent] != nil || t.claims != nil || t.IsReturned(part.Parent) {
 				t.table.AddPart(id, flow.ParseFailedStep(string(e.Payload)))
 				t.table.AddSplitMark(id)
 			} else {

@@ -21,7 +21,7 @@ func (t *task) prepareEndOfPart() {
 			// A stop of the workflow must not interrupt this: only the refusal shows that the parent has ended, and that nothing would
 			// remove the mark. If the term is halted, so is the end of the part.
 			r, _ := l.lateWriter.Try(l.term.Work, ports.Change(cluster.OpProducing, parent))
-			splits = r.Err == nil
+			splits = r.Err == nil || l.term.IsReturned(parent)
 		}
 		if splits {
 			l.term.markSplit(id)

@@ -31,6 +31,9 @@ func (t *task) earlier() *flow.Return {
 	return flow.ParseReturn(t.loop.term.notes.get(returnNote, t.id))
 }
 
+// IsReturned reports whether a message went back to its source, and its record is kept for a repeat.
+func (t *Term) IsReturned(id string) bool { return t.notes.get(returnNote, id) != "" }
+
 // rememberReturned performs flow.RememberReturned.
 func (t *task) rememberReturned(e *flow.RememberReturned) {
 	term, envelope := t.loop.term, &t.content.envelope
@@ -106,6 +109,7 @@ func (t *Term) forgetReturns(ids []string, obsolete func(id string) bool) {
 		}
 		if claim, _ := t.Table.TryClaim(id); claim != nil {
 			if t.Table.Get(id).Status == flow.NotWaiting {
+				t.ForgetSplits(id)
 				t.ForgetNotes(id)
 			}
 			claim.Release()
