@@ -48,6 +48,8 @@ type Loop struct {
 	disjoint atomic.Bool
 	// begun counts the messages whose steps have begun.
 	begun atomic.Int64
+	// lastQueued is the id of the latest task that was put into a queue.
+	lastQueued atomic.Pointer[string]
 	// produceFailures counts the messages in a row that the producer has not taken. broken is why the workflow has to be restarted.
 	produceFailures atomic.Int64
 	broken          atomic.Pointer[error]

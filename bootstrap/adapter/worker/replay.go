@@ -64,7 +64,7 @@ func (l *Loop) Inject(ctx context.Context, r *Retry) error {
 	t := l.replayTask(r.Replay)
 	t.retry = r
 	injected := l.injected
-	if l.receiving.Err() != nil { // a worker may still be free
+	if !r.Order.Release && !l.awaitPredecessors(ctx, t.id) || l.receiving.Err() != nil { // a worker may still be free
 		injected = nil
 	}
 	select {

@@ -47,9 +47,10 @@ type Term struct {
 	Background sync.WaitGroup
 
 	// name is the gate's term.
-	name   string
-	trials trials
-	notes  noteTable
+	name         string
+	trials       trials
+	notes        noteTable
+	predecessors predecessors
 }
 
 // NewTerm begins a term. It does not keep run.InFlight.

@@ -446,3 +446,42 @@
   messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0, bad: producer}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}]}]
   faults: 24
   events: {9: deploy, 26: deploy, 33: deploy, 76: correct, 77: fail, 80: deploy, 97: retry, 103: crash, 145: deploy, 153: retry, 160: retry}
+
+# A new service changes an undivided message that a branch may have.
+- seed: 22921
+  source: folder
+  receiver: to_table
+  groups: true
+  ahead: true
+  settings: {max-takeovers: "1", on-error: store, pool: "1", retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: now}, {type: split}, {type: map0}], producer: {type: switch, name: router1, members: [{type: to_table, name: to1, label: true, check: 2}, {type: fallback, name: router2, label: true, members: [{type: to_table, name: to}, {type: to_queue, name: to2, check: 3}]}]}}, {services: [{type: now}, {type: split}], producer: {type: switch, name: router1, members: [{type: switch, name: router3, check: 2, members: [{type: to_table, name: to3, server: 1, check: 2}, {type: to_table, name: to1, label: true, check: 2}]}, {type: fallback, name: router2, label: true, members: [{type: to_table, name: to}, {type: to_queue, name: to2, check: 3}]}]}}, {services: [{type: now}, {type: split}, {type: call4}], producer: {type: switch, name: router1, members: [{type: switch, name: router3, check: 2, members: [{type: to_table, name: to3, server: 1, check: 2}, {type: to_table, name: to1, label: true, check: 2}]}, {type: fallback, name: router2, label: true, members: [{type: all, name: router5, label: true, members: [{type: to_table, name: to}, {type: to_table, name: to5, label: true, check: 2}]}, {type: to_queue, name: to2, check: 3}]}]}}, {services: [{type: now}, {type: split}], producer: {type: switch, name: router1, members: [{type: switch, name: router3, check: 2, members: [{type: to_table, name: to3, server: 1, check: 2}, {type: to_table, name: to1, label: true, check: 2}]}, {type: fallback, name: router2, label: true, members: [{type: all, name: router5, label: true, members: [{type: to_table, name: to, server: 1}, {type: to_table, name: to5, label: true, check: 2}]}, {type: to_queue, name: to2, check: 3}]}]}}, {services: [{type: now}, {type: split}, {type: call6}], producer: {type: switch, name: router1, members: [{type: switch, name: router3, check: 2, members: [{type: to_table, name: to3, server: 1, check: 2}, {type: to_table, name: to1, label: true, check: 2}]}, {type: fallback, name: router2, label: true, members: [{type: all, name: router5, label: true, members: [{type: to_table, name: to, server: 1}, {type: all, name: router7, label: true, check: 2, members: [{type: to_table, name: to5, label: true, check: 3}, {type: to_table, name: to7, label: true}]}]}, {type: to_queue, name: to2, check: 3}]}]}}, {services: [{type: now}, {type: split}, {type: call6, revision: 1}], producer: {type: switch, name: router1, members: [{type: switch, name: router3, check: 2, members: [{type: to_table, name: to3, server: 1, check: 2}, {type: to_table, name: to1, label: true, check: 2}]}, {type: fallback, name: router2, label: true, members: [{type: all, name: router5, label: true, members: [{type: to_table, name: to, server: 1}, {type: all, name: router7, label: true, check: 2, members: [{type: to_table, name: to5, label: true, server: 1, check: 3}, {type: to_table, name: to7, label: true}]}]}, {type: to_queue, name: to2, check: 3}]}]}}, {services: [{type: now}, {type: split}, {type: map8}, {type: call6, revision: 1}], producer: {type: switch, name: router1, members: [{type: switch, name: router3, check: 2, members: [{type: to_table, name: to3, server: 2, check: 2}, {type: to_table, name: to1, label: true, server: 1, check: 2}]}, {type: fallback, name: router2, label: true, members: [{type: all, name: router5, label: true, members: [{type: to_table, name: to, server: 2}, {type: all, name: router7, label: true, check: 2, members: [{type: to_table, name: to5, label: true, server: 1, check: 3}, {type: to_table, name: to7, label: true}]}]}, {type: to_queue, name: to2, check: 3}]}]}}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1, bad: producer}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0, bad: producer}, {name: m3.1}, {name: m3.2}, {name: m3.3}]}]
+  faults: 24
+  events: {17: deploy, 34: deploy, 37: deploy, 62: deploy, 81: restart, 108: deploy, 109: deploy}
+  full: 20s
+
+# A part is finished while its parent is back with its sender, who repeats it after a handover.
+- seed: 24739
+  source: sender
+  receiver: to_table
+  restamps: true
+  groups: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "1", pool: "1", window: "8"}
+  releases: [{services: [{type: split}, {type: map0, checkpoint: true}, {type: write1}]}, {services: [{type: split}, {type: map0, revision: 1, checkpoint: true}, {type: write1}]}, {services: [{type: split}, {type: map0, revision: 1, checkpoint: true}, {type: write1}]}, {services: [{type: split}, {type: map0, revision: 2, checkpoint: true}, {type: write1}]}, {services: [{type: split}, {type: map0, revision: 3, checkpoint: true}, {type: write1}]}, {services: [{type: split}, {type: map0, revision: 3, checkpoint: true}, {type: write1}]}, {services: [{type: split}, {type: write1}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}, {name: m2.3}]}, {name: m3, lines: [{name: m3.0, bad: producer}, {name: m3.1, bad: map0}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}]
+  faults: 24
+  events: {23: retry, 62: deploy, 70: deploy, 72: deploy, 75: full, 85: retry, 87: drop, 93: correct, 110: deploy, 140: deploy}
+
+# An operator fails a queued message, and retries it before its turn.
+- seed: 26650
+  source: sender
+  receiver: to_queue
+  restamps: true
+  groups: true
+  ahead: true
+  settings: {max-takeovers: "1", on-error: source, pool: "1", retry: '{max: 1, steps: all}', window: "8"}
+  releases: [{services: [{type: split}, {type: now0, unnamed: true}, {type: write1}, {type: write2}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}, {name: m4.3}]}]
+  faults: 24
+  events: {4: handover, 13: retry, 19: fail, 61: drop, 75: full, 96: retry, 121: retry}
