@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"time"
 
@@ -292,6 +293,7 @@ func shownParts(parts []failedstore.Part, room int) (out []*controlv1.MessagePar
 		for key, value := range p.Metadata {
 			part.Metadata[Text(key)] = Text(value)
 		}
+		removeCredentials(part.Metadata)
 		if len(part.Content) > room {
 			part.Content, truncated = part.Content[:room], true
 		}
@@ -299,6 +301,21 @@ func shownParts(parts []failedstore.Part, room int) (out []*controlv1.MessagePar
 		out = append(out, part)
 	}
 	return out, truncated
+}
+
+// metaCredentials is credential.MetaKey.
+const metaCredentials = "http_server_credentials"
+
+// removeCredentials leaves only the names of a sender's credentials, as the failed-message store does.
+func removeCredentials(metadata map[string]string) {
+	marks, _ := url.ParseQuery(metadata[metaCredentials]) // it returns all that it can read
+	for name := range marks {
+		if marks.Get(name) != "" { // otherwise an operator has added the value
+			delete(metadata, Text(name))
+			marks.Set(name, "")
+			metadata[metaCredentials] = marks.Encode()
+		}
+	}
 }
 
 // steps adds the services of the workflow, and which of them are done with the message.
