@@ -240,6 +240,28 @@ func TestSenderHearsOfTheResult(t *testing.T) {
 	}
 }
 
+// The corrected request arrives while the worker still has the claim of the refused one.
+func TestSenderCorrectsARequestAtOnce(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
+		w.plan("mirror received a", ports.ErrRefused)
+		refused, corrected := w.source().delivery("a"), w.source().delivery("a")
+		refused.Digest, corrected.Digest = "large", "small"
+		refused.Settle = func(context.Context, error) error {
+			w.source().input <- corrected
+			time.Sleep(time.Second)
+			return nil
+		}
+		w.source().input <- refused
+		a := w.start(t, workflowText("pool: 2"))
+		time.Sleep(time.Minute)
+		if !w.has("settle a ok") || !w.has("mirror done a") {
+			t.Errorf("%q", w.calls())
+		}
+		stop(t, a)
+	})
+}
+
 // A sender that waits for the result hears of a part that is in the store, too.
 func TestSenderHearsOfAPart(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {

@@ -15,6 +15,8 @@ type progress struct {
 	at        atomic.Pointer[string]
 	bookmark  atomic.Pointer[flow.Bookmark]
 	producing atomic.Bool
+	// ending is set before the sender gets the result of a message that does not keep its id.
+	ending atomic.Bool
 	// since is when the message came in, in Unix nanoseconds; 0 before that is known.
 	since atomic.Int64
 	// retry is why the current step has not finished; nil if nothing has failed.
@@ -60,8 +62,13 @@ func (t *task) showBookmark() {
 	t.progress.bookmark.Store(&flow.Bookmark{Route: t.content.envelope.Route, Step: t.content.step})
 }
 
-// Digest implements inflight.Owner.
-func (t *task) Digest() string { return t.digest }
+// Digest implements inflight.Owner. An ending message has none: its sender may correct it before the claim is released.
+func (t *task) Digest() string {
+	if t.progress.ending.Load() {
+		return ""
+	}
+	return t.digest
+}
 
 // Progress implements inflight.Owner.
 func (t *task) Progress() inflight.Progress {

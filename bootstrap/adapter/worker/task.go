@@ -211,6 +211,10 @@ func (t *task) step(e flow.Event) {
 	t.trail.recordResult(t, &e)
 	var effects []flow.Effect
 	effects, t.request = t.message.Step(e)
+	switch t.request.(type) {
+	case flow.Release, flow.ReadReceipt, flow.End:
+		t.progress.ending.Store(true)
+	}
 	for _, effect := range effects {
 		t.trail.recordEffect(t, effect)
 		t.apply(effect)
