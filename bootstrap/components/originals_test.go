@@ -71,6 +71,8 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 		"SPOIL", spoil, "THROW", "{id: fault, checkpoint: true, "+throw+"}", "NESTED", "{"+throw+"}", "LINES", "{unarchive: {format: lines}}",
 		"CHECK", `{mapping: 'root = if content() == "spoilt" { throw("spoilt") }'}`, "LOG", "{switch: [{check: errored(), processors: [{noop: {}}]}]}",
 		"EFFECT", "{produce: {fs: {directory: DIR/effect, create: true}}}",
+		"JOIN", "{archive: {format: json_array}}",
+		"REFUSE", `{mapping: 'root = if content().contains("BAD") { throw("no") }'}`,
 		"SECOND", `{id: second, mapping: 'root = if "BAD" == "2" { throw("never") } else { content().string() + "b" }'}`,
 	)
 	for name, test := range map[string]struct{ services, input, takeoverAfter, want string }{
@@ -88,6 +90,12 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 		"interrupted at two services":  {"LINES, EFFECT, THROW, SECOND, LOG", "1\n2", "fault", "1ab 2ab"},
 		"whole with sound parts":       {"LINES, EFFECT, THROW, LOG", "1\n2", "", "1a 2a"},
 		"whole and interrupted":        {"LINES, EFFECT, THROW, LOG", "1\n2", "fault", "1a 2a"},
+		"merged part":                  {"LINES, {switch: [{check: this > 1, processors: [JOIN, REFUSE]}]}", "1\n2\n3", "", "1 [2,3]"},
+		"merged and uncaught":          {"LINES, EFFECT, {id: fault, switch: [{check: this > 1, processors: [JOIN, REFUSE]}]}, LOG", "1\n2\n3", "fault", "1 [2,3]"},
+		"all merged and uncaught":      {"LINES, EFFECT, {id: fault, processors: [JOIN, REFUSE]}, LOG", "1\n2", "fault", "[1,2]"},
+		"merged by a handler":          {"LINES, EFFECT, THROW, {switch: [{check: errored(), processors: [JOIN]}]}", "1\n2\n2", "fault", "1a 2a 2a"},
+		"merged by an earlier service": {"LINES, {switch: [{check: this > 1, processors: [JOIN]}]}, REFUSE", "1\n2\n3", "", "[2,3]"},
+		"beside a merged part":         {"LINES, {processors: [REFUSE, JOIN]}", "1\n2\n3", "", "[2]"},
 		"handler that fails too": {
 			`LINES, THROW, {switch: [{check: errored(), processors: [{mapping: 'root = throw("down")'}]}]}`, "1\n2", "", "2a",
 		},

@@ -54,6 +54,8 @@ type Uncaught struct {
 	Reason  string `json:"reason"`
 	// Given is the encoded part, with the credentials that the service reads. So only the mirror may have it.
 	Given []byte `json:"given"`
+	// Merged is that of FailedPart. Such a part has neither Service nor Given.
+	Merged bool `json:"merged,omitempty"`
 }
 
 // WithoutUncaught returns the envelope without Uncaught.

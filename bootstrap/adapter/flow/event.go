@@ -3,6 +3,7 @@ package flow
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -132,13 +133,20 @@ func (m *Made) Reason() error {
 	return errors.Join(all...)
 }
 
+// HasMergedFailure reports whether a failed part is Merged.
+func (m *Made) HasMergedFailure() bool {
+	return slices.ContainsFunc(m.Failed, func(p FailedPart) bool { return p.Merged })
+}
+
 // FailedPart is a part that a service or a receiver has failed.
 type FailedPart struct {
 	// Number counts the parts through all batches, from 1.
 	Number int
 	// Index is Attempt.Before of the part for a service, and the index in its batch for a producer.
 	Index int
-	Err   error
+	// Merged says that no single part could be retried in its place, so the message fails as a whole.
+	Merged bool
+	Err    error
 }
 
 // Failure is the failure of one step.

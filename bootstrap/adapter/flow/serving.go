@@ -71,7 +71,7 @@ func (s serving) review(made Made) {
 		made.Parts -= len(known)
 		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.children.known.has(s.at.number(), p.Number) })
 	}
-	if len(made.Failed) > 0 && (!s.splits() || len(made.Failed) == made.Parts && oneKind(made.Failed)) {
+	if len(made.Failed) > 0 && (!s.splits() || made.HasMergedFailure() || len(made.Failed) == made.Parts && oneKind(made.Failed)) {
 		s.await(Keep{}, func(e Event) { // an on-error gets the parts as the service left them
 			s.payload.sizes = e.Content.Sizes
 			s.retryOrFail(&Failure{Step: s.service.ID, Err: made.Reason()})

@@ -14,7 +14,9 @@ type PartFailure struct {
 	Part int
 	// From is the index of the input part that became this part and no other; -1 if there is none.
 	From int
-	Err  error
+	// Merged says that several input parts became this part.
+	Merged bool
+	Err    error
 }
 
 // InTurn produces the parts of a batch one after the other. It continues after a part that fails with a content error. After any other

@@ -64,7 +64,7 @@ func process(ctx context.Context, s ports.Service, r flow.Serve, batches []ports
 				if f.From < 0 || f.From >= parts {
 					origin.from, index = -1, total+number-1 // a position that no given part has
 				}
-				d.addFailed(flow.FailedPart{Number: number, Index: index, Err: f.Err}, origin)
+				d.addFailed(flow.FailedPart{Number: number, Index: index, Merged: f.Merged, Err: f.Err}, origin)
 			}
 			d.batches, d.Parts = append(d.batches, b), d.Parts+b.Parts()
 		}

@@ -76,14 +76,18 @@ func (c *content) trackUncaught(service string, passes bool) {
 		failedAt[u.Reason] = u.Service
 	}
 	c.uncaught = map[ports.PartName]flow.Uncaught{}
-	for _, f := range d.Failed {
+	for i, f := range d.Failed {
 		name, reason := d.Names[f.Number-1], fmt.Sprintf("%.100s", f.Err.Error())
-		if u, found := c.envelope.Uncaught[name]; found && (passes || u.Reason == reason) {
-			u.Reason = reason
+		if u, found := c.envelope.Uncaught[name]; found && !f.Merged && (passes || u.Reason == reason) {
+			u.Reason, d.Failed[i].Merged = reason, u.Merged
 			c.uncaught[name] = u
 			continue
 		}
 		u, given := flow.Uncaught{Service: service, Reason: reason}, c.failedPart(f.Number)
+		if f.Merged {
+			c.uncaught[name] = flow.Uncaught{Reason: reason, Merged: true}
+			continue
+		}
 		if given.Err() != nil { // a handler has made this piece of an uncaught part
 			u.Service = failedAt[reason]
 			given.ClearErr()
@@ -94,13 +98,16 @@ func (c *content) trackUncaught(service string, passes bool) {
 			c.addUncaught(name, u, given)
 		}
 	}
-	if !passes || len(c.uncaught) == 0 || d.Parts == 1 {
-		return
+	if passes && len(c.uncaught) > 0 && (d.Parts > 1 || d.HasMergedFailure()) {
+		c.trackAllParts(service)
 	}
+}
+
+func (c *content) trackAllParts(service string) {
 	if u, found := c.firstUncaught(); found {
 		c.uncaught[allParts] = u
 	} else {
-		c.addUncaught(allParts, flow.Uncaught{Service: service}, d.given...)
+		c.addUncaught(allParts, flow.Uncaught{Service: service}, c.draft.given...)
 	}
 }
 

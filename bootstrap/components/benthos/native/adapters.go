@@ -103,7 +103,7 @@ func (p parsedProcessor) ProcessBatch(ctx context.Context, parts service.Message
 	if err != nil {
 		return nil, err
 	}
-	return []service.MessageBatch{{merged}}, nil
+	return []service.MessageBatch{{message.Merged(merged, parts)}}, nil
 }
 
 // output adapts a producer to Benthos, one part at a time. It keeps receipts, because the outputs around it repeat whole batches.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -59,7 +60,7 @@ func newArchive(parsed *service.ParsedConfig, original *service.Environment) (*a
 // ProcessBatch implements service.BatchProcessor.
 func (a *archive) ProcessBatch(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error) {
 	if a.path == nil {
-		return a.inner.ProcessBatch(ctx, batch)
+		return a.merge(ctx, batch)
 	}
 	named := batch.Copy()
 	for i := range batch {
@@ -69,11 +70,19 @@ func (a *archive) ProcessBatch(ctx context.Context, batch service.MessageBatch) 
 		}
 		named[i].MetaSetMut(entryKey, name)
 	}
-	results, err := a.inner.ProcessBatch(ctx, named)
+	results, err := a.merge(ctx, named)
 	for _, result := range results {
 		for _, m := range result {
 			m.MetaDelete(entryKey)
 		}
+	}
+	return results, err
+}
+
+func (a *archive) merge(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error) {
+	results, err := a.inner.ProcessBatch(ctx, batch)
+	if len(results) == 1 && len(results[0]) == 1 {
+		results[0][0] = message.Merged(results[0][0], batch)
 	}
 	return results, err
 }

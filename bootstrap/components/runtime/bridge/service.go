@@ -186,6 +186,8 @@ func (s *Service) importAll(
 		}
 		if failure != nil {
 			m.SetError(convert(s.failure(failure)))
+		} else if s.Merges() && len(results) < len(given) {
+			m = message.Merged(m, given)
 		}
 		setMetadata(m, result.Metadata)
 		made[i] = m

@@ -2,6 +2,7 @@ package message
 
 import (
 	"context"
+	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -13,6 +14,9 @@ import (
 
 // originKey is the key of a part's index in the batch that a service was given.
 type originKey struct{}
+
+// mergedOrigin is the value of originKey for a part that was made of several: the index of the first.
+type mergedOrigin int
 
 // placeKey is the key of the place that a part had in its batch before other parts were taken out.
 type placeKey struct{}
@@ -53,6 +57,20 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
+// Merged returns a part with the record that it was made of these parts.
+func Merged(m *service.Message, of service.MessageBatch) *service.Message {
+	first := IndexOf(m)
+	if slices.ContainsFunc(of, func(part *service.Message) bool { return isMerged(part) || IndexOf(part) != first }) {
+		return withValue(m, originKey{}, mergedOrigin(first))
+	}
+	return m
+}
+
+func isMerged(m *service.Message) bool {
+	_, is := m.Context().Value(originKey{}).(mergedOrigin)
+	return is
+}
+
 // Trace records, on each failed part of results, which input part it came from, and the classify function that Failures will apply to its
 // error. given is the number of Numbered input parts.
 func Trace(results []service.MessageBatch, given int, classify func(error) error) {
@@ -77,11 +95,12 @@ func Trace(results []service.MessageBatch, given int, classify func(error) error
 			if m.GetError() == nil {
 				continue
 			}
-			from := Origin(m, given)
-			if made[from] > 1 {
-				from = -1
+			if from := Origin(m, given); made[from] > 1 {
+				m = withValue(m, originKey{}, -1)
+			} else if given == 1 || !isMerged(m) {
+				m = withValue(m, originKey{}, from)
 			}
-			batch[i] = withValue(withValue(m, originKey{}, from), classifyKey{}, classify)
+			batch[i] = withValue(m, classifyKey{}, classify)
 		}
 	}
 }
@@ -120,17 +139,21 @@ func Origin(m *service.Message, given int) int {
 	if given == 1 {
 		return 0
 	}
-	if i, ok := m.Context().Value(originKey{}).(int); ok {
+	return recordedOrigin(m)
+}
+
+func recordedOrigin(m *service.Message) int {
+	switch i := m.Context().Value(originKey{}).(type) {
+	case int:
 		return i
+	case mergedOrigin:
+		return int(i)
 	}
 	return -1
 }
 
 // IndexOf is the index, in the batch that a service was given, of the part that a message was made of; 0 if that had only one.
-func IndexOf(m *service.Message) int {
-	i, _ := m.Context().Value(originKey{}).(int)
-	return max(i, 0)
-}
+func IndexOf(m *service.Message) int { return max(recordedOrigin(m), 0) }
 
 // Failures are those that services have left on the parts.
 func (b *Batch) Failures() (all []ports.PartFailure) {
@@ -140,7 +163,7 @@ func (b *Batch) Failures() (all []ports.PartFailure) {
 			if !traced {
 				from = -1
 			}
-			all = append(all, ports.PartFailure{Part: i, From: from, Err: err})
+			all = append(all, ports.PartFailure{Part: i, From: from, Merged: isMerged(m), Err: err})
 		}
 	}
 	return all
