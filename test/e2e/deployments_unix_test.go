@@ -117,22 +117,27 @@ func TestDeploymentsUnderFaults(t *testing.T) {
 		install(node, steps, 0)
 	}
 	master := up(t, c)
+	// A swap of the step at which an order waits holds that order, and no other, until the file is changed back.
+	for _, swap := range []struct{ steps, reason string }{
+		{"call-a map-a map-b call-b", "yet to pass the service call-a"},
+		{"map-a map-b call-a call-b", "the service call-a may have got the message already"},
+	} {
+		feedIntoOutage(t, c, ledger, "call-a")
+		install(master, strings.Fields(swap.steps), 0)
+		deploy(master)
+		ledger.outage("")
+		awaitBooked(t, c, ledger, c.Fed()-1)
+		expectCommand(t, atWork(t, c), true, swap.reason, "inflight", "list", "-o", "json")
+		install(master, steps, 0)
+		deploy(master)
+		master = oneRelease(t, c)
+		expectCommand(t, master, true, "", "inflight", "release", "--all")
+		awaitBooked(t, c, ledger, c.Fed())
+	}
 	for n := range *deployments {
 		receivers := append(slices.DeleteFunc(slices.Clone(steps), isMapping), "book")
 		down := receivers[random.IntN(len(receivers))]
-		ledger.outage(down)
-		for range 5 {
-			order := fmt.Sprint("order-", c.Fed())
-			if err := c.Feed(order, []byte(order)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		eventually(t, "an order waits at "+down, func() error {
-			if _, refused, _ := ledger.counts(); refused == 0 {
-				return errors.New("none has arrived")
-			}
-			return nil
-		})
+		feedIntoOutage(t, c, ledger, down)
 		next, author := changeSteps(steps, down, n, random), c.Nodes[random.IntN(len(c.Nodes))]
 		t.Logf("%d: %s deploys %s while %s is down", n, author.ID, next, down)
 		install(author, next, n+1)
@@ -150,7 +155,7 @@ func TestDeploymentsUnderFaults(t *testing.T) {
 		deploy(author)
 		ledger.outage("")
 		master = oneRelease(t, c)
-		awaitBooked(t, c, ledger)
+		awaitBooked(t, c, ledger, c.Fed())
 		steps = next
 	}
 	booked, _, repeats := ledger.counts()
@@ -176,13 +181,31 @@ func changeSteps(steps []string, down string, n int, random *rand.Rand) []string
 	return next
 }
 
-// awaitBooked waits until every order is booked.
-func awaitBooked(t *testing.T, c *cluster.Cluster, ledger *stepLedger) {
+// feedIntoOutage takes a step down, and feeds orders of which the first waits there.
+func feedIntoOutage(t *testing.T, c *cluster.Cluster, ledger *stepLedger, down string) {
 	t.Helper()
-	eventually(t, "every order is booked", func() error {
+	ledger.outage(down)
+	for range 5 {
+		order := fmt.Sprint("order-", c.Fed())
+		if err := c.Feed(order, []byte(order)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "an order waits at "+down, func() error {
+		if _, refused, _ := ledger.counts(); refused == 0 {
+			return errors.New("none has arrived")
+		}
+		return nil
+	})
+}
+
+// awaitBooked waits until so many orders are booked.
+func awaitBooked(t *testing.T, c *cluster.Cluster, ledger *stepLedger, want int) {
+	t.Helper()
+	eventually(t, "the orders are booked", func() error {
 		out, err := atWork(t, c).Command(within(t), "inflight", "list")
-		if booked, _, _ := ledger.counts(); booked != c.Fed() {
-			return fmt.Errorf("%d of %d are booked; in flight: %s", booked, c.Fed(), out)
+		if booked, _, _ := ledger.counts(); booked != want {
+			return fmt.Errorf("%d of %d are booked; in flight: %s", booked, want, out)
 		}
 		return err
 	})
