@@ -96,7 +96,8 @@ func (s *FileStore) RecoverAs(node Survivor, lost []string) (Recovery, error) {
 	left.Stamp, left.Settled = quorum.Stamp{Number: number, Count: 1}, true
 	vote.Voters, vote.SupersededBy, vote.Roster.Generation = left, 0, generation.Of(number)
 	// Only a master can readmit a removed node. A witness never leads, so if it is alone, new nodes may take the names of the lost ones.
-	if !node.Witness || len(r.After) > 1 {
+	loneWitness := node.Witness && len(r.After) == 1
+	if !loneWitness {
 		for _, id := range slices.Concat(saved.Nodes, lost) {
 			vote.Roster = vote.Roster.With(id, !left.Has(id), number)
 		}
@@ -105,7 +106,7 @@ func (s *FileStore) RecoverAs(node Survivor, lost []string) (Recovery, error) {
 	if set := vote.Set; !set.IsZero() {
 		// Take the removed nodes out of the in-sync set, so that no election waits for their mirrors. The surviving voters still have the old
 		// set, so the new one gets a later stamp.
-		removed := func(id string) bool { return !left.Has(id) && slices.Contains(vote.Roster.Removed, id) }
+		removed := func(id string) bool { return loneWitness || !left.Has(id) && slices.Contains(vote.Roster.Removed, id) }
 		vote.Set = cluster.InSyncSet{
 			Term: cluster.Term{Number: number, Node: r.After[0]}, Version: 1,
 			Members: slices.DeleteFunc(slices.Clone(set.Members), removed), Before: slices.DeleteFunc(slices.Clone(set.Before), removed),

@@ -241,3 +241,25 @@ func TestRecoverResetsDamagedFilesAndKeepsTheTerm(t *testing.T) {
 		t.Errorf("%+v, %v, %v", saved, err, failure)
 	}
 }
+
+func TestRecoverOnALoneWitnessWaitsForNoMirror(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		vote := stoppedVoters(t, memnet.New(1), "a", "b", "w")["w"].store.saved.Vote
+		vote.Set = cluster.InSyncSet{Term: cluster.Term{Number: 1, Node: "a"}, Version: 3, Members: []string{"a"}, Before: []string{"a", "b"}}
+		disk := openStore(t, t.TempDir())
+		if err := disk.SaveVote(vote); err != nil {
+			t.Fatal(err)
+		}
+		recovery, err := disk.RecoverAs(failover.Survivor{WideTerms: true, Witness: true}, []string{"a", "b"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := recovery.Save(); err != nil {
+			t.Fatal(err)
+		}
+		saved, err := disk.Load()
+		if v := saved.Vote; err != nil || len(v.Set.Members)+len(v.Set.Before)+len(v.Roster.Removed) > 0 {
+			t.Errorf("%+v, %v", v, err)
+		}
+	})
+}
