@@ -62,6 +62,7 @@ func (m *Machine) hold(now time.Duration) {
 		m.reason = t.takeover.Cause
 	}
 	t.term, t.confirmedAt = m.key.term(), now
+	m.readmitHolder()
 	if m.key.record.writeID() == t.lastWrite {
 		t.until = max(t.until, t.lastWriteAt+m.timing.Valid)
 	}

@@ -30,6 +30,22 @@ func (m *Machine) ChangeRoster(remove, add string) (version uint64) {
 	return last.Version + 1
 }
 
+// LearnRoster applies the roster of another node if it is newer. The key loses its roster with the servers' data, or under a master of an
+// older version, and a node that starts then would disagree with the others.
+func (m *Machine) LearnRoster(r Roster) {
+	if r.Version > m.key.record.Roster.Version {
+		m.key.record.Roster = r
+		m.readmitHolder()
+	}
+}
+
+// readmitHolder takes this node off the roster if it has won the role before it learned of its removal. The others would ignore their master.
+func (m *Machine) readmitHolder() {
+	if m.leads() && m.Removed(m.node) {
+		m.ChangeRoster("", m.node)
+	}
+}
+
 // Roster is the roster in the key.
 func (m *Machine) Roster() Roster { return m.key.record.Roster }
 

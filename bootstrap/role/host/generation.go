@@ -134,9 +134,10 @@ func (g *Generations) Refusal(ctx context.Context, after contract.Term) (term co
 	return term, known && term.Node != g.nodes.opt.NodeID && !slices.ContainsFunc(status.Peers, isMaster)
 }
 
-// followMembership records whether the node is a member. While the election is down, its last answer applies.
+// followMembership records whether the node is a member. While the election is down, or has not reached its servers yet, its last answer
+// applies.
 func (g *Generations) followMembership(ctx context.Context) {
-	if status, known := g.electionStatus(ctx); known {
+	if status, known := g.electionStatus(ctx); known && (status.Servers == "" || status.Role != contract.RoleStarting) {
 		g.nodes.election.revise(func(h *health) bool {
 			h.lineage.Excluded = status.Excluded != ""
 			return false // the election needs no report of it

@@ -139,6 +139,18 @@ func TestRecordFollowsMembership(t *testing.T) {
 	})
 }
 
+func TestRemovalHoldsUntilTheServersAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := setStage(t, true, nil, func(s *stage, o *host.Options) {
+			o.Lineage.Record.Excluded, s.failover.status = true, contract.ElectionStatus{Role: contract.RoleStarting, Servers: "the servers"}
+		})
+		if time.Sleep(2 * time.Second); !s.node.Generations().Record().Excluded {
+			t.Error("the node is a member again")
+		}
+		s.end(t)
+	})
+}
+
 func TestRefusalForTheMasterOfAnotherCluster(t *testing.T) {
 	for node, want := range map[string]bool{"a": false, "b": false, "x": true} {
 		synctest.Test(t, func(t *testing.T) {

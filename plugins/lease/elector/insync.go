@@ -2,6 +2,7 @@ package elector
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election/insync"
@@ -68,7 +69,11 @@ func (c *campaign) vetoLocked() string {
 	if holder := c.machine.State(c.clock()).Holder; holder != c.node {
 		sets.Master = holder
 	}
-	return sets.Explain(sets.Lacks(own), own)
+	veto, members := sets.Explain(sets.Lacks(own), own), slices.Concat(last.Members, last.Before)
+	if i := slices.IndexFunc(members, c.machine.Removed); i >= 0 && veto != "" && sets.Master == "" {
+		veto += "; " + members[i] + " has been removed and cannot lead, but `bootstrap inflight list` there shows its messages"
+	}
+	return veto
 }
 
 // aheadLocked returns a running node whose server-backed mirror is ahead of this node's; empty if there is none. That happens when the

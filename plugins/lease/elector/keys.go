@@ -111,6 +111,7 @@ func (c *campaign) peerChangedLocked(now time.Duration, node string, e Entry) {
 	}
 	for _, p := range c.peers {
 		c.forms.update(p.member, p.updated)
+		c.machine.LearnRoster(p.Roster)
 	}
 }
 
@@ -159,7 +160,7 @@ func (c *campaign) memberLocked() member {
 	s, mirror, r := c.machine.State(c.clock()), c.mirrorLocked(), &c.host.report
 	return member{
 		Node: c.node, Session: c.session, Priority: c.priority, Role: roleOf(s), Term: s.Term, Master: s.Holder, LatestTerm: c.machine.LatestTerm(),
-		Started: c.started, Rules: rules, Holds: mirror.Holds, Lacks: mirror.Lacks,
+		Started: c.started, Rules: rules, Roster: c.machine.Roster(), Holds: mirror.Holds, Lacks: mirror.Lacks,
 		CanLead: c.host.canLead(), Obstacle: c.host.obstacle(), InSync: r.MirrorInSync || r.NoMirror, Mirror: r.Mirror,
 		MirrorAddress: r.MirrorAddress, AdapterDigest: c.host.digest, Forms: r.Forms, Settings: c.shared, Handicap: r.Handicap, Fitness: r.Fitness,
 	}

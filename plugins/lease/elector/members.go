@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/insync"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
+	"github.com/understudy-ha/understudy/plugins/lease"
 )
 
 // member is the value of a node's own key. The node writes it once per beat to advertise its state to its peers.
@@ -38,6 +39,8 @@ type member struct {
 	Holds cluster.SetStamp `json:"holds,omitzero"`
 	Lacks cluster.SetStamp `json:"lacks,omitzero"`
 	Rules int              `json:"rules,omitempty"`
+	// Roster is the newest one that the node has seen. The role's key may have lost it.
+	Roster lease.Roster `json:"roster,omitzero"`
 	// MirrorAddress is the address of the node's mirror; empty if the mirrors discover each other.
 	MirrorAddress string `json:"mirror_address,omitempty"`
 	AdapterDigest string `json:"adapter_digest,omitempty"`

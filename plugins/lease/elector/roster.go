@@ -56,10 +56,10 @@ func (c *campaign) checkChangeLocked(change contract.MembersChange) error {
 	return nil
 }
 
-// forgetRemovedLocked drops the removed nodes from the peers. One of an older version stays while it has a key, because it can still lead.
+// forgetRemovedLocked drops the removed nodes from the peers. One of an older version stays while it runs, because it can still lead.
 func (c *campaign) forgetRemovedLocked() {
 	for _, id := range c.machine.Roster().Removed {
-		if c.peers[id].Rules >= rosterRules {
+		if p := c.peers[id]; p.Rules >= rosterRules || !p.recent(c.clock(), c.timing.TTL) {
 			delete(c.peers, id)
 		}
 	}

@@ -61,3 +61,42 @@ func TestRefusedChangesOfMembers(t *testing.T) {
 		}
 	}
 }
+
+// The role's key loses the roster, and only one node still has it.
+func TestNodesAgreeOnALostRoster(t *testing.T) {
+	for _, keeper := range []string{"b", "a"} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMemory()
+			a, b := startNode(t, m, "a", 1, "failover.priority=5"), startNode(t, m, "b", 1)
+			contracttest.Await(t, 20*time.Second, []*contracttest.Candidate{a})
+			if _, err := a.Failover.ChangeMembers(t.Context(), contract.MembersChange{Remove: "b"}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(3 * time.Second)
+			if keeper == "b" { // The next master can readmit it.
+				a.Stop()
+				m.restart(map[string]Entry{})
+				a = startNode(t, m, "a", 1)
+				contracttest.Await(t, 30*time.Second, []*contracttest.Candidate{a})
+				if _, err := a.Failover.ChangeMembers(t.Context(), contract.MembersChange{Add: "b"}); err != nil {
+					t.Error(err)
+				}
+			} else { // Nothing can keep b from the role, so it is a member again.
+				b.Stop()
+				m.link(a).set(func(l *link) { l.cut = true })
+				m.restart(map[string]Entry{})
+				b = startNode(t, m, "b", 1)
+				time.Sleep(30 * time.Second)
+				m.link(a).set(func(l *link) { l.cut = false })
+			}
+			time.Sleep(20 * time.Second)
+			for _, n := range []*contracttest.Candidate{a, b} {
+				if s, err := n.Failover.Status(t.Context()); err != nil || s.Excluded != "" || s.MasterID == "" || len(s.Peers) != 1 {
+					t.Errorf("%s has kept the roster: %+v, %v", keeper, s, err)
+				}
+			}
+			a.Stop()
+			b.Stop()
+		})
+	}
+}
