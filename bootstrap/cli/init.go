@@ -20,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/cachesync/peer"
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
@@ -144,8 +145,11 @@ func thisMachine(ctx context.Context) (scaffold.Machine, error) {
 		defer cancel()
 		return peer.AskCluster(ctx, mirror.String(), ring.Derive(peer.KeyPurpose))
 	}
+	lacksLevel := func(mirror netip.AddrPort, cluster string, ring keyring.Ring) bool {
+		return node.LacksClusterLevel(ctx, mirror.String(), cluster, ring)
+	}
 	networks, err := scaffold.Networks()
-	return scaffold.Machine{Hostname: hostname, Networks: networks, AskCluster: askCluster}, err
+	return scaffold.Machine{Hostname: hostname, Networks: networks, AskCluster: askCluster, LacksLevel: lacksLevel}, err
 }
 
 func printInit(w io.Writer, program string, written scaffold.Written, options scaffold.Options) error {
@@ -156,6 +160,7 @@ func printInit(w io.Writer, program string, written scaffold.Written, options sc
 	text += "cluster.name:      " + written.Cluster + "\n"
 	if written.Unconfirmed != nil {
 		text += fmt.Sprintf("                   from the key file, because %v; it must equal that of the other nodes\n", written.Unconfirmed)
+		text += "                   if they have no cluster.compatibility, remove that property here too\n"
 	}
 	text += "firewall:          open TCP " + strings.ReplaceAll(strings.Trim(fmt.Sprint(written.Ports), "[]"), " ", ", ") + " between the nodes\n"
 	text += "start it:          "

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/backup"
@@ -48,14 +49,26 @@ func refuseMaster(s *controlv1.StatusResponse, m *backup.Manifest) error {
 		"and add --release own; to replace the cluster, stop its nodes first; to join it, start this node without a restore", m.Cluster, s.GetMasterId())
 }
 
-// statusAt returns nil unless a node of the cluster has its mirror at the address, and answers.
+// LacksClusterLevel reports whether the node whose mirror is at the address runs without cluster.compatibility. Such a node refuses any
+// exchange of keys, also this one, which offers none.
+func LacksClusterLevel(ctx context.Context, address, cluster string, ring keyring.Ring) bool {
+	request := &controlv1.ForwardedRequest{Request: &controlv1.ForwardedRequest_ExchangeKeys{ExchangeKeys: &controlv1.ExchangeKeysRequest{}}}
+	return askAt(ctx, address, cluster, ring, request).GetCode() == int32(codes.Unimplemented)
+}
+
 func statusAt(ctx context.Context, address, cluster string, ring keyring.Ring) *controlv1.StatusResponse {
+	request := &controlv1.ForwardedRequest{Request: &controlv1.ForwardedRequest_Status{Status: &controlv1.StatusRequest{}}}
+	return askAt(ctx, address, cluster, ring, request).GetStatus()
+}
+
+// askAt returns nil unless a node of the cluster has its mirror at the address, and answers.
+func askAt(ctx context.Context, address, cluster string, ring keyring.Ring, request *controlv1.ForwardedRequest) *controlv1.ForwardedResponse {
 	ctx, cancel := context.WithTimeout(ctx, lostPeerTimeout)
 	defer cancel()
-	question, _ := proto.Marshal(&controlv1.ForwardedRequest{Request: &controlv1.ForwardedRequest_Status{Status: &controlv1.StatusRequest{}}}) // a constant
+	question, _ := proto.Marshal(request) // the callers pass constants
 	var response controlv1.ForwardedResponse
 	if answer, err := peer.AskOnce(ctx, address, cluster, ring.Derive(peer.KeyPurpose), question); err != nil || proto.Unmarshal(answer, &response) != nil {
 		return nil
 	}
-	return response.GetStatus()
+	return &response
 }

@@ -46,6 +46,10 @@ func properties(written Written, options Options) string {
 		peers += ";" + netip.AddrPortFrom(options.Join, electionPort).String()
 	}
 	_, listeners := ports(options)
+	level := "cluster.compatibility=0.5"
+	if written.noLevel {
+		level = "#" + level
+	}
 	lib := ""
 	if options.Lib != "" {
 		lib = "lib.dir=" + options.Lib + "\n"
@@ -56,7 +60,7 @@ func properties(written Written, options Options) string {
 node.id=%s
 # The same on all machines.
 cluster.name=%s
-cluster.compatibility=0.5
+%s
 data.dir=%s
 %s
 %s
@@ -76,7 +80,7 @@ failover.fitness=true
 # The web page and the probes, for this machine only. If the port is taken, the node uses another one, which bootstrap status names.
 management.listen=%s
 management.listen.fallback=true
-`, written.NodeID, escape(written.Cluster), escape(filepath.Join(options.State, "data")), lib, workload(written, options),
+`, written.NodeID, escape(written.Cluster), level, escape(filepath.Join(options.State, "data")), lib, workload(written, options),
 		escape(written.Network.Interface), electionPort, peers, keyFile, listeners, quorum(options.Members), PageAddress)
 }
 

@@ -31,6 +31,8 @@ type Machine struct {
 	Networks []Network
 	// AskCluster returns the name of the cluster of the mirror at an address. If it is nil, the name is that in the key file.
 	AskCluster func(mirror netip.AddrPort, ring keyring.Ring) (string, error)
+	// LacksLevel, which may be nil, reports whether the node of that mirror runs without cluster.compatibility.
+	LacksLevel func(mirror netip.AddrPort, cluster string, ring keyring.Ring) bool
 }
 
 // Options say where the configuration goes.
@@ -90,6 +92,8 @@ type Written struct {
 	Ports []int
 	// Unconfirmed is why the node to join has not reported the name of the cluster.
 	Unconfirmed error
+	// noLevel is set if the cluster runs without cluster.compatibility. Its receivers may not accept terms of 64 bits.
+	noLevel bool
 }
 
 // ErrNoKey is returned for a node that joins a cluster without its key.
@@ -124,7 +128,9 @@ func Write(machine Machine, options Options) (Written, error) {
 	written.Cluster = ring.Cluster()
 	// On a machine with several nodes, the mirror's port may belong to another cluster.
 	if options.Join.IsValid() && !options.Join.IsLoopback() && machine.AskCluster != nil {
-		name, err := machine.AskCluster(netip.AddrPortFrom(options.Join, mirrorPort), ring)
+		mirror := netip.AddrPortFrom(options.Join, mirrorPort)
+		name, err := machine.AskCluster(mirror, ring)
+		written.noLevel = err == nil && machine.LacksLevel != nil && machine.LacksLevel(mirror, name, ring)
 		written.Cluster, written.Unconfirmed = cmp.Or(name, written.Cluster), err
 	}
 	if strings.ContainsFunc(written.Cluster, unicode.IsControl) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
+	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
 
 func network(name, address string) scaffold.Network {
@@ -82,5 +83,24 @@ func TestNoNetwork(t *testing.T) {
 	_, err := scaffold.Write(scaffold.Machine{Hostname: "a", Networks: networks[:2]}, scaffold.Options{Dir: t.TempDir()})
 	if err == nil || !strings.Contains(err.Error(), "no network") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestAJoiningNodeTakesTheLevelOfTheCluster(t *testing.T) {
+	t.Parallel()
+	for _, lacks := range []bool{true, false} {
+		dir := t.TempDir()
+		if err := keyring.Generate().Create(filepath.Join(dir, "cluster.key")); err != nil {
+			t.Fatal(err)
+		}
+		_, err := scaffold.Write(scaffold.Machine{
+			Networks:   networks,
+			AskCluster: func(netip.AddrPort, keyring.Ring) (string, error) { return "orders", nil },
+			LacksLevel: func(netip.AddrPort, string, keyring.Ring) bool { return lacks },
+		}, scaffold.Options{Dir: dir, Join: netip.MustParseAddr("10.0.0.9")})
+		text, _ := os.ReadFile(filepath.Join(dir, "bootstrap.properties"))
+		if err != nil || strings.Contains(string(text), "\ncluster.compatibility=") == lacks {
+			t.Errorf("the cluster lacks a level: %v; %v: %s", lacks, err, text)
+		}
 	}
 }
