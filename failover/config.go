@@ -148,7 +148,7 @@ func fromValues(v property.Values) Config {
 		Preempt: v.Bool("failover.preempt"), PreemptDelay: v.Duration("failover.preempt.delay"),
 		Evidence: v.Bool("failover.evidence"), Observer: v.Bool("failover.observe"),
 		SocketMode: v.String("failover.socket.mode"),
-		LiveKeys:   v.String("cluster.compatibility") != "0.4",
+		LiveKeys:   v.IsSet("cluster.compatibility"),
 		TCPHost:    v.String("failover.tcp.host"), TCPPort: v.Int("failover.tcp.port"), TCPPeers: v.String("failover.tcp.peers"),
 		Group: v.Addr("failover.group"), Port: v.Int("failover.port"),
 		Interface: v.String("failover.interface"), TTL: v.Int("failover.ttl"),

@@ -18,7 +18,7 @@ To replace the key of a running cluster, run these steps on one node.
   2. bootstrap keygen --promote FILE puts the new key first.
   3. bootstrap keygen --drop FILE removes the old key.
 With cluster.compatibility=0.5 and adapter.deploy=true, as init writes them, each step sends the file to the other nodes, and names those
-that need a copy by hand. At an older level, copy the file to every node after each step, and restart them one after the other.`
+that need a copy by hand. Without cluster.compatibility, copy the file to every node after each step, and restart them one after the other.`
 
 // newKeygenCommand makes and changes key files.
 func newKeygenCommand(dataDir func() (string, error), configuration config.Options) *cobra.Command {

@@ -33,7 +33,7 @@ func (c *Config) take(v property.Values) {
 	c.FailoverEvidence = Toggle(v.String(evidenceKey))
 	c.FailoverLiveness = v.String("failover.liveness.listen")
 	c.FailoverPreempt = Toggle(v.String("failover.preempt"))
-	c.ClusterV05 = v.String("cluster.compatibility") != "0.4"
+	c.ClusterV05 = v.IsSet("cluster.compatibility")
 	c.FailoverFitness = v.Bool("failover.fitness")
 	c.FailoverMembers = v.Int(membersKey)
 	c.CacheSyncEnabled = Toggle(v.String("cachesync.enabled"))

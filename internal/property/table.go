@@ -50,10 +50,10 @@ func nodeSection() Section {
 				Note: "Without it the id of the adapter is the name.",
 			},
 			{
-				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.4", "0.5"}, Default: "0.4", Example: "0.5", Shared: true,
+				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.5"}, Example: "0.5", Shared: true,
 				Users: []string{Host, Failover, CacheSync},
-				Help:  "The release whose rules apply to key rotations, restores and changes of the members.",
-				Note:  "`bootstrap init` writes the newest. With 0.5, term numbers can need 64 bits.",
+				Help:  "The [level](../reference/compatibility.md#level-of-the-cluster) of the rules for key rotations, restores and changes of the members.",
+				Note:  "Set it in every new cluster, as `bootstrap init` does. Term numbers can then need 64 bits.",
 			},
 			{
 				Key: "data.dir", Type: Path, Default: "data", Users: []string{Host},

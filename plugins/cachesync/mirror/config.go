@@ -81,7 +81,7 @@ func fromValues(v property.Values) Config {
 		Interface: cmp.Or(v.String("cachesync.interface"), v.String("failover.interface")),
 		Listen:    v.String("cachesync.listen"),
 		KeyFile:   v.String("failover.key.file"),
-		LiveKeys:  v.String("cluster.compatibility") != "0.4",
+		LiveKeys:  v.IsSet("cluster.compatibility"),
 		Certificates: peer.Certificates{
 			Certificate: v.String("cachesync.tls.cert"), Key: v.String("cachesync.tls.key"), Authority: v.String("cachesync.tls.ca"),
 		},
