@@ -227,6 +227,61 @@ func TestNotesOfAGroup(t *testing.T) {
 	}
 }
 
+// halfDown builds producers with two receivers, of which the second is down after the message "a".
+type halfDown struct{ *factory }
+
+func (f halfDown) Producer(spec ports.Spec) (ports.Producer, error) {
+	p, err := f.factory.Producer(spec)
+	return twoReceivers{appender{p}}, err
+}
+
+type twoReceivers struct{ appender }
+
+func (twoReceivers) Produce(ctx context.Context, b ports.Batch) error {
+	time.Sleep(time.Second) // the next messages become a group
+	if b.Meta(ports.MetaMessageID) == "a" {
+		return nil
+	}
+	parts := ports.CallOf(ctx).Writes.Parts
+	parts.Raise(parts.Part(b, 0), ports.DigestOf("first"), ports.Accepted)
+	return errDisk
+}
+
+func (p twoReceivers) ProduceGroup(_ context.Context, g ports.Group) (results []error) {
+	for _, write := range g.Writes {
+		results = append(results, p.Produce(write.Context, write.Batch)) //nolint:contextcheck // each write has its own context
+	}
+	return results
+}
+
+// After a crash late in the outage, the first receiver may no longer recognise a repeat.
+func TestMirrorHasWhatAWaitingGroupHasDelivered(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.failed = newFailedStore(w)
+		cfg, err := load(t, strings.Replace(workflowText("window: 8"), "\n", "\n  compatibility: '0.5'\n", 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.source().put("a")
+		time.AfterFunc(time.Millisecond, func() { w.source().put("b", "c", "d") })
+		a, err := adapter.New(cfg, halfDown{w.factory}, nil, slog.New(slog.DiscardHandler), w.options())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: eager{mirror{w}}})); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		for _, id := range []string{"b", "c", "d"} {
+			if n := w.number(fmt.Sprintf("mirror received understudy//note/%q(accepted)", id)); n != 1 {
+				t.Errorf("the accepted write of %s was committed %d times", id, n)
+			}
+		}
+		w.shutGate()
+		stop(t, a)
+	})
+}
+
 // counting is a mirror whose commits take a millisecond. It traces each one that the engine waits for.
 type counting struct{ mirror }
 

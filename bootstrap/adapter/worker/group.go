@@ -195,6 +195,7 @@ func (w *worker) produceGroup(group []*task, pace flow.Pace) {
 			t.advance()
 		}
 	}
+	w.loop.noteUnfinished(writes)
 	if pace.Selective { // a fallback may have given the last message to a branch that would not recognise its repeat
 		for _, t := range group {
 			t.endedEarly = t.isEnding()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -104,16 +105,40 @@ func (t *task) partWrites() *ports.PartWrites {
 
 // noteAccepted commits rows of a table after a failure. If the mirror does not take them, those parts are written again, with the mark.
 func (t *task) noteAccepted(table *ports.PartWrites, parts ...ports.Digest) {
-	if table.Len() == 0 {
-		return
-	}
-	if text, term := table.Encode(parts...), t.loop.term; text != "" && text != (messageNotes{t}).Get(acceptedNote) {
-		ctx, cancel := context.WithTimeout(term.Work, term.Grace/4)
-		defer cancel()
-		if term.Halted() == nil {
-			ports.Commit(ctx, term.Mirror, term.notes.change(nil, t.id, acceptedNote, text)...)
+	t.loop.term.offerNotes(t.putAccepted(nil, table, parts...))
+}
+
+// noteUnfinished is noteAccepted for the messages that a group has left unfinished behind its first. They may wait for a whole outage of
+// one receiver, during which another can forget their keys.
+func (l *Loop) noteUnfinished(writes []*write) {
+	var ops []cluster.Op
+	previous := writes[0].task
+	for _, p := range writes {
+		if p.task != previous && p.err != nil && !errors.Is(p.err, ports.ErrNotAttempted) && !component.IsContent(p.err) && !p.isEnding() {
+			ops, previous = p.putAccepted(ops, p.partWrites()), p.task
 		}
-		term.notes.put(t.id, acceptedNote, text)
+	}
+	l.term.offerNotes(ops)
+}
+
+// putAccepted sets the acceptedNote on this node, and appends the changes for the mirror.
+func (t *task) putAccepted(ops []cluster.Op, table *ports.PartWrites, parts ...ports.Digest) []cluster.Op {
+	if table.Len() == 0 {
+		return ops
+	}
+	if text, notes := table.Encode(parts...), &t.loop.term.notes; text != "" && text != (messageNotes{t}).Get(acceptedNote) {
+		ops = notes.change(ops, t.id, acceptedNote, text)
+		notes.put(t.id, acceptedNote, text)
+	}
+	return ops
+}
+
+// offerNotes makes one attempt to commit notes.
+func (t *Term) offerNotes(ops []cluster.Op) {
+	if len(ops) > 0 && t.Halted() == nil {
+		ctx, cancel := context.WithTimeout(t.Work, t.Grace/4)
+		defer cancel()
+		ports.Commit(ctx, t.Mirror, ops...)
 	}
 }
 
