@@ -111,6 +111,28 @@ func TestReplayDoesNotPassAHeldMessageThatBlocksItsSource(t *testing.T) {
 	}
 }
 
+// While a redelivery waits for the worker, the source is not asked for the messages behind it, so these are not missing.
+func TestReplayDoesNotPassARedeliveryThatWaitsForTheWorker(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		stile := newTurnstile()
+		w.factory.services = map[string]serviceFunc{"busy": stile.pass}
+		w.source().redelivers = true
+		var inFlight []ports.Entry
+		for _, id := range []string{"a", "b", "c", "d", "missing"} {
+			inFlight = append(inFlight, entry(id, cluster.EntryReceived, "", id))
+		}
+		a := w.start(t, workflowText("services: [{id: busy, do: x}]"), inFlight...)
+		w.source().put("a", "b", "c", "d")
+		time.Sleep(time.Hour)
+		close(stile.open)
+		time.Sleep(time.Minute)
+		if got, want := w.sequence(toProducer), "a b c d missing"; got != want {
+			t.Errorf("produced %q, want %q", got, want)
+		}
+		stop(t, a)
+	})
+}
+
 // The source delivers what was in flight again, and the message goes on where the mirror has it.
 func TestTakeoverWithSource(t *testing.T) {
 	inFlight := entry("a", cluster.EntryReceived, "up", "A")

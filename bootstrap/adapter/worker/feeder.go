@@ -189,12 +189,15 @@ func (f *feeder) awaitAdmitted() {
 func (f *feeder) handOut(ctx context.Context, t *task) bool {
 	l, w := f.loop, f.loop.Workflow
 	pace := w.Policy.Admit(l.pace(), t.anonymous, t.delivery != nil && t.delivery.Ungrouped)
-	if w.Stats.SetPace(pace); !pace.ReadsAhead {
-		return l.queue.handOver(ctx, t, w.Config.Pool)
-	}
 	resumes := w.Config.Pool == 1 && (t.record != nil || l.term.Table.Get(t.id).Status == flow.Awaited)
 	if resumes {
 		l.resuming.active.Add(1)
+	}
+	if w.Stats.SetPace(pace); !pace.ReadsAhead {
+		if resumes { // the previous master may have read ahead, and the source cannot redeliver those messages while the feeder waits
+			defer l.resuming.end()
+		}
+		return l.queue.handOver(ctx, t, w.Config.Pool)
 	}
 	place := l.queue.enter(ctx, t.size())
 	return place != nil && f.readAhead(t, place, resumes) //nolint:contextcheck // ctx only bounds the wait for a place
