@@ -190,7 +190,8 @@ func (m *Message) splits() bool {
 	if m.at.revisits && m.at.next < len(m.policy.Services) { // the parts would get other positions, and so other file names
 		return false
 	}
-	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.children.renumbered, m.at.number())
+	step := m.at.number()
+	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.children.renumbered, step) && !m.children.known.hasKeylessAfter(step)
 }
 
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor

@@ -27,6 +27,7 @@ func (s *sending) isOnError() bool { return s.cause != nil }
 
 // deliver gives the message to the workflow's producer.
 func (m *Message) deliver() {
+	m.checkNumbers(m.payload.names, nil)
 	s := &sending{Message: m, producer: m.policy.Producer, refused: m.fail, taken: func() {
 		m.note(NoteProduced, nil)
 		m.finish(Outcome{Kind: Done})

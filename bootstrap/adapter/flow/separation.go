@@ -120,9 +120,7 @@ func (s *separation) reportTo(parent *Message) Outcome {
 	if !s.recorded {
 		return end.Outcome
 	}
-	if parent.children.known.AddFailed(s.place, FailedStep{ID: s.failure.Step}) {
-		parent.expose(ports.MaybeSent)
-	}
+	parent.children.known.Add(s.place, FailedStep{ID: s.failure.Step})
 	if s.origin.senderError != nil && parent.origin.senderError == nil {
 		parent.origin.senderError = &partError{number: s.place.Number, err: s.origin.senderError}
 	}

@@ -62,6 +62,7 @@ func (s serving) retryOrFail(f *Failure) {
 // separated from it.
 func (s serving) review(made Made) {
 	s.payload.multipart = s.payload.multipart || made.Parts > 1
+	s.checkNumbers(made.Names, made.Failed)
 	s.splitMoved(made.Names)
 	if known := s.children.known.upTo(s.at.number(), made.Parts); len(known) > 0 {
 		s.resize(made.Parts)

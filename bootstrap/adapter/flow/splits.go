@@ -130,16 +130,14 @@ func (s *Splits) Add(p PartID, by FailedStep) {
 	(*s)[p.Step] = at
 }
 
-// AddFailed is Add for a part that has just failed. Parts that later steps split off were numbered in an attempt that still contained this
-// part. Their numbers mean other parts now, so they are forgotten. It reports whether there were any: the parent may then repeat them.
-func (s *Splits) AddFailed(p PartID, by FailedStep) (repeats bool) {
-	if !s.has(p.Step, p.Number) {
-		steps := len(*s)
-		maps.DeleteFunc(*s, func(step int, _ stepSplits) bool { return step > p.Step })
-		repeats = len(*s) < steps
+// hasKeylessAfter reports whether a later step has split off a part that only its number identifies.
+func (s Splits) hasKeylessAfter(step int) bool {
+	for later, at := range s {
+		if later > step && slices.Contains(slices.Collect(maps.Values(at.numbers)), 0) {
+			return true
+		}
 	}
-	s.Add(p, by)
-	return repeats
+	return false
 }
 
 // AddLost is Add for a part that only a store had. The parts that were split off before it may be unknown, so its number may mean another
@@ -192,6 +190,31 @@ func (c *children) check(route Route, p *Policy) (e ports.WriteState) {
 		}
 	}
 	return e
+}
+
+// checkNumbers is called with the parts of the next step, before any is left out. An earlier step may have split off other parts than in
+// the attempt that has recorded the numbers. If the keys show that, the remaining steps are renumbered.
+func (m *Message) checkNumbers(names []ports.PartName, failed []FailedPart) {
+	if len(m.children.known) == 0 || !m.hasShifted(names, failed) {
+		return
+	}
+	highest := Route{Producer: max(m.at.route.Producer, slices.Max(slices.Collect(maps.Keys(m.children.known))))}
+	m.at.route = m.at.route.renumber(m.at.next, highest.unusedNumber(Combine(names).String()))
+	m.expose(m.children.check(m.at.route, m.policy))
+	m.emit(MarkParts{})
+}
+
+// hasShifted reports whether a recorded number of the next step means another part, or a failed part was split off at a later step.
+func (m *Message) hasShifted(names []ports.PartName, failed []FailedPart) bool {
+	step, byKey := m.at.number(), m.children.known.Keys()
+	keyAt := func(number int) ports.Digest { return PartKey(m.keys.scope.Occurrence, names[number-1]) }
+	for number := 1; number <= len(names) && len(byKey) > 0; number++ {
+		key, recorded := keyAt(number), m.children.known[step].numbers[number]
+		if recorded != key && (recorded != 0 || byKey[key].Step == step) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(failed, func(p FailedPart) bool { return p.Number <= len(names) && byKey[keyAt(p.Number)].Step > step })
 }
 
 // movedAt returns the split-off part that has a number among some names, if its recorded number may no longer apply.

@@ -93,9 +93,7 @@ func (t *task) apply(effect flow.Effect) {
 		if e.Undo {
 			table.EditSplits(t.id, (*flow.Splits).Remove)
 		} else {
-			table.EditSplits(t.id, func(s *flow.Splits, p flow.PartID) {
-				s.AddFailed(p, flow.FailedStep{ID: e.Step, Part: t.content.envelope.Part})
-			})
+			table.AddPart(t.id, flow.FailedStep{ID: e.Step, Part: t.content.envelope.Part})
 		}
 	case flow.SplitAgain:
 		table.AddPart(e.Part.String(), e.By)

@@ -485,3 +485,14 @@
   messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}, {name: m4.3}]}]
   faults: 24
   events: {4: handover, 13: retry, 19: fail, 61: drop, 75: full, 96: retry, 121: retry}
+
+# Two attempts split off one part at different steps, and the next master has both numbers.
+- seed: 30672
+  source: sender
+  receiver: to_table
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "1", pool: "1", window: "1"}
+  releases: [{services: [{type: split}, {type: call0, unnamed: true}, {type: write1}, {type: call2, checkpoint: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0, bad: call2}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2, bad: call0}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}, {name: m6.3}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1, bad: call2}, {name: m7.2}, {name: m7.3}]}]
+  faults: 24
+  events: {5: retry, 81: full, 88: crash, 138: standby, 174: retry, 204: drop, 218: correct}
