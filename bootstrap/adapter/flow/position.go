@@ -10,7 +10,7 @@ type position struct {
 	affected bool
 	// resumed says that the message continues from a record.
 	resumed bool
-	// revisits says that the producer may have got the message before the remaining services were deployed.
+	// revisits says that the producer may have got the message before its services were changed.
 	revisits bool
 }
 

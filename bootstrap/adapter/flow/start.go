@@ -156,7 +156,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	}
 	if b.Route != p.Route.text { // the table has counted other services
 		m.merge(ports.Writes{Services: ports.AllServices})
-		m.at.revisits = r.Writes().Whole > ports.NotSent && len(b.remaining()) == 1
+		m.at.revisits = r.Writes().Whole > ports.NotSent && (len(b.remaining()) == 1 || failed && r.Failed().ErrorStep == p.Producer)
 	}
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	// An edit may have moved other parts to the known positions, so the steps get new numbers. The next service records them. That also

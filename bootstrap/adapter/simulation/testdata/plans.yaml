@@ -496,3 +496,14 @@
   messages: [{name: m0, lines: [{name: m0.0}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0, bad: call2}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2, bad: call0}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}, {name: m6.3}]}, {name: m7, lines: [{name: m7.0}, {name: m7.1, bad: call2}, {name: m7.2}, {name: m7.3}]}]
   faults: 24
   events: {5: retry, 81: full, 88: crash, 138: standby, 174: retry, 204: drop, 218: correct}
+
+# In a retry from the original, a new service fails a part that the producer may have.
+- seed: 32866
+  source: folder
+  receiver: to_table
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "1", pool: "1", retry: '{max: 0, steps: all}', window: "1"}
+  releases: [{services: [{type: batches}]}, {services: [{type: batches}, {type: write3}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1, bad: producer}, {name: m3.2}, {name: m3.3, bad: producer}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}, {name: m5.3}]}]
+  faults: 12
+  events: {2: handover, 7: drop, 22: deploy, 75: full, 93: drop, 106: retry, 119: crash, 137: correct}
