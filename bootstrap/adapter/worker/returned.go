@@ -32,7 +32,12 @@ func (t *task) earlier() *flow.Return {
 }
 
 // IsReturned reports whether a message went back to its source, and its record is kept for a repeat.
-func (t *Term) IsReturned(id string) bool { return t.notes.get(returnNote, id) != "" }
+func (t *Term) IsReturned(id string) bool {
+	t.notes.mu.Lock()
+	defer t.notes.mu.Unlock()
+	_, found := t.notes.returns[id]
+	return found
+}
 
 // rememberReturned performs flow.RememberReturned.
 func (t *task) rememberReturned(e *flow.RememberReturned) {

@@ -507,3 +507,16 @@
   messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}, {name: m0.3}]}, {name: m1, lines: [{name: m1.0}, {name: m1.1}, {name: m1.2}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1, bad: producer}, {name: m3.2}, {name: m3.3, bad: producer}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}, {name: m4.2}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1}, {name: m5.2}, {name: m5.3}]}]
   faults: 12
   events: {2: handover, 7: drop, 22: deploy, 75: full, 93: drop, 106: retry, 119: crash, 137: correct}
+
+# A part is retried after the repeat of its returned parent has finished.
+- seed: 33299
+  source: sender
+  receiver: to_file
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "0", pool: "1", retry: '{max: 2, steps: producer}', window: "8"}
+  releases: [{services: [{type: split}, {type: reply}, {type: again}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1, bad: producer}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0, bad: producer}, {name: m1.1}, {name: m1.2}, {name: m1.3}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2, bad: producer}, {name: m3.3}]}, {name: m4, lines: [{name: m4.0}]}]
+  faults: 12
+  events: {10: retry, 25: retry, 46: upgrade, 64: retry, 104: correct, 143: full}
+  full: 20s
+  format: 4
