@@ -206,6 +206,38 @@ func TestChosenBranchIsKept(t *testing.T) {
 	}
 }
 
+// The message is attempted twice, and then a deployment changes its content, but not its key.
+func TestBranchAfterACorrectedMapping(t *testing.T) {
+	const copied = "{continue: true, output: C}, "
+	for name, test := range map[string]struct {
+		before, output string
+		failure        error
+		want           string
+	}{
+		"in doubt":            {"", "A", errDown, "a:2?"},
+		"refused":             {"", "A", errRefused, "b:2"},
+		"rejected":            {"", "{reject: wrong}", nil, "b:2"},
+		"dropped":             {"", "{drop: {}}", nil, "b:2?"},
+		"copied and in doubt": {copied, "A", errDown, "a:2? c:2?"},
+		"copied and refused":  {copied, "A", errRefused, "b:2? c:2?"},
+		"copied and rejected": {copied, "{reject: wrong}", nil, "b:2? c:2?"},
+	} {
+		r, got := newTargets(map[string]error{"a": test.failure}), ""
+		to := r.open(t, "switch: {cases: ["+test.before+"{check: this == 1, output: "+test.output+"}, {output: B}]}")
+		for _, content := range []string{"1", "1", "2"} {
+			if content == "2" {
+				r.failures = nil
+			}
+			b := batch(content)
+			b.SetKeyScope(ports.KeyScope{MessageID: "m"})
+			got = r.produce(t, to, b)
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
 func TestNothingIsSentBeforeTheChoiceIsCommitted(t *testing.T) {
 	for _, text := range []string{"switch: {cases: [{output: A}]}", "fallback: [{reject: full}, A]"} {
 		r := newTargets(nil)

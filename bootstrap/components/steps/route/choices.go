@@ -152,6 +152,20 @@ func (c *choices) set(part int, branches []int) {
 	if !c.byPlace[place].equal(now) {
 		c.byPlace[place], c.dirty = now, true
 	}
+	if slices.ContainsFunc(branches, c.discards) { // no receiver has to recognise the part, and a corrected mapping must be able to save it
+		now = choice{}
+	}
+	c.setByKey(part, now)
+}
+
+func (c *choices) discards(branch int) bool {
+	return c.branches[branch].Type == "drop" || c.branches[branch].Type == "reject"
+}
+
+// hasKey reports whether the part keeps its branches if its content changes.
+func (c *choices) hasKey(part int) bool { return len(c.byKey[c.keys[part]].branches) > 0 }
+
+func (c *choices) setByKey(part int, now choice) {
 	if key := c.keys[part]; key != "" && !c.byKey[key].equal(now) {
 		c.byKey[key], c.dirty = now, true
 	}

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
@@ -32,10 +33,17 @@ type progress struct {
 	pinned bool
 	// begun is set when the notes have been read, and noted if they had the choice of an earlier attempt.
 	begun, noted bool
+	// notedByKey is set if that choice holds for any content.
+	notedByKey bool
 }
 
 // isExposed reports whether this router may have delivered the part.
 func (p *progress) isExposed() bool { return p.noted || p.Furthest() > ports.NotSent }
+
+// isRefused reports whether a chosen branch of a failed part certainly lacks it.
+func (p *progress) isRefused() bool {
+	return !p.notedByKey && slices.ContainsFunc(p.chosen, func(branch int) bool { return p.State(branch) == ports.NotSent })
+}
 
 // attempt is one call of Produce. Parts are identified by their indexes in batch.
 type attempt struct {
@@ -60,7 +68,7 @@ func (r *router) begin(ctx context.Context, batch ports.Batch) (*attempt, error)
 	for i, p := range all {
 		if !p.begun {
 			chosen, changed := a.choices.get(i)
-			*p = progress{Row: r.Row(ctx, batch, i), chosen: chosen, begun: true, noted: changed || len(chosen) > 0}
+			*p = progress{Row: r.Row(ctx, batch, i), chosen: chosen, begun: true, noted: changed || len(chosen) > 0, notedByKey: a.choices.hasKey(i)}
 			p.pinned = !p.noted && r.step.Type == steptree.Fallback && a.wasPinned()
 			if changed || a.isMarked(i) {
 				p.RecordUnattributed()
@@ -122,6 +130,9 @@ func (a *attempt) end() error {
 		case !component.IsContent(reason):
 		case p.isExposed():
 			a.failed[i] = message.PartlyDelivered(reason)
+			if p.isRefused() { // a case with continue has it, which must not bind the corrected content to the other case
+				a.choices.setByKey(i, choice{})
+			}
 		default:
 			a.bind(i, nil)
 		}
