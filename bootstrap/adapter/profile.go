@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
@@ -22,6 +23,8 @@ type Profile struct {
 	// Producer is the id of the producer, and Obstacle that of its ports.Ledger.
 	Producer string
 	Obstacle func() string
+	// Pace is nil before the workflow has started.
+	Pace *flow.Pace
 }
 
 // Profiles returns one for each workflow. a may be nil, or closed.
@@ -32,7 +35,7 @@ func (a *Adapter) Profiles() (all []Profile) {
 	for _, u := range a.units() {
 		w := u.shown.Load()
 		p := Profile{Workflow: w.Config.ID, Consumer: w.Config.Consumer, Stats: u.stats, Since: cmp.Or(u.stats.Began(), time.Now())}
-		p.Producer, p.Obstacle = w.Producer.ID, w.Ledger.Obstacle
+		p.Producer, p.Obstacle, p.Pace = w.Producer.ID, w.Ledger.Obstacle, w.ShownPace()
 		p.Steps = append(outlines(w.Services), w.Producer.Outline)
 		for _, handler := range w.OnErrors {
 			// The on-errors of several levels may have one id, and then share their counters.

@@ -138,11 +138,30 @@ func (l *Loop) Ended() time.Time {
 	return time.Time{}
 }
 
-func (l *Loop) pace() flow.Pace {
-	w := l.Workflow
+func (l *Loop) pace() flow.Pace { return l.Workflow.pace(l.term.Unmirrored, l.disjoint.Load()) }
+
+// ShownPace returns the pace for a profile, or nil before the workflow has started. The producer may have begun to take groups since the
+// latest message.
+func (w *Workflow) ShownPace() *flow.Pace {
+	latest, conflict := w.Stats.Pace.Load(), w.Stats.Conflict.Load()
+	if latest == nil || latest.Step == "" || latest.Step == w.Policy.Consumer {
+		return latest
+	}
+	now := w.pace(false, len(w.Reads) > 0 && (conflict == nil || *conflict == nil))
+	if !now.Groups {
+		return latest
+	}
+	if now.LooksAhead && conflict == nil {
+		now.Obstacle = "its lookups are checked for groups only when messages queue up"
+	}
+	now.ReadsAhead = now.Obstacle == "" || latest.ReadsAhead
+	return &now
+}
+
+func (w *Workflow) pace(unmirrored, disjoint bool) flow.Pace {
 	return w.Policy.Pace(flow.Conditions{
-		Grouping: w.Producer.Grouping(), Idempotent: w.Producer.Idempotent(), Unmirrored: l.term.Unmirrored,
-		SomeRecognise: w.Ledger.Recognises != nil && w.Ledger.Recognises(nil), Disjoint: l.disjoint.Load(),
+		Grouping: w.Producer.Grouping(), Idempotent: w.Producer.Idempotent(), Unmirrored: unmirrored,
+		SomeRecognise: w.Ledger.Recognises != nil && w.Ledger.Recognises(nil), Disjoint: disjoint,
 	})
 }
 

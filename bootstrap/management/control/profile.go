@@ -57,7 +57,7 @@ var waitNames = [...]string{
 
 // obstacleOf returns why a workflow that has started works one message at a time, or "".
 func obstacleOf(p *adapter.Profile) string {
-	pace := p.Stats.Pace.Load()
+	pace := p.Pace
 	if p.Obstacle != nil && (pace.Obstacle == "" || pace.Step == p.Producer) {
 		if own := p.Obstacle(); own != "" {
 			return p.Producer + " " + own
@@ -84,7 +84,7 @@ func (s *profileHandler) profileOf(a *adapter.Adapter, request *controlv1.Profil
 			Id: p.Workflow, NodeId: s.nodeID, SinceUnixNano: p.Since.UnixNano(), UntilUnixNano: time.Now().UnixNano(),
 			Messages: timesProto(&p.Stats.Latency, "", ""), Steps: slices.Insert(stepsProto(p.Steps, p.Stats), 0, source),
 		}
-		if pace := p.Stats.Pace.Load(); pace != nil {
+		if pace := p.Pace; pace != nil {
 			w.OneAtATime, w.ReadsAhead = obstacleOf(&p), pace.ReadsAhead
 		}
 		for wait, name := range waitNames {

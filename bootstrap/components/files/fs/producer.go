@@ -105,6 +105,14 @@ func (p *Producer) Grouping() component.Grouping {
 	return p.shared.Grouping()
 }
 
+// GroupObstacle returns why a producer that otherwise takes groups takes none at the moment, or "".
+func (p *Producer) GroupObstacle() string {
+	if p.config.Groups && p.Grouping() == component.NoGroups && p.shared.Grouping() != component.NoGroups {
+		return "takes groups only when every standby has shown that it sees the folder"
+	}
+	return ""
+}
+
 // ProduceGroup implements component.GroupProducer. A write that hangs is left behind only if it is fenced.
 func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []error {
 	if err := p.config.hung.await(ctx, p.config.Directory); err != nil {

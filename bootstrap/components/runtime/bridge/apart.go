@@ -32,6 +32,9 @@ func (a apart) Ledger() ports.Ledger { return ports.Ledger{Obstacle: a.obstacle}
 func (a apart) obstacle() string {
 	for _, m := range a.members {
 		if !ports.RecognisesGroups(m.Grouping(), m.Idempotent()) {
+			if own := m.Ledger().Obstacle; own != nil && own() != "" {
+				return "has a branch of the type " + m.Type + " that " + own()
+			}
 			return "has a branch of the type " + m.Type + " that would not recognise the repeat of a group"
 		}
 	}

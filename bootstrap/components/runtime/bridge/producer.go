@@ -39,6 +39,9 @@ func (p *producer) Ledger() (ledger ports.Ledger) {
 	}); can {
 		ledger.Has = receiver.HasCommitted
 	}
+	if receiver, can := p.in.Component.(interface{ GroupObstacle() string }); can {
+		ledger.Obstacle = receiver.GroupObstacle
+	}
 	return ledger
 }
 

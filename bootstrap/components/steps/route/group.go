@@ -279,7 +279,7 @@ func (s *Switch) obstacle() string {
 		return "has a check that reads " + ports.MetaPossibleDuplicate
 	case s.forecasts == nil && s.Grouping() == ports.NoGroups:
 		return "has a check that uses count(), and a branch that takes no groups"
-	case lone != nil && !lone.Routes:
+	case lone != nil && !lone.Routes && s.isLone(slices.Index(s.step.Branches, lone)):
 		return "does so for the messages to " + lone.ID + ", which would not recognise the repeat of a group"
 	case s.alternates.Load():
 		return "keeps the order of messages that alternate between its branches"
@@ -327,7 +327,7 @@ func (f *Fallback) Ledger() ports.Ledger {
 }
 
 // Ledger implements ports.Producer.
-func (keyed) Ledger() ports.Ledger { return ports.Ledger{} }
+func (k keyed) Ledger() ports.Ledger { return ports.Ledger{Obstacle: k.Producer.Ledger().Obstacle} }
 
 // Ledger implements ports.Producer. The receiver has no key of a part that the processors have deleted.
 func (p Prepared) Ledger() ports.Ledger {
