@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,6 +121,86 @@ func TestRetryAfterRefusalBySecondProducer(t *testing.T) {
 				t.Errorf("the second producer got the part under the keys %q, want one key twice", keys)
 			}
 		})
+	}
+}
+
+// The recipient takes a file, the second producer refuses the part, and a deployment adds a mapping before the retry.
+func TestCollectedFileAfterANewMapping(t *testing.T) {
+	const split, mapping = "{id: split, unarchive: {format: lines}}, ", `{id: new, mapping: 'root = content().string() + "!"'}`
+	for name, test := range map[string]struct{ services, content, edit, folder, want string }{
+		"undivided":    {"", "bad", "", "out", "[]"},
+		"part":         {split, "1\nbad", "", "out", "[]"},
+		"all parts":    {split, "bad\nbad2", "", "out", "[]"},
+		"edited":       {"", "bad", "good", "out", "[good!]"},
+		"edited part":  {split, "1\nbad", "good", "out", "[good!]"},
+		"other folder": {"", "bad", "", "other", "[bad!]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			second := newKeyedReceiver(t, http.StatusUnprocessableEntity)
+			file := func(services, folder string) string {
+				all := fmt.Sprintf("producer: {all: [{label: copy, fs: {directory: DIR/%s, create: true}}, {http: {url: %q}}]}", folder, second.url)
+				return strings.Replace(workflow(fromFolder, "services: ["+services+"]", all), "adapter:\n", "adapter:\n  compatibility: '0.5'\n", 1)
+			}
+			w := run(t, file(test.services, "out"))
+			collect := func(folder string) (contents []string) {
+				paths, err := filepath.Glob(filepath.Join(w.dir, folder, "[^.]*"))
+				must(t, err)
+				for _, path := range paths {
+					contents = append(contents, readFile(t, path))
+					must(t, os.Remove(path))
+				}
+				return contents
+			}
+			w.drop(t, "order", test.content)
+			id := w.awaitStored(t).MessageID
+			if got := collect("out"); len(got) != len(strings.Fields(test.content)) {
+				t.Fatal("the first attempt wrote", got)
+			}
+			cfg, made, err := configure(t, w.dir, file(test.services+mapping, test.folder), components.Options{})
+			must(t, err)
+			_, _, err = w.Reload(within(t), cfg, made)
+			must(t, err)
+			second.status.Store(0)
+			w.editAndRetry(t, id, test.edit, adapter.RetryDone)
+			if got := fmt.Sprint(collect(test.folder)); got != test.want || len(second.keysOf("bad!"))+len(second.keysOf("good!")) != 1 {
+				t.Errorf("the retry wrote %s, want %s; requests: %v", got, test.want, second.keys)
+			}
+		})
+	}
+}
+
+// lateGroups takes groups once it is ready, as fs does when the standbys have seen its folder.
+type lateGroups struct {
+	ledger
+	ready atomic.Bool
+}
+
+func (l *lateGroups) Grouping() component.Grouping {
+	if l.ready.Load() {
+		return component.Appends
+	}
+	return component.NoGroups
+}
+
+func (*lateGroups) GroupObstacle() string { return "is not ready" }
+
+func (*lateGroups) ProduceGroup(_ context.Context, group []component.Write) []error {
+	return component.NotAttempted(len(group))
+}
+
+func TestProfileOfABranchThatTakesGroupsLater(t *testing.T) {
+	late, registry := &lateGroups{}, &component.Registry{}
+	must(t, registry.Register(component.DefineProducer(component.Spec{Name: "late"},
+		func(*component.Config, component.Env) (*lateGroups, error) { return late, nil })))
+	w := runRegistered(t, workflow(fromFolder, "producer: {switch: {cases: [{output: {all: [{late: {}}]}}, {output: {late: {}}}]}}"), nil, registry)
+	w.drop(t, "order", "1")
+	w.eventually(t, "the message is delivered", func() bool { return w.cluster.done() == 1 })
+	if p := w.Profiles()[0]; p.Pace.Groups || !strings.HasSuffix(p.Obstacle(), "late that is not ready") {
+		t.Errorf("%+v: %s", p.Pace, p.Obstacle())
+	}
+	late.ready.Store(true)
+	if pace := w.Profiles()[0].Pace; !pace.Groups || pace.Obstacle != "" {
+		t.Errorf("%+v", pace)
 	}
 }
 

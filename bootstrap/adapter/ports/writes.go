@@ -96,10 +96,14 @@ type PartWrites struct {
 	rows       map[Digest]map[Digest]WriteState // guarded by mu
 }
 
-// Part identifies a part by its key and its content, so that nothing else is left out in its place.
-func (w *PartWrites) Part(b Batch, i int) Digest {
-	return DigestOf(w.Occurrence, b.Name(i).String(), b.Digest(i).String())
-}
+// Part returns the row of a part. Its writers must include its content or its key, so that nothing else is left out in its place.
+func (w *PartWrites) Part(b Batch, i int) Digest { return w.Named(b.Name(i)) }
+
+// Named is Part for the name of a part.
+func (w *PartWrites) Named(name PartName) Digest { return DigestOf(w.Occurrence, name.String()) }
+
+// WriterOf returns the column for the writes of one content by one writer.
+func WriterOf(content, writer Digest) Digest { return content ^ writer }
 
 // Len returns the number of parts. w may be nil.
 func (w *PartWrites) Len() int {

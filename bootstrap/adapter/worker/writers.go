@@ -151,7 +151,7 @@ func (p *write) recordAccepted() {
 	b, writer := p.content.batches[p.order.Batch], ports.DigestOf(p.loop.Workflow.Policy.Layout)
 	for i := 0; i < b.Parts() && p.partWrites().Len() < ports.MaxRecordedParts; i++ {
 		if ports.FailureAt(p.err, i) == nil {
-			p.partWrites().Raise(p.partWrites().Part(b, i), writer, ports.Accepted)
+			p.partWrites().Raise(p.partWrites().Part(b, i), ports.WriterOf(b.Digest(i), writer), ports.Accepted)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (p *write) produceRest(ctx context.Context, b ports.Batch) error {
 	accepted, writer := map[int][]ports.Batch{}, ports.DigestOf(p.loop.Workflow.Policy.Layout)
 	var due []int
 	for i := range b.Parts() {
-		if p.partWrites().State(p.partWrites().Part(b, i), writer) == ports.Accepted {
+		if p.partWrites().State(p.partWrites().Part(b, i), ports.WriterOf(b.Digest(i), writer)) == ports.Accepted {
 			accepted[i] = nil
 		} else {
 			due = append(due, i)

@@ -64,3 +64,26 @@ func (o *output) isRepeat(ctx context.Context, part *component.Message, earlier 
 	}
 	return o.config.removesDuplicates() && (earlier.Last && same || earlier.Fresh && earlier.SameContent)
 }
+
+// writeRecorder is a host that keeps the writes of a message until that has finished. It serves all storages, and a retry at any later time.
+type writeRecorder interface {
+	WasWritten(part *component.Message, target string) bool
+	RecordWritten(part *component.Message, target string)
+}
+
+// recorder returns nil unless the producer has to drop the repeat of a key, even if a new mapping has changed the content.
+func (o *output) recorder(ctx context.Context) writeRecorder {
+	if host, can := component.HostFrom(ctx).(writeRecorder); can && o.config.removesDuplicates() {
+		return host
+	}
+	return nil
+}
+
+// recordWritten records the successes among the results of writeRun.
+func (o *output) recordWritten(run []namedPart, results []error) {
+	for i, err := range results {
+		if host := o.recorder(run[i].ctx); host != nil && err == nil {
+			host.RecordWritten(run[i].Message, o.address(run[i].name))
+		}
+	}
+}

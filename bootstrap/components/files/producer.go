@@ -33,6 +33,8 @@ type output struct {
 	*publisher
 	config *ProducerConfig
 	owners *owners
+	// address adds the server to a path.
+	address func(string) string
 	// waiting has the keys of the parts that have found another message's file under their name, and wait for it.
 	waiting *sync.Map
 	// uploads has the upload of each part whose last attempt has an unknown result; see track.
@@ -72,7 +74,7 @@ func (p *Producer) Open(context.Context) error {
 		publisher: newPublisher(p.at, storage.Features(), p.config.Temporary, join(p.at.Directory, StagingRoot)),
 		config:    &p.config, owners: newOwners(storage, p.at.Directory), waiting: &sync.Map{}, uploads: &sync.Map{}, ready: &atomic.Bool{},
 	}
-	out.subfolders = p.config.Subfolders
+	out.subfolders, out.address = p.config.Subfolders, p.at.address
 	if p.config.Collect != nil {
 		out.collector = newCollector(out)
 	} else if p.config.Logged {
@@ -119,6 +121,7 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 	}
 	return component.InRuns(group, out.namer(group), func(run []namedPart) []error {
 		results := out.writeRun(ctx, run)
+		out.recordWritten(run, results)
 		_ = p.observe(ctx, results[len(results)-1])
 		return results
 	})

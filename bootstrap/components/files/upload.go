@@ -39,6 +39,10 @@ func (e *uploadError) Is(target error) bool {
 
 // produceOnce is produce, unless an earlier attempt may have delivered the part.
 func (o *output) produceOnce(ctx context.Context, part *component.Message, target string) error {
+	if host := o.recorder(ctx); host != nil && host.WasWritten(part, o.address(target)) {
+		part.Answer = "file " + target + ", written before"
+		return nil
+	}
 	if o.log != nil && part.Key != "" {
 		return o.produceUnlogged(ctx, part, target)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -156,6 +157,19 @@ func (h *host) SaveState(ctx context.Context, state string) error {
 		return memory.Remember(ctx, h.in.env.Path, state)
 	}
 	return nil
+}
+
+// WasWritten reports whether an attempt for this message has called RecordWritten with the same key and target.
+func (h *host) WasWritten(part *component.Message, target string) bool {
+	table := ports.CallOf(h.ctx).Writes.Parts
+	return table.Len() > 0 && table.State(table.Named(message.NameOf(h.messages[part.Origin])), ports.DigestOf(part.Key, target)) == ports.Accepted
+}
+
+// RecordWritten records a durable write for a receiver that keeps no keys.
+func (h *host) RecordWritten(part *component.Message, target string) {
+	if table := ports.CallOf(h.ctx).Writes.Parts; table != nil && table.Len() <= ports.MaxRecordedParts {
+		table.Raise(table.Named(message.NameOf(h.messages[part.Origin])), ports.DigestOf(part.Key, target), ports.Accepted)
+	}
 }
 
 // Exact implements component.Verifier.

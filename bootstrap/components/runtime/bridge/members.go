@@ -26,13 +26,14 @@ type Member struct {
 type Row struct {
 	table   *ports.PartWrites
 	part    ports.Digest
+	content ports.Digest
 	members Members
 }
 
 // Row returns the row of a part. If the call has no table, the row has one of its own.
 func (all Members) Row(ctx context.Context, batch ports.Batch, part int) Row {
 	if table := ports.CallOf(ctx).Writes.Parts; table != nil {
-		return Row{table, table.Part(batch, part), all}
+		return Row{table, table.Part(batch, part), batch.Digest(part), all}
 	}
 	return Row{table: &ports.PartWrites{}, members: all}
 }
@@ -44,9 +45,9 @@ func (r Row) writer(member int) ports.Digest {
 	if r.part == 0 { // the table is its own
 		return ports.Digest(member)
 	} else if member == anyMember {
-		return ^r.members[0].Writer
+		return ports.WriterOf(r.content, ^r.members[0].Writer)
 	}
-	return r.members[member].Writer
+	return ports.WriterOf(r.content, r.members[member].Writer)
 }
 
 // State returns what a member has done with the part.

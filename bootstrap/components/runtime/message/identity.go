@@ -31,7 +31,7 @@ func partID(messages service.MessageBatch, i int, format ports.FormatVersion, po
 		return ""
 	}
 	if scope, found := messages[i].Context().Value(scopeKey{}).(ports.KeyScope); found && !positional {
-		id = scope.Key(nameOf(messages[i]))
+		id = scope.Key(NameOf(messages[i]))
 	} else if place, _ := PlaceOf(messages, i); place > 0 {
 		id += filename.PartSeparator(id, format) + strconv.Itoa(place+1)
 	}

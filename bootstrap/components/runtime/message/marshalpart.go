@@ -46,7 +46,7 @@ func marshalPart(message *service.Message, format ports.FormatVersion) (encodedP
 	if at, ok := message.Context().Value(placeKey{}).(place); ok {
 		rest = appendNumber(appendNumber(rest, partPlace, uint32(at.index+1)), partPlaces, uint32(at.total))
 	}
-	if name := nameOf(message); name != 0 {
+	if name := NameOf(message); name != 0 {
 		rest = protowire.AppendFixed64(protowire.AppendTag(rest, partName, protowire.Fixed64Type), uint64(name))
 	}
 	return encodedPart{content, rest}, nil

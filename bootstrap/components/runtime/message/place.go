@@ -24,7 +24,8 @@ type (
 	scopeKey struct{}
 )
 
-func nameOf(m *service.Message) ports.PartName {
+// NameOf returns what SetNames has set for a part.
+func NameOf(m *service.Message) ports.PartName {
 	name, _ := m.Context().Value(nameKey{}).(ports.PartName)
 	return name
 }
@@ -36,7 +37,7 @@ func ScopeOf(m *service.Message) ports.KeyScope {
 }
 
 // Name implements ports.Batch.
-func (b *Batch) Name(i int) ports.PartName { return nameOf(b.messages[i]) }
+func (b *Batch) Name(i int) ports.PartName { return NameOf(b.messages[i]) }
 
 // SetNames implements ports.Batch.
 func (b *Batch) SetNames(names []ports.PartName) {
