@@ -176,7 +176,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)
 	}
-	if l.term.notes.keepFor(id); t.partWrites() != nil {
+	if l.term.notes.keepFor(id); r.Batch != flow.Draft && t.partWrites() != nil { // a part that services will change reads its parent's note
 		child.noteAccepted(t.partWrites(), t.partWrites().Part(part, 0))
 	}
 	child.start(r.Child)

@@ -520,3 +520,15 @@
   events: {10: retry, 25: retry, 46: upgrade, 64: retry, 104: correct, 143: full}
   full: 20s
   format: 4
+
+# A service splits off a part that the producer has accepted with two contents.
+- seed: 36892
+  source: sender
+  receiver: to_queue
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "0", pool: "1"}
+  releases: [{services: [{type: split}]}, {services: [{type: split}, {type: write3}]}, {services: [{type: split}, {type: write3}, {type: call4}]}, {services: [{type: split}, {type: write3}]}, {services: [{type: split}]}, {services: [{type: split}, {type: now7, unnamed: true}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2, bad: producer}]}, {name: m1, lines: [{name: m1.0, bad: producer}, {name: m1.1}, {name: m1.2}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}, {name: m2.2}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}]}, {name: m4, lines: [{name: m4.0}, {name: m4.1}]}, {name: m5, lines: [{name: m5.0}, {name: m5.1, bad: producer}, {name: m5.2}]}, {name: m6, lines: [{name: m6.0}, {name: m6.1}, {name: m6.2}, {name: m6.3}]}]
+  faults: 12
+  events: {31: deploy, 36: deploy, 75: deploy, 89: deploy, 126: deploy}
+  full: 20s
