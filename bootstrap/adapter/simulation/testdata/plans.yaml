@@ -532,3 +532,15 @@
   faults: 12
   events: {31: deploy, 36: deploy, 75: deploy, 89: deploy, 126: deploy}
   full: 20s
+
+# A message that has run ahead fails a part while its workflow stops.
+- seed: 44465
+  source: folder
+  receiver: to_queue
+  groups: true
+  ahead: true
+  settings: {acknowledge: late, max-takeovers: "1", pool: "1", window: "8"}
+  releases: [{services: [{type: split}, {type: map0}, {type: map1, unnamed: true}, {type: now2}]}, {services: [{type: split}, {type: map0}, {type: map1, unnamed: true}, {type: now2, revision: 1}]}, {services: [{type: split}, {type: map1, unnamed: true}, {type: now2, revision: 1}]}, {services: [{type: split}, {type: now2, revision: 1}]}, {services: [{type: split}]}, {services: [{type: split}, {type: call7, unnamed: true}]}, {services: [{type: split}]}]
+  messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0, bad: map1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}]}, {name: m6, lines: [{name: m6.0, bad: map0}, {name: m6.1}, {name: m6.2}]}]
+  faults: 24
+  events: {7: standby, 8: correct, 24: deploy, 73: deploy, 105: deploy, 119: deploy, 130: deploy, 143: deploy, 195: standby, 200: correct}
