@@ -161,7 +161,7 @@ func (c checker) checkRepeat(first, own *write) {
 	whole := id != own.order && (c.Source == broker || c.Settings["on-error"] == "source")
 	again := since(retried) || since(returned, startedOver) && c.startsOver() || whole
 	// A worker has returned the message although the master has stored it, so the redelivery and a retry can run side by side.
-	again = again || c.Source == broker && first.master != own.master && c.since(0, id, retried) && c.since(0, id, startedOver)
+	again = again || c.Source == broker && c.since(0, id, retried) && c.since(0, id, returned)
 	switch {
 	case first.splitOff && !own.splitOff && c.Format == 0 && !c.since(0, id, forgotten, startedOver):
 		c.violate("repeat: %v was split off, and its parent has sent it too", own)
