@@ -544,3 +544,16 @@
   messages: [{name: m0, lines: [{name: m0.0}, {name: m0.1}, {name: m0.2}]}, {name: m1, lines: [{name: m1.0, bad: map1}]}, {name: m2, lines: [{name: m2.0}, {name: m2.1}]}, {name: m3, lines: [{name: m3.0}, {name: m3.1}, {name: m3.2}]}, {name: m4, lines: [{name: m4.0}]}, {name: m5, lines: [{name: m5.0}]}, {name: m6, lines: [{name: m6.0, bad: map0}, {name: m6.1}, {name: m6.2}]}]
   faults: 24
   events: {7: standby, 8: correct, 24: deploy, 73: deploy, 105: deploy, 119: deploy, 130: deploy, 143: deploy, 195: standby, 200: correct}
+
+# With a window, the first branch of a fallback refuses the first message of a group.
+- seed: 39838
+  source: sender
+  receiver: to_queue
+  groups: true
+  ahead: true
+  settings: {acknowledge: early, max-takeovers: "2", on-error: store, pool: "1", retry: '{max: 1, steps: all}', window: "3"}
+  releases: [{services: [{type: map0}], producer: {type: fallback, name: router1, members: [{type: to_table, name: to}, {type: to_queue, name: to1, label: true}]}}]
+  messages: [{name: m0, bad: producer}, {name: m1}, {name: m2}, {name: m3}]
+  faults: 24
+  events: {14: full, 20: full, 26: retry, 36: retry, 48: full, 62: handover, 94: retry}
+  full: 20s

@@ -23,8 +23,6 @@ type Fallback struct {
 	router
 	// diverting is set if the latest message has met an outage of the first branch, or gone to one that would not recognise its repeat.
 	diverting atomic.Bool
-	// forwards is set once a window has let the first branch get a group.
-	forwards atomic.Bool
 }
 
 // NewFallback returns the producer for a valid step.
@@ -89,9 +87,6 @@ type walk struct {
 func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []walk) error {
 	if len(due) == 0 {
 		return nil
-	}
-	if branch == 0 && a.forwarded != nil {
-		return a.review(branch, due, walks, *a.forwarded)
 	}
 	if ctx.Err() != nil { // the parts stay bound to the branch that has used up the time
 		for _, i := range due {

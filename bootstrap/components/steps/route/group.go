@@ -121,37 +121,9 @@ func (a *attempt) endWith(branch int, result error) error {
 // Grouping implements ports.Producer. Without a window, Ledger decides.
 func (f *Fallback) Grouping() ports.Grouping { return min(f.Members[0].Grouping(), ports.TakesGroups) }
 
-// ProduceGroup implements ports.Producer. With a window, the first branch gets the messages together, and the others get them one by one.
-// That group ends before a message that a branch may have already.
-//
-//nolint:contextcheck // each message has its own
+// ProduceGroup implements ports.Producer.
 func (f *Fallback) ProduceGroup(ctx context.Context, group ports.Group) []error {
-	if f.forwards.Store(!group.Selective); group.Selective {
-		return bridge.InSections(ctx, len(group.Writes), func(from int) []error { return f.producePinned(ctx, group, group.Writes[from:]) })
-	}
-	var attempts []*attempt
-	for _, write := range group.Writes {
-		a, err := f.begin(write.Context, write.Batch)
-		if err != nil || slices.ContainsFunc(a.progress, (*progress).isExposed) {
-			break
-		}
-		attempts = append(attempts, a)
-	}
-	results := f.forward(ctx, 0, attempts, group)
-	var stuck error
-	for i, a := range attempts {
-		switch {
-		case errors.Is(results[i], ports.ErrNotAttempted):
-		case stuck != nil && results[i] != nil: // it must not overtake that message at the next branch
-			_, results[i] = a.endWith(0, results[i]), stuck
-		default:
-			a.forwarded = &results[i]
-			if results[i] = f.deliver(group.Writes[i].Context, a); results[i] != nil && !component.IsContent(results[i]) {
-				stuck = errors.New("no branch has taken an earlier message of its group")
-			}
-		}
-	}
-	return results
+	return bridge.InSections(ctx, len(group.Writes), func(from int) []error { return f.producePinned(ctx, group, group.Writes[from:]) })
 }
 
 // ProduceGroup implements ports.Producer.

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Without a window, the messages of a group share their commits to the mirror, but pass a fallback one by one. An outage of the first
+// The messages of a group share their commits to the mirror, but pass a fallback one by one. An outage of the first
 // branch then leaves one message in doubt, as it does without groups.
 //
 // A crash leaves the whole group in doubt. So each message is pinned first: a note says that the first branch may have it. A later master
@@ -80,11 +80,9 @@ func (f *Fallback) obstacle() string {
 	switch first := f.step.Branches[0].ID; {
 	case f.diverting.Load() || f.Members[0].Unconnected() != nil:
 		return "commits the route of each message while " + first + " fails"
-	case f.forwards.Load():
-		return ""
 	case !recognisesGroups(f.Members[0]):
 		return "begins with " + first + ", which would not recognise the repeat of a group"
 	default:
-		return "writes each message to " + first + " separately, or an outage could leave a whole group at two receivers; a window accepts that"
+		return "writes each message to " + first + " separately, or an outage could leave a whole group at two receivers"
 	}
 }

@@ -54,8 +54,6 @@ type attempt struct {
 	failed   map[int]error
 	// unanswered is the ErrNobodyWaits of a branch. The engine would end the message at once, so it is held back until all parts are done.
 	unanswered error
-	// forwarded is the result of the first branch of a fallback, if that has got the message in a group.
-	forwarded *error
 }
 
 func (r *router) begin(ctx context.Context, batch ports.Batch) (*attempt, error) {
