@@ -73,7 +73,7 @@ func TestLateRepeatIsMarked(t *testing.T) {
 		kill                       bool
 	}{
 		"release": {"on-takeover: hold", "5m", "inflight release --all", true},
-		"retry":   {"on-error: store\n          retry: {timeout: 1ms}", "1s", "failed retry --all", false},
+		"retry":   {"on-error: store\n          retry: {timeout: 900ms}", "1s", "failed retry --all", false},
 		"outage":  {"", "1s", "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
