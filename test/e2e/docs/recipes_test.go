@@ -142,7 +142,9 @@ func (s *stage) onStoppedCluster(t *testing.T, block block) {
 	for i, node := range s.Nodes {
 		err := s.start(node)
 		if err == nil && i > 0 { // a node from before the recovery mirrors only after it has been added
+			master := s.master
 			eventually(t, "the master adds "+node.ID, func() error {
+				s.master = master // a refused attempt clears it, and the next would wait for the mirror of this node
 				_, err := s.command(t, "master", "bin/bootstrap members add "+node.ID)
 				return err
 			})
