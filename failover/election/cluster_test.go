@@ -77,6 +77,8 @@ type node struct {
 	// successor is whom it names when it resigns; leaving: it is about to do so, because the election has asked for it.
 	successor string
 	leaving   bool
+	// expelled is set once an operator has asked a master to remove it.
+	expelled bool
 	// until is the latest end of the lease of term.
 	until time.Duration
 	// working is the term of which work is under way; it ends a little after term.

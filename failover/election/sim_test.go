@@ -40,10 +40,10 @@ func TestSimulation(t *testing.T) {
 	runSchedules(t, *simFirst, schedules())
 }
 
-// In these schedules a node is removed while it has the best mirror or the highest priority.
+// In these schedules a node is removed while it has the best mirror or the highest priority, or is elected before it receives that.
 func TestSchedulesWithRemovals(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{1010, 4209, 14347, 17645} {
+	for _, seed := range []uint64{1010, 4209, 14347, 17645, 83928} {
 		report(t, seed, simulate(seed, "", nil))
 	}
 }

@@ -149,7 +149,7 @@ func (c *testCluster) changeMembers(w world) {
 	id := c.nodes[c.random.IntN(len(c.nodes))].id
 	change := election.ChangeMembers{At: master.local(c.now), Add: id}
 	if c.random.IntN(2) == 0 {
-		change.Add, change.Remove = "", id
+		change.Add, change.Remove, c.node(id).expelled = "", id, true
 	}
 	c.note(master, word(fmt.Sprintf("is asked to remove %q and to add %q as voters", change.Remove, change.Add)))
 	c.step(master, change)

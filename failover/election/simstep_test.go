@@ -151,6 +151,8 @@ func (c *testCluster) promote(n *node, p election.Promote) {
 		c.fault("%s promoted in term %v while it leads in %v", n.id, term, n.term)
 	case n.host.GateOpen:
 		c.fault("%s promoted in term %v while its host works", n.id, term)
+	case n.machine.Removed(n.id):
+		c.fault("%s promoted in term %v although it has received its removal", n.id, term)
 	}
 	c.checkLife(n, p)
 	c.promoted[term] = n.disks
@@ -188,10 +190,12 @@ func (c *testCluster) demote(n *node, d election.Demote, before []election.Actio
 
 // checkLoser holds that of masters that hear of each other all but one stand down: each loser has a rival of a higher term, so the one of
 // the highest stays. (That two stay shows when the network is mended.) Without a rival a mastership ends only when the host is at rest, the
-// lease has run out, or the others hear a later life of the node.
+// lease has run out, or the others hear a later life of the node. It also ends when the node receives an operator's order to remove it: a
+// master that is cut off accepts that for a node without a vote, and the others can elect the node before they receive it.
 func (c *testCluster) checkLoser(n *node, d election.Demote) {
 	lapsed := c.oneGate && n.local(c.now) >= n.lease.until
-	if c.highest.Compare(d.Term) <= 0 && !n.host.AtRest && !lapsed && n.twinBoot <= n.boot {
+	removed := n.expelled && n.machine.Removed(n.id)
+	if c.highest.Compare(d.Term) <= 0 && !n.host.AtRest && !lapsed && !removed && n.twinBoot <= n.boot {
 		c.fault("%s stands down from term %v, and nobody has led in a higher one: %s", n.id, d.Term, d.Reason)
 	}
 }
