@@ -56,6 +56,8 @@ type group struct {
 // call is one message of a group.
 type call struct {
 	items []*item
+	// later are the messages that follow in the group.
+	later []call
 	// owner stands for the cluster of the node, and is empty if that is unknown. byKey is set from component.FormatKeys on.
 	owner string
 	byKey bool
@@ -83,6 +85,17 @@ type item struct {
 func (it *item) succeed(answer string) { it.decided, it.answer = true, answer }
 
 func (it *item) fail(err error) { it.decided, it.err = true, err }
+
+// refuse fails an item for a reason that a change at the broker can remove. That ends its group, because after a crash the item could be
+// accepted behind the later messages.
+func (it *item) refuse(err error) {
+	it.fail(component.Content(err))
+	for _, c := range it.call.later {
+		for _, later := range c.items {
+			later.fail(component.ErrNotAttempted)
+		}
+	}
+}
 
 // sharesTransaction reports whether two items can be in one transaction.
 func (it *item) sharesTransaction(other *item) bool {
@@ -190,6 +203,7 @@ func (p *producer) ProduceGroup(ctx context.Context, writes []component.Write) [
 	g, owner := &group{calls: make([]call, len(writes)), done: make(chan struct{})}, ownerOf(component.HostFrom(ctx))
 	for i, write := range writes {
 		c := &g.calls[i]
+		c.later = g.calls[i+1:]
 		c.owner, c.byKey = owner, component.HostFrom(write.Context).Format() >= component.FormatKeys //nolint:contextcheck // each message has its own
 		for _, part := range write.Parts {
 			it := p.nextItem(c, part)
@@ -206,6 +220,9 @@ func (p *producer) ProduceGroup(ctx context.Context, writes []component.Write) [
 	return results
 }
 
+// aboutMessage are the failures that apply to all parts of a message.
+var aboutMessage = []error{component.ErrFenced, component.ErrNotSent, component.ErrNotLeading, component.ErrNotAttempted}
+
 // result sets the answers of the parts, and returns their failure.
 func (c *call) result(parts []*component.Message) error {
 	failed := map[int]error{}
@@ -214,7 +231,7 @@ func (c *call) result(parts []*component.Message) error {
 		if parts[i].Answer = it.answer; it.err != nil {
 			failed[i] = it.err
 		}
-		if it.err != nil && (len(parts) == 1 || errors.Is(it.err, component.ErrFenced) || errors.Is(it.err, component.ErrNotSent) || errors.Is(it.err, component.ErrNotLeading)) {
+		if it.err != nil && (len(parts) == 1 || slices.ContainsFunc(aboutMessage, func(kind error) bool { return errors.Is(it.err, kind) })) {
 			common = it.err
 		}
 	}

@@ -182,6 +182,26 @@ func testRefusedRecords(t *testing.T, b *broker) {
 	out.expect("a", "c", "f", strings.Repeat("d", 3000))
 }
 
+// After a crash, a topic with a higher limit would accept the refused message behind the later ones.
+func testRefusalInAGroup(t *testing.T, b *broker) {
+	for _, size := range []int{1900, 3000} { // the first is too large only with its framing
+		out := b.newTopic(t, 1, "max.message.bytes", "2000")
+		s := newNode(t, false).producer(out, 1, out.direct()+", replicas: 1")
+		s.send("connected")
+		ctx := component.WithHost(within(t), s.host)
+		var group []component.Write
+		for _, contents := range [][]string{{"a"}, {strings.Repeat("b", size), "same message"}, {"c", "d"}, {strings.Repeat("e", 3000)}} {
+			group = append(group, component.Write{Context: ctx, Parts: s.parts(contents...)})
+		}
+		grouping, _ := s.Producer.(component.GroupProducer)
+		got := grouping.ProduceGroup(ctx, group)
+		if got[0] != nil || !component.IsContent(got[1]) || !errors.Is(got[2], component.ErrNotAttempted) || !errors.Is(got[3], component.ErrNotAttempted) {
+			t.Errorf("%d bytes: the results are %v", size, got)
+		}
+		out.expect("connected", "a", "same message")
+	}
+}
+
 func testReplacedDestination(t *testing.T, b *broker) {
 	out := b.newTopic(t, 1)
 	s := newNode(t, false).producer(out, 1, out.direct())

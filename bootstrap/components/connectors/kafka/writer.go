@@ -139,7 +139,7 @@ func (w *writer) write(ctx context.Context, items []*item) error {
 	}
 	// The broker refuses a whole batch of records, so only a record that is alone is known to be at fault.
 	if items = undecided(items); len(items) == 1 {
-		items[0].fail(component.Content(fmt.Errorf("topic %s: %w", items[0].record.Topic, err)))
+		items[0].refuse(fmt.Errorf("topic %s: %w", items[0].record.Topic, err))
 		return nil
 	}
 	if err := w.write(ctx, items[:len(items)/2]); err != nil {
@@ -245,8 +245,8 @@ func (w *writer) checkTopic(ctx context.Context, topic string, items []*item) er
 		w.transactor.limits.Store(topic, limits)
 	}
 	for _, it := range items {
-		if err := cmp.Or(err, limits.check(&it.record)); err != nil {
-			it.fail(component.Content(err))
+		if err := cmp.Or(err, limits.check(&it.record)); err != nil && !it.decided {
+			it.refuse(err)
 		}
 	}
 	return nil
