@@ -391,6 +391,17 @@ func testLarge(t *testing.T, b broker) {
 	wantError(t, produce(t, p, wide), component.ClassContent, "")
 	must(t, produce(t, p, keyed("4", "after")))
 	expect(t, c, "after")
+
+	var group []component.Write
+	for _, part := range []*component.Message{keyed("5", "before"), wide, keyed("6", "behind")} {
+		group = append(group, component.Write{Context: within(t), Parts: []*component.Message{part}})
+	}
+	if got := p.ProduceGroup(within(t), group); got[0] != nil || !component.IsContent(got[1]) || !errors.Is(got[2], component.ErrNotAttempted) {
+		t.Errorf("a group does not end at the refusal: %v", got)
+	}
+	must(t, produce(t, p, keyed("3", "corrected")))
+	must(t, produce(t, p, keyed("7", "next")))
+	expect(t, c, "before", "corrected", "next")
 }
 
 func testAllNodes(t *testing.T, b broker) {

@@ -204,7 +204,21 @@ type outgoing struct {
 	part        *component.Message
 	message     *amqp.Message
 	to, replyTo destination
+	// wide is set if Artemis may refuse the headers for their size. It records the duplicate id even then, and would accept and discard a
+	// retry, so the part has none. Later messages wait for its outcome, because after a crash it could be accepted behind them.
+	wide bool
 }
+
+// safeHeaders is a size of headers that fits into any usable journal of Artemis. Its default buffer has 490 KiB.
+const safeHeaders = 32 << 10
+
+func isWide(m *amqp.Message) bool {
+	headers, err := (&amqp.Message{Annotations: m.Annotations, Properties: m.Properties, ApplicationProperties: m.ApplicationProperties}).MarshalBinary()
+	return err != nil || len(headers) > safeHeaders
+}
+
+// isDeduplicated reports whether the broker removes a repeat of a part.
+func (o outgoing) isDeduplicated(conn *connection) bool { return conn.removesDuplicates && !o.wide }
 
 func (p *producer) prepare(ctx context.Context, part *component.Message) (o outgoing, err error) {
 	o.part = part
@@ -214,6 +228,7 @@ func (p *producer) prepare(ctx context.Context, part *component.Message) (o outg
 	if o.message, o.replyTo, err = p.encoder.encode(part, component.HostFrom(ctx).Format()); err != nil {
 		return o, fmt.Errorf("send to %s: %w", o.to, err)
 	}
+	o.wide = isWide(o.message)
 	return o, nil
 }
 
@@ -248,6 +263,8 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 	sender, turn := conn.sender, p.turn
 	if sender == nil || !conn.takesGroups {
 		run = run[:1]
+	} else if i := slices.IndexFunc(run, func(o outgoing) bool { return o.wide }); i >= 0 {
+		run = run[:i+1]
 	}
 	if sender == nil {
 		// Each part has its own session, because a broker may end the whole session for one wrong address.
@@ -263,12 +280,12 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 	}
 	var receipts []amqp.SendReceipt
 	for _, o := range run {
-		conn.addressMessage(o.message, o.to, o.replyTo)
+		conn.addressMessage(o)
 		if conn.product == rabbitMQ {
 			p.adaptToRabbitMQ(o.message)
 		}
 		var receipt amqp.SendReceipt
-		if receipt, err = conn.transfer(stoppable, sender, turn, o.message); err != nil {
+		if receipt, err = conn.transfer(stoppable, sender, turn, o); err != nil {
 			break
 		}
 		receipts = append(receipts, receipt)
@@ -281,7 +298,7 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 
 // confirm waits for the outcome of a part.
 func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o outgoing, receipt *amqp.SendReceipt) (err error) {
-	if conn.removesDuplicates {
+	if o.isDeduplicated(conn) {
 		err = notSent(stoppable, conn.awaitOutcome(stoppable, receipt))
 	} else {
 		err = conn.awaitOutcome(ctx, receipt)
@@ -321,18 +338,19 @@ func (c *connection) finish(ctx context.Context, session *amqp.Session) {
 }
 
 // addressMessage adds what depends on the broker.
-func (c *connection) addressMessage(message *amqp.Message, to, replyTo destination) {
+func (c *connection) addressMessage(o outgoing) {
+	message, to, replyTo := o.message, o.to, o.replyTo
 	message.Properties.To, message.Annotations[annotationDestination] = new(c.product.address(to)), to.number()
 	if replyTo.name != "" {
 		message.Properties.ReplyTo, message.Annotations[annotationReplyTo] = new(c.product.address(replyTo)), replyTo.number()
 	}
-	if c.removesDuplicates {
+	if o.isDeduplicated(c) {
 		message.ApplicationProperties[artemisDuplicateID] = message.Properties.MessageID
 	}
 }
 
 // transfer writes a message. An interrupted write leaves the link in an unknown state, so it ends the connection.
-func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn chan struct{}, message *amqp.Message) (amqp.SendReceipt, error) {
+func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn chan struct{}, o outgoing) (amqp.SendReceipt, error) {
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
@@ -347,7 +365,7 @@ func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn cha
 		// A cancelled send gives its credit back to the link. If the link has ended with the connection, only Close ends that wait.
 		_ = sender.Close(ctx)
 	})()
-	receipt, err := sender.SendWithReceipt(ctx, message, nil)
+	receipt, err := sender.SendWithReceipt(ctx, o.message, nil)
 	// The library makes these two errors itself, before it has written the end of the message. Those of the broker are wrapped.
 	local, _ := err.(*amqp.Error) //nolint:errorlint // see above
 	switch {
@@ -355,7 +373,7 @@ func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn cha
 		return receipt, nil
 	case local != nil && local.Condition == amqp.ErrCondMessageSizeExceeded:
 		return receipt, component.Content(fmt.Errorf("the message is larger than the %d bytes that the broker accepts", sender.MaxMessageSize()))
-	case local != nil && local.Condition == amqp.ErrCondTransferLimitExceeded, ctx.Err() != nil && c.removesDuplicates:
+	case local != nil && local.Condition == amqp.ErrCondTransferLimitExceeded, ctx.Err() != nil && o.isDeduplicated(c):
 		c.end(errNoCredit)
 		return receipt, notSent(ctx, fmt.Errorf("%w: %w", context.Cause(ctx), errNoCredit))
 	}
