@@ -247,6 +247,9 @@ func warningOf(p *flow.Policy, at flow.Bookmark) string {
 	for _, id := range p.Bypassed(at) {
 		changes = append(changes, "it bypasses the new service "+id+", which comes before its next step")
 	}
+	for _, id := range p.Outdated(at) {
+		changes = append(changes, "it keeps the result of an earlier version of the service "+id)
+	}
 	if len(changes) == 0 {
 		return ""
 	}

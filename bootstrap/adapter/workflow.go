@@ -89,11 +89,8 @@ var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|r
 // dependsOnTurn matches the self-contained processors for which it matters when they run.
 var dependsOnTurn = regexp.MustCompile(`\b(sleep|rate_limit|metric|sync_response|crash)\b`)
 
-// perPartTypes matches the services that work on each part alone, unless readsBatch matches their settings or files.
-var (
-	perPartTypes = regexp.MustCompile(`^(mapping|mutation|bloblang|jq|jmespath|json_schema|jolt|log|noop)$`)
-	readsBatch   = regexp.MustCompile(`\b(batch_index|batch_size|from|from_all)\(`)
-)
+// readsBatch matches the settings or files of a service whose result for a part depends on the other parts.
+var readsBatch = regexp.MustCompile(`\b(batch_index|batch_size|from|from_all)\(`)
 
 // describeService returns what the configuration of a service shows.
 func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
@@ -101,7 +98,7 @@ func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
 	return flow.Service{
 		ID: s.ID, Type: s.Type, Digest: ports.DigestOf(settings).String(), Target: b.traits(s.Spec).Target,
 		Checkpoint: s.Checkpoint, Logic: ports.DigestOf(found.Logic).String(),
-		PerPart:    found.SelfContained && perPartTypes.MatchString(s.Type) && !readsBatch.MatchString(settings+found.Logic),
+		PerPart:    found.SelfContained && found.PerPart && !readsBatch.MatchString(settings+found.Logic),
 		Transforms: found.SelfContained && !dependsOnTurn.MatchString(settings+found.Logic),
 		Affects:    !found.SelfContained, LooksUp: found.LooksUp, Varies: found.SelfContained && mayVary.MatchString(settings+found.Logic),
 	}

@@ -2,6 +2,8 @@ package components_test
 
 import (
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
@@ -24,5 +26,45 @@ func TestRetryReportsABypassedService(t *testing.T) {
 	want := adapter.Outcome{State: adapter.RetryDone, Error: "warning: it bypasses the new service corrected, which comes before its next step"}
 	if got, err := w.RetryFailed(within(t), part); err != nil || got != want {
 		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+// The mapping fails one line, and the receiver refuses what it has made of the others. Its first correction is wrong too.
+func TestRetryOfAParentAppliesACorrectedMapping(t *testing.T) {
+	for _, takesOver := range []bool{false, true} {
+		books := newKeyedReceiver(t, http.StatusUnprocessableEntity)
+		file := func(split, prefix string) string {
+			return newestWorkflow(fromFolder, "producer: {file: {path: DIR/out}}", "services: [{id: split, unarchive: {format: "+split+"}}, "+
+				`{id: fault, mapping: 'root = "`+prefix+`" + (this * 10).string()'}, `+books.service()+"]")
+		}
+		w := run(t, file("lines", "bad"))
+		w.drop(t, "amounts", "1\n\"2\"\n3")
+		w.eventually(t, "the parent and its part are stored", func() bool { return w.Status().Workflows[0].Stored == 2 })
+		stored, err := w.store.List(t.Context())
+		must(t, err)
+		parent, _, _ := strings.Cut(stored[0].MessageID, "!")
+		deploy := func(text string) {
+			if takesOver {
+				w = w.successor(t, text, "")
+				return
+			}
+			cfg, made, err := configure(t, w.dir, text, components.Options{})
+			must(t, err)
+			_, _, err = w.Reload(within(t), cfg, made)
+			must(t, err)
+		}
+		deploy(file("lines", "bad again"))
+		w.editAndRetry(t, parent, "", adapter.RetryFailedAgain)
+		deploy(file("json_documents", "good"))
+		want := adapter.Outcome{State: adapter.RetryDone, Error: "warning: it keeps the result of an earlier version of the service split"}
+		if got, err := w.RetryFailed(within(t), parent); err != nil || got != want {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		if got := strings.Join(w.lines(), " "); got != "good10 good30" {
+			t.Errorf("wrote %q", got)
+		}
+		if failed, err := w.FailedMessages(t.Context()); err != nil || len(failed) != 1 || failed[0].PossibleDuplicate {
+			t.Errorf("want the second line, without a mark: %+v, %v", failed, err)
+		}
 	}
 }

@@ -20,10 +20,13 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
+var perPartTypes = []string{"mapping", "mutation", "bloblang", "jq", "jmespath", "json_schema", "jolt", "log", "noop"}
+
 // Inspect implements ports.Factory.
 func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	s := f.Steps(spec)
 	found := ports.Inspection{Names: map[string]bool{}, SelfContained: s.Kind == profiler.KindService && f.analyzer.isSelfContained(s) || s.Type == "reject"}
+	found.PerPart = slices.Contains(perPartTypes, s.Type)
 	configurations := []*yaml.Node{s.Node}
 	if s.Definition == nil || s.Routes {
 		configurations = f.runtime.WithResources(s.Node)

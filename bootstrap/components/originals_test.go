@@ -80,6 +80,7 @@ func TestRetryAppliesACorrectedService(t *testing.T) {
 		"part":                         {"LINES, SPOIL, CHECK", "1\n2", "", "2a"},
 		"part that has read its batch": {"LINES, {mutation: 'meta n = batch_index()'}, SPOIL, CHECK, {mapping: root = @n}", "1\n2", "", "1"},
 		"part with a generated value":  {"LINES, {mutation: 'meta n = counter()'}, SPOIL, CHECK, {mapping: root = @n}", "1\n2", "", "2"},
+		"after an effect":              {"SPOIL, EFFECT, CHECK", "2", "", "2a"},
 		"uncaught part":                {"LINES, THROW, LOG", "1\n2", "", "2a"},
 		"interrupted uncaught part":    {"LINES, THROW, LOG", "1\n2", "fault", "2a"},
 		"uncaught after an effect":     {"EFFECT, THROW, LOG", "2", "", "2a"},

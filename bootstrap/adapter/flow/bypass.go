@@ -17,6 +17,21 @@ func (p *Policy) Bypassed(b Bookmark) (ids []string) {
 	return ids
 }
 
+// Outdated returns the ids of the services without an effect that have changed since a failed message has passed them.
+func (p *Policy) Outdated(b Bookmark) (ids []string) {
+	old, damaged := parseRoute(b.Route)
+	done, unknown := old.after(b.Step)
+	if !b.Failed || damaged != nil || unknown != nil {
+		return nil
+	}
+	for i, at := range align(old, p).to[:done] {
+		if was := old.Stations[i]; at != unmatched && !p.Services[at].Affects && was.differsFrom(&p.Services[at]) {
+			ids = append(ids, p.Services[at].ID)
+		}
+	}
+	return ids
+}
+
 // Lookalike describes a new service that a message has yet to pass, although it has passed a removed one of that kind. Their ids make them
 // different services, but one may be the other, renamed and edited. The result is "" if there is none.
 func (p *Policy) Lookalike(b Bookmark) string {

@@ -43,6 +43,8 @@ type Envelope struct {
 	Uncaught map[ports.PartName]Uncaught `json:"uncaught,omitempty"`
 	// Part is the PartKey that a split-off part had in its parent. Versions up to 0.4.0 do not record it.
 	Part ports.Digest `json:"part,omitempty"`
+	// Lacks has the numbers of the steps whose split-off parts are not in the payload, although it is from before those steps.
+	Lacks []int `json:"lacks,omitempty"`
 	Past
 }
 

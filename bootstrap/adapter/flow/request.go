@@ -84,7 +84,7 @@ type (
 		Service     int
 		Route       string
 		Whole, Wait bool
-		// Share is that of Store, for a failure on another master. Final says that the sender gets values which a retry must not make again.
+		// Share adds the original, for a failure on another master. Final says that the sender gets values which a retry must not make again.
 		Share, Final bool
 	}
 	// RecordProducing commits that a receiver may get the message.
@@ -177,10 +177,10 @@ type (
 		Failed ports.Failed
 		// Reason is the whole text of the error.
 		Reason string
-		// AfterServices says that the payload is the last snapshot, also if the store has an earlier one. Otherwise it is the message as it was
-		// received, if that is known.
+		// AfterServices says that a retry must repeat no service except the last PerPart ones, also if the store has an earlier payload.
+		// Otherwise the payload is the message as it was received, if that is known.
 		AfterServices bool
-		// Share lets every master begin a retry with the original.
+		// Share lets every master begin a retry with the original, even below level 0.5.
 		Share bool
 	}
 	// ReadReply fills Response with the result of Delivery.Reply.

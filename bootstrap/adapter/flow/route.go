@@ -53,8 +53,10 @@ func NewRoute(services []Service) Route {
 func (s Station) isNamed(index int) bool { return s.ID != defaultIDPrefix+strconv.Itoa(index+1) }
 
 // mayMakeOtherParts reports whether the service has changed since in a way that can move its parts.
-func (s Station) mayMakeOtherParts(now *Service) bool {
-	return (s.Digest != now.Digest || s.Logic != now.Logic) && !now.writes()
+func (s Station) mayMakeOtherParts(now *Service) bool { return s.differsFrom(now) && !now.writes() }
+
+func (s Station) differsFrom(now *Service) bool {
+	return s.Digest != now.Digest || s.Logic != now.Logic
 }
 
 // String returns the route as it is recorded.

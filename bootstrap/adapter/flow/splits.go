@@ -174,6 +174,8 @@ type children struct {
 	renumbered []int
 	// moved has the keys of the parts, once a step is renumbered.
 	moved map[ports.Digest]PartID
+	// lacks is the Envelope.Lacks of the payload.
+	lacks []int
 }
 
 // check is called when the route of the message is known. The recorded part numbers do not apply if another step has the recorded
@@ -182,7 +184,7 @@ type children struct {
 // It returns the state that follows for the parent.
 func (c *children) check(route Route, p *Policy) (e ports.WriteState) {
 	for step, at := range c.known {
-		if !at.by.hasNumber(step, route, p) {
+		if !at.by.hasNumber(step, route, p) && !slices.Contains(c.lacks, step) {
 			if c.moved == nil {
 				c.moved = c.known.Keys()
 			}
@@ -198,10 +200,29 @@ func (m *Message) checkNumbers(names []ports.PartName, failed []FailedPart) {
 	if len(m.children.known) == 0 || !m.hasShifted(names, failed) {
 		return
 	}
-	highest := Route{Producer: max(m.at.route.Producer, slices.Max(slices.Collect(maps.Keys(m.children.known))))}
-	m.at.route = m.at.route.renumber(m.at.next, highest.unusedNumber(Combine(names).String()))
+	m.at.route = m.at.route.renumber(m.at.next, m.unusedNumber(Combine(names).String()))
 	m.expose(m.children.check(m.at.route, m.policy))
 	m.emit(MarkParts{})
+}
+
+// unusedNumber returns a step number that neither the route nor a split-off part has.
+func (m *Message) unusedNumber(cause string) int {
+	return Route{Producer: slices.Max(append(slices.Collect(maps.Keys(m.children.known)), m.at.route.Producer))}.unusedNumber(cause)
+}
+
+// Rewound returns the envelope for the remaining parts of the message, as they were after an earlier step of a recorded route. If parts
+// were split off since, the others have moved up, so the following steps get new numbers.
+func (m *Message) Rewound(e Envelope, route, step string) Envelope {
+	r, _ := parseRoute(route) // the message has passed this step of this route
+	next, _ := r.after(step)
+	e.Route, e.Lacks = route, slices.Clone(e.Lacks)
+	for _, s := range m.at.route.Stations[:m.at.next] {
+		kept := slices.ContainsFunc(r.Stations[:next], func(before Station) bool { return before.Number == s.Number })
+		if len(m.children.known[s.Number].numbers) > 0 && !kept {
+			e.Route, e.Lacks = r.renumber(next, m.unusedNumber(route)).text, append(e.Lacks, s.Number)
+		}
+	}
+	return e
 }
 
 // hasShifted reports whether a recorded number of the next step means another part, or a failed part was split off at a later step.

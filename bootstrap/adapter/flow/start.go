@@ -37,7 +37,7 @@ func newMessage(p *Policy, id string, splits Splits) *Message {
 func (m *Message) loaded(c Content) {
 	m.payload.load(&c)
 	m.merge(c.Writes)
-	m.keys, m.payload.names = newKeys(m.id, &c), c.Names
+	m.keys, m.payload.names, m.children.lacks = newKeys(m.id, &c), c.Names, c.Envelope.Lacks
 	if c.Earlier != nil {
 		m.inherit(c.Earlier, &c.Envelope)
 	}

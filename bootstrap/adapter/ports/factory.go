@@ -108,6 +108,8 @@ type Inspection struct {
 	Layout string
 	// SelfContained is set if the component works on the message alone, without a server, a database, a cache or a program.
 	SelfContained bool
+	// PerPart is set for a type of service that works on each part alone, unless a function in it reads the batch.
+	PerPart bool
 	// LooksUp is set for a service that only reads from its servers, databases and caches.
 	LooksUp bool
 	// GroupTables is Tables for a workflow's producer, without the branches whose messages end a group.

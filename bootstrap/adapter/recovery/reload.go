@@ -19,6 +19,8 @@ type Forecast struct {
 	Rekeyed map[string][]string
 	// Bypassed has the ids of the messages that will not pass a new service, by its id.
 	Bypassed map[string][]string
+	// Outdated has the ids of the failed messages whose retry will not repeat a changed service, by its id.
+	Outdated map[string][]string
 	// Lookalikes has the ids of messages by their flow.Policy.Lookalike.
 	Lookalikes map[string][]string
 	// Refusal is why the reload must not take place; nil if it may.
@@ -31,7 +33,8 @@ type Forecast struct {
 // service now, nothing could detect it later, so the reload is refused. So is one that would repeat a write under another key, unless it
 // corrects a receiver: the messages may be waiting for that correction.
 func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forecast {
-	f := Forecast{Held: map[string][]string{}, Rekeyed: map[string][]string{}, Bypassed: map[string][]string{}, Lookalikes: map[string][]string{}}
+	type ids = map[string][]string
+	f := Forecast{Held: ids{}, Rekeyed: ids{}, Bypassed: ids{}, Outdated: ids{}, Lookalikes: ids{}}
 	corrects := after != nil && hasOtherReceiver(before, after) && hasOtherReceiver(after, before)
 	for _, id := range slices.Sorted(maps.Keys(messages)) {
 		b, err := messages[id], errRemoved
@@ -41,6 +44,9 @@ func Reload(before, after *flow.Policy, messages map[string]flow.Bookmark) Forec
 			routed.Route = cmp.Or(b.Route, before.Route.String())
 			for _, service := range after.Bypassed(routed) {
 				f.Bypassed[service] = append(f.Bypassed[service], id)
+			}
+			for _, service := range after.Outdated(routed) {
+				f.Outdated[service] = append(f.Outdated[service], id)
 			}
 			if twice := after.Lookalike(routed); twice != "" {
 				f.Lookalikes[twice] = append(f.Lookalikes[twice], id)
@@ -109,6 +115,9 @@ func (f Forecast) Lines() (lines []string) {
 	}
 	for _, service := range slices.Sorted(maps.Keys(f.Bypassed)) {
 		lines = append(lines, fmt.Sprintf("message %s would bypass the new service %s, which comes before its next step", some(f.Bypassed[service]), service))
+	}
+	for _, service := range slices.Sorted(maps.Keys(f.Outdated)) {
+		lines = append(lines, fmt.Sprintf("a retry of message %s would keep the result of an earlier version of the service %s", some(f.Outdated[service]), service))
 	}
 	for _, twice := range slices.Sorted(maps.Keys(f.Lookalikes)) {
 		lines = append(lines, fmt.Sprintf("message %s would pass %s", some(f.Lookalikes[twice]), twice))

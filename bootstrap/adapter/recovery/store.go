@@ -141,7 +141,8 @@ func Merge(folder, other *Copy) (ports.Failed, Change) {
 		its.Edited = own.Edited + 1
 	}
 	keepsParts := other.HasSplits && its.Attempts == own.Attempts || later && (other.HasSplits || other.PossibleDuplicate && other.Parts > 1)
-	if its.Edited > own.Edited || its.Edited == own.Edited && keepsParts && other.Step != folder.Step && other.Step != "" {
+	differs := other.Step != folder.Step || later && other.Parts < folder.Parts
+	if its.Edited > own.Edited || its.Edited == own.Edited && keepsParts && differs && other.Step != "" {
 		merged.Step, merged.Payload, merged.Edited, change = other.Step, other.Payload, other.Edited, Put
 	}
 	return merged, change

@@ -17,7 +17,11 @@ type factory struct{ *master }
 func (f factory) Inspect(s ports.Spec) ports.Inspection {
 	looksUp := f.world.Ahead && strings.HasPrefix(s.Type, "call")
 	tables := func(context.Context) ([]string, error) { return nil, []error{nil, errAway}[f.world.Seed%2] }
-	return ports.Inspection{LooksUp: looksUp, Tables: tables, GroupTables: tables, SelfContained: service{step: step{Type: s.Type}}.Pure() && f.Traits(s) == ports.Traits{}}
+	own := service{step: step{Type: s.Type}}
+	return ports.Inspection{
+		LooksUp: looksUp, Tables: tables, GroupTables: tables,
+		SelfContained: own.Pure() && f.Traits(s) == ports.Traits{}, PerPart: own.kind() == "map" || own.kind() == "filter",
+	}
 }
 
 func (factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }

@@ -178,10 +178,11 @@ func (s store) Offer(ctx context.Context, f ports.Failed) error {
 	return to.adapter.Adopt(ctx, f, true)
 }
 
-// The next master has only the mirror's copy of a failed message.
+// The next master has only the mirror's copy of a failed message. Below level 0.5 it repeats no effect.
 func TestRetryAfterAHandoverBeginsWithTheOriginal(t *testing.T) {
-	for service, again := range map[string]bool{"map": true, "call": false} {
+	for service, again := range map[string]bool{"map": true, "call": false, "write": true} {
 		p := newGroupPlan(queue, service, 1)
+		p.Ahead = service == "write"
 		p.Seed, p.Events, p.Messages[0].Bad = 1, map[int]string{6: "handover"}, "producer"
 		w := simulate(t, p)
 		report(t, w)

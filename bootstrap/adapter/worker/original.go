@@ -34,10 +34,10 @@ type partOriginals struct {
 	byName map[ports.PartName]ports.Batch
 }
 
-// originalOf returns a part as the partOriginals have it, or nil.
+// originalOf returns a part as the partOriginals have it; nil if they lack it, or if it had failed already.
 func (c *content) originalOf(name ports.PartName) ports.Batch {
 	o := &c.partOriginals
-	if name == 0 || o.none() || o.route != c.envelope.Route {
+	if name == 0 || o.none() {
 		return nil
 	}
 	if o.byName == nil {
@@ -49,7 +49,32 @@ func (c *content) originalOf(name ports.PartName) ports.Batch {
 			}
 		}
 	}
-	return o.byName[name]
+	if part := o.byName[name]; part != nil && part.Err() == nil {
+		return part
+	}
+	return nil
+}
+
+// beforeLastMappings returns the saved message with each part replaced by its original, or nil if a part has none.
+func (c *content) beforeLastMappings() (batches []ports.Batch) {
+	if c.partOriginals.step == "" || len(c.envelope.Uncaught) > 0 {
+		return nil
+	}
+	saved, _ := c.savedBatches() // without them the message continues at its step
+	for _, b := range saved {
+		originals := map[int][]ports.Batch{}
+		for i := range b.Parts() {
+			part := c.originalOf(b.Name(i))
+			if part == nil {
+				return nil
+			}
+			originals[i] = []ports.Batch{part}
+		}
+		b = b.Copy()
+		b.Replace(originals)
+		batches = append(batches, b)
+	}
+	return batches
 }
 
 // allParts is the key in flow.Envelope.Uncaught of a message with several parts, as it was before any of them had an error.
@@ -131,8 +156,8 @@ func (t *task) beforeUncaught(r *flow.Store) (batches []ports.Batch, step string
 	return batches, step
 }
 
-// retryPoint returns what the store gets of a message, and the last service that this has passed.
-func (t *task) retryPoint(r *flow.Store) (from snapshot, step string) {
+// retryPoint returns what the store gets of a message, and the last service that this has passed. It adapts the envelope to that.
+func (t *task) retryPoint(r *flow.Store, e *flow.Envelope) (from snapshot, step string) {
 	c := &t.content
 	switch {
 	case r.AfterServices:
@@ -143,12 +168,15 @@ func (t *task) retryPoint(r *flow.Store) (from snapshot, step string) {
 	case len(c.envelope.Uncaught) > 0:
 		from.batches, step = t.beforeUncaught(r)
 	case t.parent != nil:
-		if part := t.parent.content.originalOf(c.batches[0].Name(0)); part != nil && part.Err() == nil {
+		if part := t.parent.content.originalOf(c.batches[0].Name(0)); part != nil && t.parent.content.partOriginals.route == c.envelope.Route {
 			from.batches, step = []ports.Batch{part}, t.parent.content.partOriginals.step
 		}
 	}
 	if from.none() {
-		return c.saved, c.step
+		if from.batches, step = c.beforeLastMappings(), c.partOriginals.step; from.none() {
+			return c.saved, c.step
+		}
+		*e = t.message.Rewound(*e, c.partOriginals.route, step)
 	}
 	for _, b := range from.batches {
 		b.SetMeta(ports.MetaMessageID, t.id)

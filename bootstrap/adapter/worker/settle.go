@@ -25,9 +25,10 @@ func (t *task) store(r *flow.Store) flow.Event {
 	if t.record != nil {
 		f.Edited = t.record.Failed().Edited
 	}
-	from, step := t.retryPoint(r)
 	stored := *c
-	f.Step, stored.envelope.Uncaught = step, nil
+	stored.envelope.Uncaught = nil
+	from, step := t.retryPoint(r, &stored.envelope)
+	f.Step = step
 	var err error
 	if f.Payload, err = stored.encode(from); err != nil || f.Payload == nil {
 		return failed(fmt.Errorf("the failed-message store cannot have it: %w", cmp.Or(err, errors.New("it is not known any more what it was"))))
@@ -40,7 +41,7 @@ func (t *task) store(r *flow.Store) flow.Event {
 		}
 		return failed(fmt.Errorf("the failed-message store could not take it: %w", err))
 	}
-	share := r.Share && step == "" || l.Workflow.Config.RetriesOriginals && (step != "" || flow.IsPart(t.id)) || len(c.envelope.Uncaught) > 0
+	share := l.Workflow.Config.RetriesOriginals || r.Share && step == "" || len(c.envelope.Uncaught) > 0
 	if c.unstored = nil; share && step != c.step && !l.term.Unmirrored {
 		t.mirrorRetryPoint(&f)
 	}
