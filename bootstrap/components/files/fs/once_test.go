@@ -115,6 +115,29 @@ func TestGroupsGiveTheResultOfSingleMessages(t *testing.T) {
 	}
 }
 
+// A refusal discards the files that were staged behind it, so frequent refusals must not stage a whole group each.
+func TestFewFilesAreStagedAfterARefusal(t *testing.T) {
+	dir, most := t.TempDir(), 0
+	write(t, join(dir, "taken"), "")
+	producer := openStep[component.GroupProducer](t.Context(), t, producerType, component.Env{}, dir, "groups: true, fsync: false, name: '${! now() }'")
+	ctx := steps{t.Context(), func() {
+		staged, _ := filepath.Glob(join(dir, ".understudy-term", "*", "*.tmp"))
+		most = max(most, len(staged))
+	}}
+	var group []component.Write
+	for _, name := range strings.Fields("taken a b c d e f g") {
+		part := namedPart(name, name)
+		part.Term = component.Term{Number: 1, Node: "n"}
+		group = append(group, component.Write{Context: ctx, Parts: []*component.Message{part}})
+	}
+	for _, want := range []int{len(group), 1} {
+		most = 0
+		if err := producer.ProduceGroup(t.Context(), group)[0]; !component.IsContent(err) || most > want || most < want-1 {
+			t.Errorf("%v, with %d staged files; want a refusal with %d", err, most, want)
+		}
+	}
+}
+
 func TestIdenticalFileOfAnotherMessageIsNoRepeat(t *testing.T) {
 	dir, part := t.TempDir(), namedPart("1", "pay")
 	write(t, join(dir, "pay"), "1")
