@@ -320,6 +320,12 @@ func gaveUp(why, last error) error { return fmt.Errorf("%w, after: %w", why, las
 // codeDuplicatePending answers the repeat of a message that a majority of the replicas does not have yet.
 const codeDuplicatePending jetstream.ErrorCode = 10158
 
+// errOnlyID stands for a duplicate without a sequence. A replicated stream of NATS 2.10 records an id before it stores or refuses the message.
+var errOnlyID = &jetstream.APIError{
+	Code: 409, ErrorCode: codeDuplicatePending,
+	Description: "the stream has the id but not the message, and may refuse it until its duplicate window has passed; NATS 2.11 avoids that",
+}
+
 // again reports whether a failed publish may be retried at once.
 func (p *publisher) again(err error) bool {
 	var answer *jetstream.APIError
@@ -353,6 +359,9 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *compon
 	ctx, done := p.conn.while(ctx)
 	defer done()
 	ack, err := p.fence.publish(ctx, p.conn.current.Load().js, stream, msg, part.Term.String())
+	if err == nil && ack.Sequence == 0 {
+		err = errOnlyID
+	}
 	if errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, jetstream.ErrStreamNotFound) {
 		p.forget(stream)
 	}

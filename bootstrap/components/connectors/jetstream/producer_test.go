@@ -452,6 +452,21 @@ func TestChainedPartsDoNotOvertake(t *testing.T) {
 }
 
 // The last two parts go to subjects with a silent subscriber, which the stream takes only later.
+// A replicated stream of NATS 2.10 answers like this when it has refused an earlier attempt.
+func TestDuplicateWithoutASequenceIsNoConfirmation(t *testing.T) {
+	b := newBroker(t)
+	js := b.client(natsjs.StreamConfig{Name: "DONE"})
+	p := newProducer(t, &logBuffer{}, "url: "+b.ClientURL(), "stream: DONE", "subject: '${! content() }'", "timeout: 1m")
+	open(t, p)
+	answers := make(chan string, 2)
+	answers <- `{"stream":"DONE","seq":0,"duplicate":true}`
+	answers <- `{"stream":"DONE","seq":1}`
+	_, err := js.Conn().Subscribe("old", func(msg *nats.Msg) { _ = msg.Respond([]byte(<-answers)) })
+	if err := errors.Join(err, js.Conn().Flush(), p.Produce(within(t), batch("old", ports.MetaMessageID, "id"))); err != nil || len(answers) > 0 {
+		t.Errorf("%v, with %d answers left", err, len(answers))
+	}
+}
+
 func TestUnansweredChainIsMarked(t *testing.T) {
 	b := newBroker(t)
 	js := b.client(natsjs.StreamConfig{Name: "DONE"})
