@@ -59,7 +59,7 @@ func (b *batch) Part(i int) ports.Batch {
 }
 
 func (b *batch) Place(i int) (index, total int) { return i, b.Parts() }
-func (b *batch) SetPlace(int, int)              {}
+func (b *batch) SetPlaces(func(int) (int, int)) {}
 
 // gone is the text of a batch without parts.
 const gone = "-"

@@ -42,7 +42,7 @@ const (
 // Outcome is the end of a retry.
 type Outcome struct {
 	State RetryState
-	// Error is why it failed. If it has not, it is empty or begins with "warning: ".
+	// Error is why it failed, if it has. A text that begins with "warning: " may follow.
 	Error string
 }
 
@@ -71,10 +71,11 @@ func (o *order) await(ctx context.Context, refused <-chan error) (Outcome, error
 		}
 		end = <-o.Outcome
 	}
+	text := o.warning
 	if end.Err != nil {
-		return Outcome{retryStates[end.Kind], end.Err.Error()}, nil //nolint:nilerr // the failure of the message is the outcome
+		text = strings.TrimSuffix(end.Err.Error()+"; "+o.warning, "; ")
 	}
-	return Outcome{retryStates[end.Kind], o.warning}, nil
+	return Outcome{retryStates[end.Kind], text}, nil
 }
 
 // RetryFailed sends a message through its workflow again, with its id and its metadata, and waits for its end until ctx ends. The

@@ -29,16 +29,17 @@ func TestRetryReportsABypassedService(t *testing.T) {
 	}
 }
 
-// The mapping fails one line, and the receiver refuses what it has made of the others. Its first correction is wrong too.
+// The mapping filters one line and fails another, and the receiver refuses what it has made of the others. Its first correction is wrong too.
 func TestRetryOfAParentAppliesACorrectedMapping(t *testing.T) {
 	for _, takesOver := range []bool{false, true} {
 		books := newKeyedReceiver(t, http.StatusUnprocessableEntity)
 		file := func(split, prefix string) string {
 			return newestWorkflow(fromFolder, "producer: {file: {path: DIR/out}}", "services: [{id: split, unarchive: {format: "+split+"}}, "+
-				`{id: fault, mapping: 'root = "`+prefix+`" + (this * 10).string()'}, `+books.service()+"]")
+				`{id: fault, mapping: 'root = if this == 5 && "`+prefix+`" != "good" { deleted() } else { "`+prefix+`" + (this * 10).string() }'}, `+
+				books.service()+"]")
 		}
 		w := run(t, file("lines", "bad"))
-		w.drop(t, "amounts", "1\n\"2\"\n3")
+		w.drop(t, "amounts", "5\n1\n\"2\"\n3")
 		w.eventually(t, "the parent and its part are stored", func() bool { return w.Status().Workflows[0].Stored == 2 })
 		stored, err := w.store.List(t.Context())
 		must(t, err)
@@ -53,14 +54,15 @@ func TestRetryOfAParentAppliesACorrectedMapping(t *testing.T) {
 			_, _, err = w.Reload(within(t), cfg, made)
 			must(t, err)
 		}
-		deploy(file("lines", "bad again"))
-		w.editAndRetry(t, parent, "", adapter.RetryFailedAgain)
-		deploy(file("json_documents", "good"))
-		want := adapter.Outcome{State: adapter.RetryDone, Error: "warning: it keeps the result of an earlier version of the service split"}
-		if got, err := w.RetryFailed(within(t), parent); err != nil || got != want {
-			t.Errorf("got %+v, %v", got, err)
+		for _, prefix := range []string{"bad again", "good"} {
+			deploy(file("json_documents", prefix))
+			got, err := w.RetryFailed(within(t), parent)
+			warns := strings.HasSuffix(got.Error, "warning: it keeps the result of an earlier version of the service split")
+			if err != nil || !warns || (got.State == adapter.RetryDone) != (prefix == "good") {
+				t.Errorf("%s: got %+v, %v", prefix, got, err)
+			}
 		}
-		if got := strings.Join(w.lines(), " "); got != "good10 good30" {
+		if got := strings.Join(w.lines(), " "); got != "good50 good10 good30" {
 			t.Errorf("wrote %q", got)
 		}
 		if failed, err := w.FailedMessages(t.Context()); err != nil || len(failed) != 1 || failed[0].PossibleDuplicate {

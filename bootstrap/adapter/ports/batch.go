@@ -28,8 +28,8 @@ type Batch interface {
 	// Place returns the index that a part had in its batch, and the size of that batch, before other parts were removed. File names
 	// contain the index. A batch that Part returns has the place 0 of 1.
 	Place(i int) (index, total int)
-	// SetPlace sets the place of a batch that has one part.
-	SetPlace(index, total int)
+	// SetPlaces sets the place of each part.
+	SetPlaces(of func(i int) (index, total int))
 	// Name returns the name of a part. What a service makes of a part inherits its name. SetNames takes one name for each part.
 	Name(i int) PartName
 	SetNames(names []PartName)

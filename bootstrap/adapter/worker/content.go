@@ -31,6 +31,8 @@ type content struct {
 	step                    string
 	draft                   draft
 	partOriginals           partOriginals
+	// splitOff has the names of the parts that were removed from a draft.
+	splitOff map[ports.PartName]bool
 	// uncaught is the flow.Envelope.Uncaught of the draft.
 	uncaught map[ports.PartName]flow.Uncaught
 	// forOnError is the encoded message as it was received, with only the credentials that an on-error reads. It is nil unless one wants it.
@@ -273,7 +275,11 @@ func (c *content) keep() flow.Event {
 // remove performs flow.Remove.
 func (c *content) remove(e flow.Remove) {
 	if e.Batch == flow.Draft {
+		if c.splitOff == nil {
+			c.splitOff = map[ports.PartName]bool{}
+		}
 		for _, number := range e.Parts {
+			c.splitOff[c.draft.Names[number-1]] = true
 			c.draft.replace(number, nil)
 		}
 		return

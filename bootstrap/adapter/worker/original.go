@@ -34,10 +34,10 @@ type partOriginals struct {
 	byName map[ports.PartName]ports.Batch
 }
 
-// originalOf returns a part as the partOriginals have it; nil if they lack it, or if it had failed already.
+// originalOf returns a part as the partOriginals have it, or nil.
 func (c *content) originalOf(name ports.PartName) ports.Batch {
 	o := &c.partOriginals
-	if name == 0 || o.none() {
+	if name == 0 || o.none() || o.route != c.envelope.Route {
 		return nil
 	}
 	if o.byName == nil {
@@ -49,32 +49,55 @@ func (c *content) originalOf(name ports.PartName) ports.Batch {
 			}
 		}
 	}
-	if part := o.byName[name]; part != nil && part.Err() == nil {
-		return part
-	}
-	return nil
+	return o.byName[name]
 }
 
-// beforeLastMappings returns the saved message with each part replaced by its original, or nil if a part has none.
+// beforeLastMappings returns the partOriginals without the parts that the saved message has split off; nil if that is not possible.
 func (c *content) beforeLastMappings() (batches []ports.Batch) {
-	if c.partOriginals.step == "" || len(c.envelope.Uncaught) > 0 {
+	if c.partOriginals.step == "" || len(c.envelope.Uncaught) > 0 || c.splitOff[0] {
 		return nil
 	}
-	saved, _ := c.savedBatches() // without them the message continues at its step
+	originals, err := c.decode(c.partOriginals.snapshot)
+	saved, damage := c.savedBatches()
+	if err != nil || damage != nil || slices.ContainsFunc(originals, func(b ports.Batch) bool { return b.Err() != nil }) {
+		return nil
+	}
+	places := map[ports.PartName]flow.Place{}
 	for _, b := range saved {
-		originals := map[int][]ports.Batch{}
 		for i := range b.Parts() {
-			part := c.originalOf(b.Name(i))
-			if part == nil {
-				return nil
-			}
-			originals[i] = []ports.Batch{part}
+			index, total := b.Place(i)
+			places[b.Name(i)] = flow.Place{Index: index, Total: total}
 		}
-		b = b.Copy()
-		b.Replace(originals)
-		batches = append(batches, b)
+	}
+	for _, b := range originals {
+		if b = c.withoutSplitOff(b.Copy(), places); b.Parts() > 0 {
+			batches = append(batches, b)
+		}
 	}
 	return batches
+}
+
+// withoutSplitOff removes the parts that have left the message. The remaining ones get their latest places, because file names contain
+// those. A filtered part stays in case the filter is corrected, with a place that no other part has had.
+func (c *content) withoutSplitOff(b ports.Batch, remaining map[ports.PartName]flow.Place) ports.Batch {
+	gone := map[int][]ports.Batch{}
+	for i, name := range namesOf(b) {
+		if _, remains := remaining[name]; c.splitOff[name] && !remains {
+			gone[i] = nil
+		}
+	}
+	if len(gone) == 0 {
+		return b
+	}
+	b.Replace(gone)
+	b.SetPlaces(func(i int) (index, total int) {
+		if at, remains := remaining[b.Name(i)]; remains {
+			return at.Index, at.Total
+		}
+		index, total = b.Place(i)
+		return total + index, 2 * total
+	})
+	return b
 }
 
 // allParts is the key in flow.Envelope.Uncaught of a message with several parts, as it was before any of them had an error.
@@ -168,7 +191,7 @@ func (t *task) retryPoint(r *flow.Store, e *flow.Envelope) (from snapshot, step 
 	case len(c.envelope.Uncaught) > 0:
 		from.batches, step = t.beforeUncaught(r)
 	case t.parent != nil:
-		if part := t.parent.content.originalOf(c.batches[0].Name(0)); part != nil && t.parent.content.partOriginals.route == c.envelope.Route {
+		if part := t.parent.content.originalOf(c.batches[0].Name(0)); part != nil && part.Err() == nil {
 			from.batches, step = []ports.Batch{part}, t.parent.content.partOriginals.step
 		}
 	}

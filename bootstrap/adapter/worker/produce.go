@@ -171,7 +171,7 @@ func (p *write) label() (b ports.Batch, err error) {
 		return nil, err
 	}
 	if p.order.Place != nil {
-		b.SetPlace(p.order.Place.Index, p.order.Place.Total)
+		b.SetPlaces(func(int) (index, total int) { return p.order.Place.Index, p.order.Place.Total })
 	}
 	p.stamp(b, p.order.ID, p.order.Duplicate)
 	if p.order.Cause != nil {

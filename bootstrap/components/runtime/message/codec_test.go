@@ -66,7 +66,7 @@ func TestMarshalWritesWhatPackageProtoWrites(t *testing.T) {
 	}
 	part.SetError(io.EOF)
 	full := message.NewBatch(service.MessageBatch{part})
-	full.SetPlace(200, 300)
+	full.SetPlaces(func(int) (int, int) { return 200, 300 })
 	full.SetNames([]ports.PartName{5})
 	payload, err := message.Codec{}.Marshal([]ports.Batch{full, message.NewBatch(service.MessageBatch{service.NewMessage(nil)})}, component.FormatNewest)
 	must(t, err)

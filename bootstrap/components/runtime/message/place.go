@@ -11,11 +11,16 @@ import (
 // Place implements ports.Batch.
 func (b *Batch) Place(i int) (index, total int) { return PlaceOf(b.messages, i) }
 
-// SetPlace implements ports.Batch.
-func (b *Batch) SetPlace(index, total int) {
-	if i, n := b.Place(0); i != index || n != total {
-		b.messages = service.MessageBatch{withValue(b.messages[0], placeKey{}, place{index, total})}
+// SetPlaces implements ports.Batch.
+func (b *Batch) SetPlaces(of func(i int) (index, total int)) {
+	placed := slices.Clone(b.messages)
+	for i, m := range placed {
+		index, total := of(i)
+		if was, n := b.Place(i); was != index || n != total {
+			placed[i] = withValue(m, placeKey{}, place{index, total})
+		}
 	}
+	b.messages = placed
 }
 
 // The keys of a part's ports.PartName and ports.KeyScope.
