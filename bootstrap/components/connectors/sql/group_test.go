@@ -66,7 +66,7 @@ func TestValuesThatMeanNowShareNoTransaction(t *testing.T) {
 		if !s.isPostgres() {
 			t.Skip("it has no such values")
 		}
-		for column, content := range map[string]string{"timestamptz": `" NOW"`, "tstzrange": `"[now,)"`, "timestamptz[]": `"{now}"`} {
+		for column, content := range map[string]string{"timestamptz": `" NOW"`, "tstzrange": `"[now,)"`, "timestamptz[]": `"{now}"`, "timestamp": `"now_"`} {
 			query("drop table if exists stamped")
 			query("create table stamped (at " + column + " unique)")
 			p := producer(t, "url: "+s.url, s.statement("insert into stamped values ($1) on conflict do nothing"), "values: this")

@@ -52,7 +52,8 @@ const (
 var (
 	plainInsert = regexp.MustCompile(`(?i)^\s*insert\s+into\s+(` + identifier + `(?:\.` + identifier + `)?)\s*(?:\([^()]*\))?\s*values\s*` + plainValues +
 		`(?:on\s+conflict\s*(?:\([^()]*\))?\s*do\s+nothing)?[\s;]*$`)
-	wordNow = regexp.MustCompile(`\bnow\b`)
+	// The server ignores any punctuation around the word, and an escape of JSON can precede it.
+	wordNow = regexp.MustCompile(`(?:^|[^a-z]|\\(?:[a-z]|u[0-9a-f]{4}))now(?:$|[^a-z])`)
 )
 
 // mayMeanNow reports whether the server could convert a text, or a part of it, to the time of the transaction.
