@@ -74,7 +74,7 @@ func quotesNow(statement string) bool {
 // plainTarget returns the table of an insert whose rows depend on its values alone, and "" for any other statement.
 func (d *dialect) plainTarget(statement string) string {
 	at := plainInsert.FindStringSubmatchIndex(d.mask(statement))
-	if at == nil || d.mayMeanNow(statement) {
+	if at == nil || d.convertsNow && quotesNow(statement) {
 		return ""
 	}
 	return statement[at[2]:at[3]]
