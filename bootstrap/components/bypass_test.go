@@ -3,6 +3,7 @@ package components_test
 import (
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -40,10 +41,7 @@ func TestRetryOfAParentAppliesACorrectedMapping(t *testing.T) {
 		}
 		w := run(t, file("lines", "bad"))
 		w.drop(t, "amounts", "5\n1\n\"2\"\n3")
-		w.eventually(t, "the parent and its part are stored", func() bool { return w.Status().Workflows[0].Stored == 2 })
-		stored, err := w.store.List(t.Context())
-		must(t, err)
-		parent, _, _ := strings.Cut(stored[0].MessageID, "!")
+		parent := w.awaitParent(t)
 		deploy := func(text string) {
 			if takesOver {
 				w = w.successor(t, text, "")
@@ -69,4 +67,40 @@ func TestRetryOfAParentAppliesACorrectedMapping(t *testing.T) {
 			t.Errorf("want the second line, without a mark: %+v, %v", failed, err)
 		}
 	}
+}
+
+// A part that a corrected filter keeps must not take the file name of one that may have been written.
+func TestCorrectedFilterKeepsTheNamesOfOtherParts(t *testing.T) {
+	const groups = `{id: groups, group_by: [{check: content() == "f"}]}, `
+	for _, test := range []struct{ groups, want string }{{"", "-1-order=a -3-order=b -5-order=f"}, {groups, "#2-2-order=f -1-order=a -3-order=b"}} {
+		books := newKeyedReceiver(t, http.StatusUnprocessableEntity)
+		file := func(filtered, prefix string) string {
+			mapping := `root = match content().string() { "` + filtered + `" => deleted(), "X" => throw("no"), _ => "` + prefix + `" + this }`
+			return newestWorkflow(fromFolder, "producer: {fs: {directory: DIR/files, create: true}}",
+				"services: [{id: split, unarchive: {format: lines}}, "+test.groups+"{id: m, mapping: '"+mapping+"'}, "+books.service()+"]")
+		}
+		w := run(t, file("f", "bad"))
+		w.drop(t, "order", "f\na\nX\nb")
+		parent := w.awaitParent(t)
+		w = w.successor(t, file("none", ""), "")
+		w.editAndRetry(t, parent, "", adapter.RetryDone)
+		paths, _ := filepath.Glob(filepath.Join(w.dir, "files", parent+"*"))
+		var got []string
+		for _, path := range paths {
+			got = append(got, strings.TrimPrefix(filepath.Base(path), parent)+"="+readFile(t, path))
+		}
+		if strings.Join(got, " ") != test.want {
+			t.Errorf("wrote %q, want %s", got, test.want)
+		}
+	}
+}
+
+// awaitParent returns the id of a message once the store has it and one of its parts.
+func (w *work) awaitParent(t *testing.T) string {
+	t.Helper()
+	w.eventually(t, "the parent and its part are stored", func() bool { return w.Status().Workflows[0].Stored == 2 })
+	stored, err := w.store.List(t.Context())
+	must(t, err)
+	parent, _, _ := strings.Cut(stored[0].MessageID, "!")
+	return parent
 }

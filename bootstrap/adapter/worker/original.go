@@ -52,54 +52,6 @@ func (c *content) originalOf(name ports.PartName) ports.Batch {
 	return o.byName[name]
 }
 
-// beforeLastMappings returns the partOriginals without the parts that the saved message has split off; nil if that is not possible.
-func (c *content) beforeLastMappings() (batches []ports.Batch) {
-	if c.partOriginals.step == "" || len(c.envelope.Uncaught) > 0 || c.splitOff[0] {
-		return nil
-	}
-	originals, err := c.decode(c.partOriginals.snapshot)
-	saved, damage := c.savedBatches()
-	if err != nil || damage != nil || slices.ContainsFunc(originals, func(b ports.Batch) bool { return b.Err() != nil }) {
-		return nil
-	}
-	places := map[ports.PartName]flow.Place{}
-	for _, b := range saved {
-		for i := range b.Parts() {
-			index, total := b.Place(i)
-			places[b.Name(i)] = flow.Place{Index: index, Total: total}
-		}
-	}
-	for _, b := range originals {
-		if b = c.withoutSplitOff(b.Copy(), places); b.Parts() > 0 {
-			batches = append(batches, b)
-		}
-	}
-	return batches
-}
-
-// withoutSplitOff removes the parts that have left the message. The remaining ones get their latest places, because file names contain
-// those. A filtered part stays in case the filter is corrected, with a place that no other part has had.
-func (c *content) withoutSplitOff(b ports.Batch, remaining map[ports.PartName]flow.Place) ports.Batch {
-	gone := map[int][]ports.Batch{}
-	for i, name := range namesOf(b) {
-		if _, remains := remaining[name]; c.splitOff[name] && !remains {
-			gone[i] = nil
-		}
-	}
-	if len(gone) == 0 {
-		return b
-	}
-	b.Replace(gone)
-	b.SetPlaces(func(i int) (index, total int) {
-		if at, remains := remaining[b.Name(i)]; remains {
-			return at.Index, at.Total
-		}
-		index, total = b.Place(i)
-		return total + index, 2 * total
-	})
-	return b
-}
-
 // allParts is the key in flow.Envelope.Uncaught of a message with several parts, as it was before any of them had an error.
 const allParts = ^ports.PartName(0)
 
@@ -196,7 +148,7 @@ func (t *task) retryPoint(r *flow.Store, e *flow.Envelope) (from snapshot, step 
 		}
 	}
 	if from.none() {
-		if from.batches, step = c.beforeLastMappings(), c.partOriginals.step; from.none() {
+		if from.batches, step = t.beforeLastMappings(), c.partOriginals.step; from.none() {
 			return c.saved, c.step
 		}
 		*e = t.message.Rewound(*e, c.partOriginals.route, step)
