@@ -402,6 +402,11 @@ func testLarge(t *testing.T, b broker) {
 	must(t, produce(t, p, keyed("3", "corrected")))
 	must(t, produce(t, p, keyed("7", "next")))
 	expect(t, c, "before", "corrected", "next")
+
+	fits := keyed("8", "fits")
+	fits.Metadata["note"] = content[:485<<10]
+	must(t, errors.Join(produce(t, p, fits), produce(t, p, fits), produce(t, p, keyed("9", "last"))))
+	expect(t, c, "fits", "last")
 }
 
 func testAllNodes(t *testing.T, b broker) {

@@ -127,6 +127,8 @@ type addressTraits struct {
 	// takesGroups is set if the address remembers the ids of several groups, and never rejects a message because it is full. Later
 	// messages that are already on their way could overtake such a message.
 	takesGroups bool
+	// maxHeaders is a size of headers that the journal takes; 0 if that is unknown.
+	maxHeaders int
 }
 
 // groupParts is the number of parts at which a group takes no more messages.
@@ -142,6 +144,11 @@ func (p *producer) inspectArtemis(ctx context.Context, at endpoint, to destinati
 		}
 		if settings.FullPolicy == "DROP" && p.encoder.durable && to.name != "" {
 			return refusedError{errDrops}
+		}
+		var buffer, file int
+		if m.call(ctx, &buffer, "getJournalBufferSize") == nil && m.call(ctx, &file, "getJournalFileSize") == nil {
+			const added = 4 << 10 // by the transfer and by the broker
+			found.maxHeaders = min(buffer, file) - added
 		}
 		ids, err := m.rememberedIDs(ctx, settings)
 		if err == nil {
@@ -204,21 +211,18 @@ type outgoing struct {
 	part        *component.Message
 	message     *amqp.Message
 	to, replyTo destination
-	// wide is set if Artemis may refuse the headers for their size. It records the duplicate id even then, and would accept and discard a
-	// retry, so the part has none. Later messages wait for its outcome, because after a crash it could be accepted behind them.
-	wide bool
+	// headers is the size of the message without its body.
+	headers int
 }
 
-// safeHeaders is a size of headers that fits into any usable journal of Artemis. Its default buffer has 490 KiB.
+// safeHeaders is a size of headers that fits into any usable journal of Artemis.
 const safeHeaders = 32 << 10
 
-func isWide(m *amqp.Message) bool {
-	headers, err := (&amqp.Message{Annotations: m.Annotations, Properties: m.Properties, ApplicationProperties: m.ApplicationProperties}).MarshalBinary()
-	return err != nil || len(headers) > safeHeaders
+// hasDuplicateID reports whether the broker removes a repeat of a part. Artemis records that id even if it refuses the headers for their
+// size, and would then accept and discard the retry.
+func (o outgoing) hasDuplicateID(conn *connection) bool {
+	return conn.removesDuplicates && o.headers <= max(conn.maxHeaders, safeHeaders)
 }
-
-// isDeduplicated reports whether the broker removes a repeat of a part.
-func (o outgoing) isDeduplicated(conn *connection) bool { return conn.removesDuplicates && !o.wide }
 
 func (p *producer) prepare(ctx context.Context, part *component.Message) (o outgoing, err error) {
 	o.part = part
@@ -228,7 +232,9 @@ func (p *producer) prepare(ctx context.Context, part *component.Message) (o outg
 	if o.message, o.replyTo, err = p.encoder.encode(part, component.HostFrom(ctx).Format()); err != nil {
 		return o, fmt.Errorf("send to %s: %w", o.to, err)
 	}
-	o.wide = isWide(o.message)
+	bare := amqp.Message{Annotations: o.message.Annotations, Properties: o.message.Properties, ApplicationProperties: o.message.ApplicationProperties}
+	headers, _ := bare.MarshalBinary() // the transfer reports that
+	o.headers = len(headers)
 	return o, nil
 }
 
@@ -263,8 +269,8 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 	sender, turn := conn.sender, p.turn
 	if sender == nil || !conn.takesGroups {
 		run = run[:1]
-	} else if i := slices.IndexFunc(run, func(o outgoing) bool { return o.wide }); i >= 0 {
-		run = run[:i+1]
+	} else if i := slices.IndexFunc(run, func(o outgoing) bool { return o.headers > safeHeaders }); i >= 0 {
+		run = run[:i+1] // if it is refused, it could be accepted behind the later ones after a crash
 	}
 	if sender == nil {
 		// Each part has its own session, because a broker may end the whole session for one wrong address.
@@ -298,7 +304,7 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 
 // confirm waits for the outcome of a part.
 func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o outgoing, receipt *amqp.SendReceipt) (err error) {
-	if o.isDeduplicated(conn) {
+	if o.hasDuplicateID(conn) {
 		err = notSent(stoppable, conn.awaitOutcome(stoppable, receipt))
 	} else {
 		err = conn.awaitOutcome(ctx, receipt)
@@ -344,7 +350,7 @@ func (c *connection) addressMessage(o outgoing) {
 	if replyTo.name != "" {
 		message.Properties.ReplyTo, message.Annotations[annotationReplyTo] = new(c.product.address(replyTo)), replyTo.number()
 	}
-	if o.isDeduplicated(c) {
+	if o.hasDuplicateID(c) {
 		message.ApplicationProperties[artemisDuplicateID] = message.Properties.MessageID
 	}
 }
@@ -373,7 +379,7 @@ func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn cha
 		return receipt, nil
 	case local != nil && local.Condition == amqp.ErrCondMessageSizeExceeded:
 		return receipt, component.Content(fmt.Errorf("the message is larger than the %d bytes that the broker accepts", sender.MaxMessageSize()))
-	case local != nil && local.Condition == amqp.ErrCondTransferLimitExceeded, ctx.Err() != nil && o.isDeduplicated(c):
+	case local != nil && local.Condition == amqp.ErrCondTransferLimitExceeded, ctx.Err() != nil && o.hasDuplicateID(c):
 		c.end(errNoCredit)
 		return receipt, notSent(ctx, fmt.Errorf("%w: %w", context.Cause(ctx), errNoCredit))
 	}
