@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -49,6 +50,31 @@ func TestBothCopiesGetTheMergedState(t *testing.T) {
 			v.Follow(ctx, time.Second)
 			if file, _ := os.ReadFile(v.File); string(file) != "2\n" || m.text != "2" || m.writes != c.writes || reports != c.reports {
 				t.Errorf("%+v: file %q, mark %+v, %d reports", c, file, m, reports)
+			}
+		})
+	}
+}
+
+// A standby can receive the last write of the master, and be promoted, while it writes its file.
+func TestFollowReplacesOnlyAMarkThatItHasMerged(t *testing.T) {
+	for _, c := range []struct{ own, read, last, want string }{{"", "", "2", "2"}, {"", "1", "2", "2"}, {"2", "1", "3", "3"}, {"3", "1", "2", "3"}} {
+		synctest.Test(t, func(t *testing.T) {
+			state, m := c.own, &mark{text: c.read}
+			takeOver := sync.OnceFunc(func() { m.text = c.last })
+			v := Value{Mark: m, Report: func(err error) { t.Error(err) }}
+			v.Encode = func() string {
+				takeOver()
+				return state
+			}
+			v.Merge = func(text string, _ Source) error {
+				state = max(state, text)
+				return nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			v.Follow(ctx, time.Second)
+			if state != c.want || m.text != c.want {
+				t.Errorf("%+v: state %q, mark %q", c, state, m.text)
 			}
 		})
 	}

@@ -102,17 +102,23 @@ func (v *Value) LoadFile() error {
 
 // LoadMark merges the mark, if it exists.
 func (v *Value) LoadMark(ctx context.Context) error {
+	_, err := v.mergeMark(ctx)
+	return err
+}
+
+// mergeMark returns the text of the mark, also if that cannot be merged.
+func (v *Value) mergeMark(ctx context.Context) (string, error) {
 	if v.Mark == nil {
-		return nil
+		return "", nil
 	}
 	text, err := v.Mark.LoadState(ctx)
 	if err == nil && text != "" {
 		err = v.Merge(text, FromMirror)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", FromMirror, err)
+		return text, fmt.Errorf("%s: %w", FromMirror, err)
 	}
-	return nil
+	return text, nil
 }
 
 func (v *Value) prepare() {
@@ -152,9 +158,12 @@ func (v *Value) Stop() {
 	v.saver.stop()
 }
 
-func (v *Value) save(ctx context.Context) error { return errors.Join(v.SaveFile(), v.saveMark(ctx)) }
+func (v *Value) save(ctx context.Context) error {
+	return errors.Join(v.SaveFile(), v.saveMark(ctx, func(string) bool { return true }))
+}
 
-func (v *Value) saveMark(ctx context.Context) error {
+// saveMark writes the mark if its text differs from the state, and mayReplace accepts that text.
+func (v *Value) saveMark(ctx context.Context, mayReplace func(marked string) bool) error {
 	if v.Mark == nil {
 		return nil
 	}
@@ -163,7 +172,7 @@ func (v *Value) saveMark(ctx context.Context) error {
 	}
 	defer func() { <-v.marking }()
 	text := v.encoded()
-	if marked, err := v.Mark.LoadState(ctx); err == nil && marked == text {
+	if marked, err := v.Mark.LoadState(ctx); err == nil && (marked == text || !mayReplace(marked)) {
 		return nil
 	}
 	return v.Mark.SaveState(ctx, text)
@@ -229,9 +238,12 @@ const saveRate = 1 << 20
 func timeFor(text string) time.Duration { return time.Duration(len(text)) * time.Second / saveRate }
 
 // Follow merges the mark and saves the result at intervals, until ctx ends. That gives a standby its file, and repeats failed writes.
+//
+// It replaces only a text that it has merged: a standby can receive a newer one and be promoted while it writes the file.
 func (v *Value) Follow(ctx context.Context, interval time.Duration) {
 	for pause, failing := time.Duration(0), false; wait.Sleep(ctx, pause); pause = interval {
-		err := errors.Join(v.LoadMark(ctx), v.save(ctx))
+		merged, err := v.mergeMark(ctx)
+		err = errors.Join(err, v.SaveFile(), v.saveMark(ctx, func(marked string) bool { return marked == merged }))
 		if err != nil && !failing && ctx.Err() == nil {
 			v.report(err)
 		}

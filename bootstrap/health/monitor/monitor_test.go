@@ -23,7 +23,7 @@ import (
 type pair struct {
 	t   *testing.T
 	dir string
-	// keyed lets the nodes exchange reports, and mirrored lets the master use the mirror.
+	// keyed lets the nodes exchange reports, and mirrored gives them a mirror, which all read and the master writes.
 	keyed, mirrored bool
 
 	mu      sync.Mutex // guards the remaining fields
@@ -145,7 +145,7 @@ func (n *fakeNode) Exchange(_ context.Context, node string, request []byte) ([]b
 
 func (n *fakeNode) LoadState(context.Context) (text string, _ error) {
 	n.locked(func() {
-		if n.mirrored && n.master == n.id {
+		if n.mirrored {
 			text = n.mirror
 		}
 	})
