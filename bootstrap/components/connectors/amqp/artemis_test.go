@@ -403,6 +403,12 @@ func testLarge(t *testing.T, b broker) {
 	must(t, produce(t, p, keyed("7", "next")))
 	expect(t, c, "before", "corrected", "next")
 
+	farReply := keyed("10", "far reply")
+	farReply.Metadata[metaReplyTo] = content[:500<<10]
+	for range 2 {
+		wantError(t, produce(t, p, farReply), component.ClassContent, "")
+	}
+
 	fits := keyed("8", "fits")
 	fits.Metadata["note"] = content[:485<<10]
 	must(t, errors.Join(produce(t, p, fits), produce(t, p, fits), produce(t, p, keyed("9", "last"))))

@@ -221,7 +221,11 @@ const safeHeaders = 32 << 10
 // hasDuplicateID reports whether the broker removes a repeat of a part. Artemis records that id even if it refuses the headers for their
 // size, and would then accept and discard the retry.
 func (o outgoing) hasDuplicateID(conn *connection) bool {
-	return conn.removesDuplicates && o.headers <= max(conn.maxHeaders, safeHeaders)
+	limit := conn.maxHeaders
+	if o.headers+len(o.part.Content) > limit { // the broker may convert such a message to a form with two bytes for each character
+		limit /= 2
+	}
+	return conn.removesDuplicates && o.headers <= max(limit, safeHeaders)
 }
 
 func (p *producer) prepare(ctx context.Context, part *component.Message) (o outgoing, err error) {
@@ -233,8 +237,8 @@ func (p *producer) prepare(ctx context.Context, part *component.Message) (o outg
 		return o, fmt.Errorf("send to %s: %w", o.to, err)
 	}
 	bare := amqp.Message{Annotations: o.message.Annotations, Properties: o.message.Properties, ApplicationProperties: o.message.ApplicationProperties}
-	headers, _ := bare.MarshalBinary() // the transfer reports that
-	o.headers = len(headers)
+	headers, _ := bare.MarshalBinary()                              // the transfer reports that
+	o.headers = len(headers) + len(o.to.name) + len(o.replyTo.name) // addressMessage adds these
 	return o, nil
 }
 
