@@ -39,6 +39,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	case flow.SplitOff:
 		return t.splitOff(&r)
 	case flow.Store:
+		t.noteAccepted(t.partWrites())
 		defer counts.Waited(stats.WaitStore, stats.Now())
 		return t.store(&r)
 	case flow.ReadReply:

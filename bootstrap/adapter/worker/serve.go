@@ -66,6 +66,9 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft,
 	}
 	s := &w.Services[r.Service]
 	ctx := t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart)
+	if table := t.partWrites(); table != nil && r.Attempt.MessageID != "" {
+		ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Writes.Parts = table })
+	}
 	if s.HookedInside {
 		return processApproved(ctx, s.Service, r, batches, shared)
 	}
@@ -179,7 +182,7 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)
 	}
-	if l.term.notes.keepFor(id); r.Batch != flow.Draft && t.partWrites() != nil { // a part that services will change reads its parent's note
+	if l.term.notes.keepFor(id); r.First != nil && t.partWrites() != nil { // a part that a pure service has failed reads its parent's note
 		child.noteAccepted(t.partWrites(), t.partWrites().Part(part, 0))
 	}
 	child.start(r.Child)

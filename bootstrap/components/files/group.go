@@ -33,8 +33,8 @@ func (o *output) namer(group []component.Write) func(context.Context, *component
 		o.config.collisions(write.Parts, collides)
 	}
 	return func(ctx context.Context, part *component.Message) (namedPart, error) {
-		name, err := o.config.name(part, component.HostFrom(ctx).Format(), collides[part])
-		return namedPart{part, ctx, join(o.dir, name)}, err
+		name, err := o.claimName(ctx, part, collides[part])
+		return namedPart{part, ctx, name}, err
 	}
 }
 

@@ -29,7 +29,7 @@ func (c *ProducerConfig) name(part *component.Message, forms component.Format, c
 	if c.Idempotent && id == "" {
 		return "", errors.New("the message has no id to name a file after")
 	}
-	if part.Total > 1 && c.IfExists != ExistsAppend && (collides || !c.PlainNames) {
+	if c.numbers(part, collides) {
 		suffix = filename.PartSuffix(id, part.Index+1, forms)
 	}
 	var name string
@@ -51,6 +51,11 @@ func (c *ProducerConfig) name(part *component.Message, forms component.Format, c
 		}
 	}
 	return name, nil
+}
+
+// numbers reports whether the name of a part gets its number.
+func (c *ProducerConfig) numbers(part *component.Message, collides bool) bool {
+	return part.Total > 1 && c.IfExists != ExistsAppend && (collides || !c.PlainNames)
 }
 
 // collisions adds those parts of one message to found whose names are equal on a file system that ignores letter case.

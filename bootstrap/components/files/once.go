@@ -22,7 +22,7 @@ func (o *output) logged(part *component.Message, staged, name string) published.
 // produceUnlogged is produce, unless the log shows that an earlier attempt has published the file.
 func (o *output) produceUnlogged(ctx context.Context, part *component.Message, name string) error {
 	earlier, found := o.log.Find(part.Key, part.Content)
-	if !found || !o.isRepeat(ctx, part, earlier) {
+	if !found || !o.isRepeat(ctx, part, earlier) || o.hasMoved(ctx, earlier, name) {
 		return o.produce(ctx, part, name)
 	}
 	if earlier.Name != "" {
@@ -37,6 +37,12 @@ func (o *output) produceUnlogged(ctx context.Context, part *component.Message, n
 		part.Answer = "file " + name + part.Answer
 	}
 	return err
+}
+
+// hasMoved reports whether a part has a new position, and nothing keeps another part from replacing its earlier file.
+func (o *output) hasMoved(ctx context.Context, earlier published.Earlier, name string) bool {
+	return o.config.IfExists == ExistsReplace && o.config.StableName && !o.config.PlainNames && claimsOf(ctx) == nil &&
+		earlier.Name != "" && join(o.dir, earlier.Name) != name
 }
 
 // completeEarlier is complete for a file that the recipient may have taken. It looks for the marker first, which the recipient removes last.
@@ -79,11 +85,20 @@ func (o *output) recorder(ctx context.Context) writeRecorder {
 	return nil
 }
 
+// unnumbered returns the address of a part's file without the position of the part, which a retry may change.
+func (o *output) unnumbered(part *component.Message) string {
+	name := part.Meta(MetaName)
+	if o.config.Named {
+		name, _ = part.Text("name") // claimName has reported the error
+	}
+	return o.address(join(o.dir, name))
+}
+
 // recordWritten records the successes among the results of writeRun.
 func (o *output) recordWritten(run []namedPart, results []error) {
 	for i, err := range results {
 		if host := o.recorder(run[i].ctx); host != nil && err == nil {
-			host.RecordWritten(run[i].Message, o.address(run[i].name))
+			host.RecordWritten(run[i].Message, o.unnumbered(run[i].Message))
 		}
 	}
 }

@@ -220,6 +220,9 @@ func (o *output) write(ctx context.Context, part *component.Message, name string
 }
 
 func (o *output) replace(ctx context.Context, part *component.Message, name string) error {
+	if o.isContested(ctx, part, name) {
+		return o.createContested(ctx, part, name)
+	}
 	if o.config.SharedName && filename.IsFailedPart(part.ID) {
 		err := o.write(ctx, part, name, false)
 		if errors.Is(err, fs.ErrExist) {
@@ -282,8 +285,11 @@ func (o *output) create(ctx context.Context, part *component.Message, name strin
 
 // verify fails if the file that is named after the id of a part belongs to another write.
 func (o *output) verify(ctx context.Context, part *component.Message, name string) error {
+	if o.isContested(ctx, part, name) {
+		return contestedError(name)
+	}
 	if host, can := component.HostFrom(ctx).(component.Verifier); !can || !host.Exact() {
-		return nil
+		return o.verifyUnclaimed(ctx, part, name)
 	}
 	if same, err := holds(ctx, o.storage, name, contentOf(part), o.inPlace()); same || err != nil {
 		return unless(err, fs.ErrPermission) // a partner may allow only writing

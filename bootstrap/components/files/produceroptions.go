@@ -32,6 +32,8 @@ type ProducerConfig struct {
 	Track bool
 	// Logged records the files of a local folder with package published. SyncLog makes that durable.
 	Logged, SyncLog bool
+	// NamedByID: the name is stable and contains the message id, whatever IfExists is.
+	NamedByID bool
 	// PlainNames: a part gets its number only if another has the same name. SharedName: in addition, the name does not depend on the content.
 	PlainNames, SharedName bool
 	// Collect is nil if each part gets a file.
@@ -159,6 +161,7 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 	if env.AllNodes && config.Collect == nil && (config.IfExists.notesOwners() || config.IfExists == ExistsAppend) {
 		options.Errorf("if-exists", "%s needs a single writer, so it cannot be used with nodes: all; give each message a name of its own", config.IfExists)
 	}
-	config.Idempotent = config.Idempotent && (config.IfExists == ExistsFail || config.IfExists == ExistsWait)
+	config.NamedByID = config.Idempotent
+	config.Idempotent = config.NamedByID && (config.IfExists == ExistsFail || config.IfExists == ExistsWait)
 	return config
 }

@@ -39,7 +39,7 @@ func (e *uploadError) Is(target error) bool {
 
 // produceOnce is produce, unless an earlier attempt may have delivered the part.
 func (o *output) produceOnce(ctx context.Context, part *component.Message, target string) error {
-	if host := o.recorder(ctx); host != nil && host.WasWritten(part, o.address(target)) {
+	if host := o.recorder(ctx); host != nil && host.WasWritten(part, o.unnumbered(part)) {
 		part.Answer = "file " + target + ", written before"
 		return nil
 	}

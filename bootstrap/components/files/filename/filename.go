@@ -71,3 +71,13 @@ var failedPart = regexp.MustCompile(`![1-9][0-9]*\.[0-9]+`)
 
 // IsFailedPart reports whether an id is that of a part which has failed, and continues apart from the rest of its message.
 func IsFailedPart(id string) bool { return failedPart.MatchString(id) }
+
+var partAtService = regexp.MustCompile(`![^!/][^!]*/([1-9][0-9]{0,8})$`)
+
+// PositionAtService returns the position, from 1 on, in the id that a service gives to a part. It is 0 for another id.
+func PositionAtService(id string) (position int) {
+	if found := partAtService.FindStringSubmatch(id); found != nil {
+		position, _ = strconv.Atoi(found[1]) // it has at most nine digits
+	}
+	return position
+}
