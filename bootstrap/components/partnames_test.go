@@ -58,12 +58,15 @@ func TestPartDoesNotTakeTheFileOfAnother(t *testing.T) {
 
 // In a service, all parts have the same message id.
 func TestPartWithTheNameOfAnotherIsNoRepeat(t *testing.T) {
+	const files = `directory: DIR/files, create: true, name: '${! meta("message-id") }.txt', if-exists: `
 	for _, level := range []string{"0.4", "0.5"} {
-		w := run(t, linesAtLevel(level, `{produce: {fs: {directory: DIR/files, create: true, name: '${! meta("message-id") }.txt'}}}`))
-		w.drop(t, "order", "a\nb")
-		w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
-		if got := w.collectFiles(t); got != "a b" {
-			t.Errorf("at level %s the files have %q", level, got)
+		for _, test := range []struct{ ifExists, lines string }{{"fail", "a b"}, {"fail", "a a"}, {"replace", "a b"}} {
+			w := run(t, linesAtLevel(level, "{produce: {fs: {"+files+test.ifExists+"}}}"))
+			w.drop(t, "order", strings.ReplaceAll(test.lines, " ", "\n"))
+			w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
+			if got := w.collectFiles(t); got != test.lines {
+				t.Errorf("level %s, %+v: the files have %q", level, test, got)
+			}
 		}
 	}
 }

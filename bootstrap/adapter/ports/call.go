@@ -50,9 +50,11 @@ type Call struct {
 	Stopping context.Context
 	// Gathering is set for a producer with Traits.Gathers.
 	Gathering Gathering
-	// Notes and Writes are set for a producer.
+	// Notes and Writes are set for a producer, and Writes.Parts also for a service with side effects.
 	Notes  Notes
 	Writes Writes
+	// Claims has the names that such steps have given to the parts, in this attempt at least. It may be nil.
+	Claims *PartWrites
 	// RetryID is component.Noter.RetryID.
 	RetryID string
 	// Retrying reports that the step repeats a failed attempt itself. Operators see the failure and the pause in the status of the message.

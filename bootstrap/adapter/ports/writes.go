@@ -53,7 +53,7 @@ type Writes struct {
 	Unanswered, Here bool
 	// Services is the number of services, from the first on, that may have got the message.
 	Services int
-	// Parts has the single writes. It is nil if later attempts leave nothing out.
+	// Parts has the single writes. It is nil if they are not recorded for later attempts.
 	Parts *PartWrites
 }
 

@@ -39,7 +39,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	case flow.SplitOff:
 		return t.splitOff(&r)
 	case flow.Store:
-		t.noteAccepted(t.partWrites())
+		t.noteAccepted(t.message.Writes().Parts)
 		defer counts.Waited(stats.WaitStore, stats.Now())
 		return t.store(&r)
 	case flow.ReadReply:
@@ -48,7 +48,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 		defer counts.Waited(stats.WaitAcknowledgement, stats.Now())
 		return t.source.acknowledge(r)
 	case flow.Pause:
-		t.noteAccepted(t.partWrites())
+		t.noteAccepted(t.message.Writes().Parts)
 		defer counts.Waited(stats.WaitRetry, stats.Now())
 		return t.worker.pause(t, r)
 	}
@@ -151,7 +151,7 @@ func (t *task) closeSpan(e flow.Close) {
 		t.watch.Stop(&t.producer.Probe, t.produceStart, e.Failed)
 		t.progress.setStep(nil)
 		if t.producer, t.written = nil, nil; e.Failed {
-			t.noteAccepted(t.partWrites())
+			t.noteAccepted(t.message.Writes().Parts)
 		}
 	case flow.SpanTrial:
 		t.endTrial()

@@ -144,7 +144,7 @@ func (p *write) describe(c *ports.Call) {
 		ended := make(chan struct{})
 		close(ended)
 		c.Gathering, c.Writes.Parts = ports.NoGathering{Ended: ended}, nil
-	} else if c.Writes.Parts = p.partWrites(); p.loop.slots != nil {
+	} else if c.Claims, c.Writes.Parts = c.Writes.Parts, p.partWrites(); p.loop.slots != nil {
 		c.Gathering = &gathering{worker: p.worker, persistent: p.order.Persistent}
 	}
 }

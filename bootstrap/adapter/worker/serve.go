@@ -2,6 +2,7 @@ package worker
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -66,8 +67,10 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft,
 	}
 	s := &w.Services[r.Service]
 	ctx := t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart)
-	if table := t.partWrites(); table != nil && r.Attempt.MessageID != "" {
-		ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Writes.Parts = table })
+	if r.Attempt.MessageID != "" {
+		ctx = ports.WithCall(ctx, func(c *ports.Call) {
+			c.Writes.Parts, c.Claims = t.partWrites(), cmp.Or(t.message.Writes().Parts, &t.ownClaims)
+		})
 	}
 	if s.HookedInside {
 		return processApproved(ctx, s.Service, r, batches, shared)
@@ -182,8 +185,9 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	if err := child.content.begin(part, t.content.format); err != nil {
 		return failed(err)
 	}
-	if l.term.notes.keepFor(id); r.First != nil && t.partWrites() != nil { // a part that a pure service has failed reads its parent's note
-		child.noteAccepted(t.partWrites(), t.partWrites().Part(part, 0))
+	l.term.notes.keepFor(id)
+	if table := t.message.Writes().Parts; r.First != nil && table != nil { // a part that a pure service has failed reads its parent's note
+		child.noteAccepted(table, table.Part(part, 0))
 	}
 	child.start(r.Child)
 	child.run()

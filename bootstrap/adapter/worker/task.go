@@ -44,6 +44,8 @@ type task struct {
 	owesCommit bool
 	// written are the writes that a group has made ahead of their requests, in order.
 	written []*write
+	// ownClaims is the ports.Call.Claims of services unless the task recordsParts.
+	ownClaims ports.PartWrites
 	// lone caches loneBatches; nil before its first call.
 	lone []int
 	// wroteAlone says that it has made a write outside of a group.

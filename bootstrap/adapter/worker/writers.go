@@ -79,8 +79,13 @@ const acceptedNote = "(accepted)"
 // skipsAccepted reports whether an attempt leaves out accepted writes. A sender that gets an answer needs all writes again, because any of
 // them may make that answer.
 func (t *task) skipsAccepted() bool {
+	return t.recordsParts() && !t.loop.Workflow.Policy.Source.Answered
+}
+
+// recordsParts reports whether the message has a ports.PartWrites.
+func (t *task) recordsParts() bool {
 	w := t.loop.Workflow
-	return w.Config.SkipsAccepted && !w.Policy.Source.Answered && !w.Policy.AllNodes && t.content.format >= component.FormatKeys
+	return w.Config.SkipsAccepted && !w.Policy.AllNodes && t.content.format >= component.FormatKeys
 }
 
 // notedWrites returns what the notes of the message record of its table.
@@ -89,7 +94,7 @@ func (t *task) notedWrites() (w ports.Writes) {
 	if t.record != nil && notes.Get(repeatedNote) != "" {
 		w = ports.SentElsewhere()
 	}
-	if t.skipsAccepted() {
+	if t.recordsParts() {
 		w.Parts = ports.ParsePartWrites(t.content.envelope.Occurrence, notes.Get(acceptedNote))
 	}
 	return w

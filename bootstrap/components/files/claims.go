@@ -12,9 +12,10 @@ import (
 
 // This file keeps the names of a message's parts apart. A retry can send a part alone, or at the position that another part has had.
 
-// claimRecorder is a host that records the names of a message's parts across its attempts.
+// claimRecorder is a host that records the names of a message's parts.
 type claimRecorder interface {
 	KeepsClaims() bool
+	ClaimsLast() bool
 	Claim(part *component.Message, name string)
 	HasClaimed(part *component.Message, name string) bool
 	IsContested(part *component.Message, name string) bool
@@ -61,8 +62,8 @@ func (o *output) createContested(ctx context.Context, part *component.Message, n
 	return err
 }
 
-// verifyUnclaimed checks the file under the name of a part of the service produce, if no claims show whose it is. A template gives all parts
-// the same message id. Under a default name, other content is more often that of the same part before a correction.
+// verifyUnclaimed checks the file under the name of a part of the service produce, if no claims show whose it is. Other content is usually
+// that of the same part before a correction. But parts of earlier formats make no claims, and a template gives them all the same id.
 func (o *output) verifyUnclaimed(ctx context.Context, part *component.Message, name string) error {
 	position := filename.PositionAtService(part.ID)
 	if position == 0 {
@@ -71,7 +72,7 @@ func (o *output) verifyUnclaimed(ctx context.Context, part *component.Message, n
 	if same, err := holds(ctx, o.storage, name, contentOf(part), o.inPlace()); same || err != nil {
 		return unless(err, fs.ErrPermission) // a partner may allow only writing
 	}
-	if o.config.Named && position > 1 {
+	if o.config.Named && position > 1 && component.HostFrom(ctx).Format() < component.FormatKeys {
 		return contestedError(name)
 	}
 	o.config.Logger.Warn("a part is not written, because an earlier attempt has left other content under its name; check the file if the "+
@@ -80,6 +81,6 @@ func (o *output) verifyUnclaimed(ctx context.Context, part *component.Message, n
 }
 
 func contestedError(name string) error {
-	return component.Content(fmt.Errorf("%s already exists, and another part of this message may have written it: retry when the "+
-		"file has been collected, or set if-exists: keep-both", name))
+	return component.Content(fmt.Errorf("%s already exists, and may have another part of this message or an earlier version of this one: "+
+		"retry when the file has been collected or removed, or set if-exists: keep-both", name))
 }

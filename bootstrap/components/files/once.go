@@ -41,8 +41,10 @@ func (o *output) produceUnlogged(ctx context.Context, part *component.Message, n
 
 // hasMoved reports whether a part has a new position, and nothing keeps another part from replacing its earlier file.
 func (o *output) hasMoved(ctx context.Context, earlier published.Earlier, name string) bool {
-	return o.config.IfExists == ExistsReplace && o.config.StableName && !o.config.PlainNames && claimsOf(ctx) == nil &&
-		earlier.Name != "" && join(o.dir, earlier.Name) != name
+	if claims := claimsOf(ctx); o.config.IfExists != ExistsReplace || claims != nil && claims.ClaimsLast() {
+		return false
+	}
+	return o.config.StableName && !o.config.PlainNames && earlier.Name != "" && join(o.dir, earlier.Name) != name
 }
 
 // completeEarlier is complete for a file that the recipient may have taken. It looks for the marker first, which the recipient removes last.

@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// This file records in the ports.PartWrites of a message which names a step has given to its parts. A name that contains the position of
+// This file records in ports.Call.Claims which names a step has given to its parts. A name that contains the position of
 // a part can fall to another part when the message is filtered or split again.
 
 // anyPart is the row with the claims of all parts. It is the lowest, so that the limit of the table never omits it.
@@ -16,11 +16,14 @@ const anyPart ports.Digest = 0
 const claimed, contested = "claimed", "contested"
 
 // KeepsClaims reports whether the message has a table, which the other methods need.
-func (h *host) KeepsClaims() bool { return ports.CallOf(h.ctx).Writes.Parts != nil }
+func (h *host) KeepsClaims() bool { return ports.CallOf(h.ctx).Claims != nil }
+
+// ClaimsLast reports whether the claims of earlier attempts are certainly included.
+func (h *host) ClaimsLast() bool { return ports.CallOf(h.ctx).Writes.Parts != nil }
 
 // Claim records that a part is about to be written under a name.
 func (h *host) Claim(part *component.Message, name string) {
-	table := ports.CallOf(h.ctx).Writes.Parts
+	table := ports.CallOf(h.ctx).Claims
 	if message.NameOf(h.messages[part.Origin]) == 0 && table.Len() == 0 || h.HasClaimed(part, name) { // an undivided message needs no record
 		return
 	}
@@ -47,15 +50,15 @@ func (h *host) IsContested(part *component.Message, name string) bool {
 }
 
 func (h *host) isRecorded(row ports.Digest, fact, name string) bool {
-	table := ports.CallOf(h.ctx).Writes.Parts
+	table := ports.CallOf(h.ctx).Claims
 	return table.Len() > 0 && table.State(row, h.column(fact, name)) == ports.Accepted
 }
 
 func (h *host) row(part *component.Message) ports.Digest {
-	return ports.CallOf(h.ctx).Writes.Parts.Named(message.NameOf(h.messages[part.Origin]))
+	return ports.CallOf(h.ctx).Claims.Named(message.NameOf(h.messages[part.Origin]))
 }
 
 func (h *host) column(fact, name string) ports.Digest {
 	call := ports.CallOf(h.ctx)
-	return ports.DigestOf(fact, call.Writes.Parts.Occurrence, call.Attempt.Scope.Step, name)
+	return ports.DigestOf(fact, call.Claims.Occurrence, call.Attempt.Scope.Step, name)
 }
