@@ -20,7 +20,8 @@ func TestCancelledTransferReturns(t *testing.T) {
 			conn, sender := attachToScriptedBroker(t)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			_, err := conn.transfer(cancelledAtWrite{ctx, cancel}, sender, make(chan struct{}, 1), outgoing{message: amqp.NewMessage([]byte("order"))})
+			order := outgoing{part: keyed("1", "order"), message: amqp.NewMessage([]byte("order"))}
+			_, err := conn.transfer(cancelledAtWrite{ctx, cancel}, sender, make(chan struct{}, 1), order)
 			if err == nil || conn.alive.Err() == nil {
 				t.Errorf("transfer returned %v, and the connection has the error %v; want both to fail", err, conn.alive.Err())
 			}
