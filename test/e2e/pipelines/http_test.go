@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
 // answer is one rule of the receiver: the first that fits a request answers it.
@@ -37,7 +39,13 @@ func newReceiver(t testing.TB, rules map[string][]answer) *receiver {
 	for path, list := range rules {
 		r.rules[path] = append([]answer(nil), list...)
 	}
-	r.Server = httptest.NewServer(r)
+	// A port that the system assigns may have been that of a node in another test, whose peers still dial it.
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.For(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: r, ReadHeaderTimeout: time.Minute}}
+	r.Start()
 	t.Cleanup(r.Close)
 	return r
 }
