@@ -155,8 +155,8 @@ func (k *link) conclude(o *offering, position cluster.Position) error {
 	}
 	o.found.Unknown = len(o.unknown)
 	if o.any() {
-		k.r.log.Warn("mirror: a node has come back that had finished messages just before it failed, or as a separate master", "peer", k.peer,
-			"position", position.String(), "inflight", len(o.found.InFlight), "twice", o.found.TwiceCount, "unknown", o.found.Unknown)
+		k.r.log.Warn("mirror: a node has come back that had finished messages as a separate master", "peer", k.peer, "position", position.String(),
+			"inflight", len(o.found.InFlight), "twice", o.found.TwiceCount, "unknown", o.found.Unknown)
 	}
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()

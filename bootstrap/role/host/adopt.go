@@ -116,7 +116,7 @@ func (m *masterTerm) finishedElsewhere(ctx context.Context, concluder Concluder,
 			"count", r.TwiceCount, "message_ids", r.Twice)
 	}
 	r.Dropped = firstOf(r.Dropped)
-	c := m.reports.change(Returned, m.term, "node "+found.NodeID+" has come back, and had finished messages just before it failed, or as a separate master")
+	c := m.reports.change(Returned, m.term, "node "+found.NodeID+" has come back, and had finished messages as a separate master")
 	c.Returned = r
 	m.reports.add(c)
 }
