@@ -442,9 +442,9 @@ func TestCorrectedURLThatChangesAnotherKey(t *testing.T) {
 		}
 		second.status.Store(0)
 		reload(label)
-		_, err := w.RetryFailed(within(t), *w.cluster.lastHeld.Load())
+		outcome, err := w.RetryFailed(within(t), *w.cluster.lastHeld.Load())
 		if keys := slices.Compact(first.keysOf("bad")); err != nil || len(keys) != wantKeys || w.cluster.done() != 1 {
-			t.Errorf("%q: %q, %v", label, keys, err)
+			t.Errorf("%q: %q, %+v, %v, %d done\n%s", label, keys, outcome, err, w.cluster.done(), w.log.String())
 		}
 	}
 }
