@@ -427,6 +427,7 @@ func TestCorrectedURLThatChangesAnotherKey(t *testing.T) {
 			return workflow(keepsWaiting, fromFolder, fmt.Sprintf("producer: {all: [{http: {url: %q}}, {%s http: {url: %q, retries: 0}}]}", first.url+"/orders", label, second.url+path))
 		}
 		w := run(t, file("", "/wrong"))
+		w.cluster.dedupes.Store(true) // the folder can offer the file again just after the release
 		reload := func(label string) {
 			cfg, made, err := configure(t, w.dir, file(label, "/orders"), components.Options{})
 			must(t, err)

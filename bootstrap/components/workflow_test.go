@@ -37,6 +37,8 @@ type testCluster struct {
 	steps    []string
 	changes  []cluster.Op
 	lastHeld atomic.Pointer[string]
+	// dedupes makes the mirror recognise the redelivery of a finished message.
+	dedupes atomic.Bool
 }
 
 func (*testCluster) Check() error             { return nil }
@@ -50,6 +52,8 @@ func (c *testCluster) Commit(_ context.Context, ops []cluster.Op) ports.Committe
 	results := make([]ports.CommitResult, len(ops))
 	for i := range ops {
 		switch op := ops[i]; op.Kind {
+		case cluster.OpReceived:
+			results[i].Done = c.dedupes.Load() && slices.Contains(c.finished, op.MessageID)
 		case cluster.OpStepped:
 			c.steps = append(c.steps, op.Step)
 		case cluster.OpDone:
