@@ -9,7 +9,10 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const splitLines = "{id: split, unarchive: {format: lines}}"
@@ -69,6 +72,41 @@ func TestPartWithTheNameOfAnotherIsNoRepeat(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Before FormatKeys, only its position identifies a part.
+func TestNamesOfPartsInAnEarlierFormat(t *testing.T) {
+	term := ports.Run{Format: func() ports.FormatVersion { return component.FormatRows }}
+	files := func(suffix string) string {
+		return `{produce: {fs: {directory: DIR/files, create: true, name: '${! meta("message-id") }` + suffix + `'}}}`
+	}
+	for _, lines := range []string{"a b", "a a"} {
+		t.Run("one name for "+lines, func(t *testing.T) {
+			w := runInTerm(t, linesAtLevel("0.3", files(".txt")), term, nil)
+			w.drop(t, "order", strings.ReplaceAll(lines, " ", "\n"))
+			w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
+			if got := w.collectFiles(t); got != lines {
+				t.Errorf("the files have %q", got)
+			}
+		})
+	}
+	t.Run("a repeat with other content", func(t *testing.T) {
+		const stamp = `{mapping: "meta fs_name = content().string()\nroot = uuid_v4()"}, `
+		file := linesAtLevel("0.3", stamp+files(`-${! meta("fs_name") }`))
+		w := runInTerm(t, file, term, nil)
+		w.drop(t, "order", "a\nb")
+		w.eventually(t, "the message is done", func() bool { return w.cluster.done() == 1 })
+		must(t, w.Stop(within(t)))
+		received := w.cluster.changes[slices.IndexFunc(w.cluster.changes, func(op cluster.Op) bool { return op.Kind == cluster.OpReceived })]
+		entry := cluster.Entry{MessageID: received.MessageID, WorkflowID: "w", State: cluster.EntryReceived, Payload: received.Payload}
+		next := runInTerm(t, strings.ReplaceAll(file, "DIR", w.dir), ports.Run{Format: term.Format, InFlight: []ports.Entry{{Entry: entry}}}, nil)
+		next.eventually(t, "the repeat is done", func() bool { return next.cluster.done() == 1 })
+		stored, err := next.store.List(t.Context())
+		must(t, err)
+		if got := strings.Fields(w.collectFiles(t)); len(got) != 2 || len(stored) != 0 {
+			t.Errorf("the files have %q, and the store has %+v", got, stored)
+		}
+	})
 }
 
 // The parts are numbered because their names are equal, which a part that is sent alone does not show.

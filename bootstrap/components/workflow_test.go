@@ -121,6 +121,12 @@ func runWith(t *testing.T, text string, shared func() bool) *work {
 // runRegistered is runWith for a file that uses the components of a registry.
 func runRegistered(t *testing.T, text string, shared func() bool, registry *component.Registry) *work {
 	t.Helper()
+	return runInTerm(t, text, ports.Run{Shared: shared}, registry)
+}
+
+// runInTerm completes the term with a gate and a mirror.
+func runInTerm(t *testing.T, text string, term ports.Run, registry *component.Registry) *work {
+	t.Helper()
 	w := &work{cluster: &testCluster{}, dir: t.TempDir(), log: &logBuffer{}}
 	cfg, made, err := configure(t, w.dir, text, components.Options{Logger: w.log.logger(), Registry: registry})
 	must(t, err)
@@ -129,7 +135,8 @@ func runRegistered(t *testing.T, text string, shared func() bool, registry *comp
 	w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Failed: w.store, Grace: 10 * time.Second})
 	must(t, err)
 	must(t, w.Init(t.Context()))
-	must(t, w.Start(t.Context(), ports.Run{Gate: w.cluster, Mirror: w.cluster, Shared: shared}))
+	term.Gate, term.Mirror = w.cluster, w.cluster
+	must(t, w.Start(t.Context(), term))
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

@@ -41,6 +41,9 @@ func (o *output) claimName(ctx context.Context, part *component.Message, collide
 		return "", err
 	}
 	name = join(o.dir, name)
+	if format < component.FormatKeys && !o.config.Idempotent { // a position does not show whether a loop replaces its own file
+		return name, nil
+	}
 	if claims != nil && o.config.IfExists != ExistsAppend && (o.config.NamedByID || o.config.numbers(part, collides)) {
 		claims.Claim(part, o.address(name))
 	}
@@ -63,17 +66,13 @@ func (o *output) createContested(ctx context.Context, part *component.Message, n
 }
 
 // verifyUnclaimed checks the file under the name of a part of the service produce, if no claims show whose it is. Other content is usually
-// that of the same part before a correction. But parts of earlier formats make no claims, and a template gives them all the same id.
+// that of the same part before a correction.
 func (o *output) verifyUnclaimed(ctx context.Context, part *component.Message, name string) error {
-	position := filename.PositionAtService(part.ID)
-	if position == 0 {
+	if filename.PositionAtService(part.ID) == 0 {
 		return nil
 	}
 	if same, err := holds(ctx, o.storage, name, contentOf(part), o.inPlace()); same || err != nil {
 		return unless(err, fs.ErrPermission) // a partner may allow only writing
-	}
-	if o.config.Named && position > 1 && component.HostFrom(ctx).Format() < component.FormatKeys {
-		return contestedError(name)
 	}
 	o.config.Logger.Warn("a part is not written, because an earlier attempt has left other content under its name; check the file if the "+
 		"message is now filtered or split differently", "message-id", part.ID, "path", name)

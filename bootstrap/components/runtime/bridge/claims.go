@@ -1,7 +1,10 @@
 package bridge
 
 import (
+	"strconv"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -24,7 +27,7 @@ func (h *host) ClaimsLast() bool { return ports.CallOf(h.ctx).Writes.Parts != ni
 // Claim records that a part is about to be written under a name.
 func (h *host) Claim(part *component.Message, name string) {
 	table := ports.CallOf(h.ctx).Claims
-	if message.NameOf(h.messages[part.Origin]) == 0 && table.Len() == 0 || h.HasClaimed(part, name) { // an undivided message needs no record
+	if h.nameOf(part) == 0 && table.Len() == 0 || h.HasClaimed(part, name) { // an undivided message needs no record
 		return
 	}
 	record := func(fact string) {
@@ -55,7 +58,15 @@ func (h *host) isRecorded(row ports.Digest, fact, name string) bool {
 }
 
 func (h *host) row(part *component.Message) ports.Digest {
-	return ports.CallOf(h.ctx).Claims.Named(message.NameOf(h.messages[part.Origin]))
+	return ports.CallOf(h.ctx).Claims.Named(h.nameOf(part))
+}
+
+// nameOf identifies a part. Before component.FormatKeys it has only the position in its id.
+func (h *host) nameOf(part *component.Message) ports.PartName {
+	if h.Format() < component.FormatKeys {
+		return ports.DigestOf(strconv.Itoa(filename.PositionAtService(part.ID)))
+	}
+	return message.NameOf(h.messages[part.Origin])
 }
 
 func (h *host) column(fact, name string) ports.Digest {
