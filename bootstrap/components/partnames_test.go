@@ -109,6 +109,40 @@ func TestNamesOfPartsInAnEarlierFormat(t *testing.T) {
 	})
 }
 
+func TestFileOfAnotherStepIsNoRepeat(t *testing.T) {
+	const (
+		files   = `{fs: {directory: DIR/files, create: true, name: '${! meta("message-id") }.txt'}}`
+		produce = "{produce: " + files + "}, "
+		upper   = "{mapping: root = content().uppercase()}, "
+	)
+	for name, test := range map[string]struct {
+		services, producer string
+		stored             int
+	}{
+		"two services":           {produce + upper + produce, "{drop: {}}", 1},
+		"two nested services":    {"{try: [" + produce + upper + produce + "]}", "{drop: {}}", 1},
+		"a service and producer": {produce + upper, files, 1},
+		"two branches":           {"", "{all: [" + files + ", {processors: [" + upper + "], " + files[1:] + "]}", 1},
+		"the same content":       {produce, files, 0},
+	} {
+		for _, level := range []string{"'0.4'", "'0.5'"} {
+			t.Run(name+" "+strings.Trim(level, "'"), func(t *testing.T) {
+				w := run(t, strings.Replace(newestWorkflow(fromFolder, "services: ["+test.services+"]", "producer: "+test.producer), "'0.5'", level, 1))
+				w.drop(t, "order", "a")
+				w.eventually(t, "the message has ended", func() bool { s := w.Status().Workflows[0]; return s.Stored+s.Produced > 0 })
+				stored, err := w.store.List(t.Context())
+				must(t, err)
+				if got := w.collectFiles(t); got != "a" || len(stored) != test.stored {
+					t.Fatalf("the files have %q, and the store has %+v", got, stored)
+				}
+				if test.stored > 0 && !strings.Contains(stored[0].Error, "uses that name too") {
+					t.Errorf("the error is %q", stored[0].Error)
+				}
+			})
+		}
+	}
+}
+
 // The parts are numbered because their names are equal, which a part that is sent alone does not show.
 func TestRetriedPartKeepsItsNumber(t *testing.T) {
 	dir := t.TempDir()

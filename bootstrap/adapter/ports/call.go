@@ -55,6 +55,8 @@ type Call struct {
 	Writes Writes
 	// Claims has the names that such steps have given to the parts, in this attempt at least. It may be nil.
 	Claims *PartWrites
+	// Owners is shared by those steps for one attempt. It may be nil.
+	Owners *Owners
 	// RetryID is component.Noter.RetryID.
 	RetryID string
 	// Retrying reports that the step repeats a failed attempt itself. Operators see the failure and the pause in the status of the message.

@@ -136,7 +136,7 @@ func (p *write) keepAnswer(a ports.Answer) {
 // describe sets what a producer may ask of the engine.
 func (p *write) describe(c *ports.Call) {
 	identify(c, p.order.Identity)
-	c.Notes, c.RetryID, c.Writes = messageNotes{p.task}, p.retryID, p.message.Writes()
+	c.Notes, c.RetryID, c.Writes, c.Owners = messageNotes{p.task}, p.retryID, p.message.Writes(), &p.owners
 	if p.order.MayLeave {
 		c.Stopping = p.loop.waiting
 	}

@@ -69,7 +69,7 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft,
 	ctx := t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart)
 	if r.Attempt.MessageID != "" {
 		ctx = ports.WithCall(ctx, func(c *ports.Call) {
-			c.Writes.Parts, c.Claims = t.partWrites(), cmp.Or(t.message.Writes().Parts, &t.ownClaims)
+			c.Writes.Parts, c.Claims, c.Owners = t.partWrites(), cmp.Or(t.message.Writes().Parts, &t.ownClaims), &t.owners
 		})
 	}
 	if s.HookedInside {

@@ -46,6 +46,7 @@ type task struct {
 	written []*write
 	// ownClaims is the ports.Call.Claims of services unless the task recordsParts.
 	ownClaims ports.PartWrites
+	owners    ports.Owners
 	// lone caches loneBatches; nil before its first call.
 	lone []int
 	// wroteAlone says that it has made a write outside of a group.

@@ -19,6 +19,7 @@ type claimRecorder interface {
 	Claim(part *component.Message, name string)
 	HasClaimed(part *component.Message, name string) bool
 	IsContested(part *component.Message, name string) bool
+	Take(name, path string) (owner string)
 }
 
 // claimsOf returns nil if the host keeps no claims for this message.
@@ -41,6 +42,7 @@ func (o *output) claimName(ctx context.Context, part *component.Message, collide
 		return "", err
 	}
 	name = join(o.dir, name)
+	o.takeName(ctx, name)
 	if format < component.FormatKeys && !o.config.Idempotent { // a position does not show whether a loop replaces its own file
 		return name, nil
 	}
@@ -48,6 +50,14 @@ func (o *output) claimName(ctx context.Context, part *component.Message, collide
 		claims.Claim(part, o.address(name))
 	}
 	return name, nil
+}
+
+// takeName returns the path of the first component that has chosen a name for this message. Its file is no repeat for the others.
+func (o *output) takeName(ctx context.Context, name string) (owner string) {
+	if host, can := component.HostFrom(ctx).(claimRecorder); can && o.config.NamedByID {
+		return host.Take(o.address(name), o.config.Path)
+	}
+	return o.config.Path
 }
 
 // isContested reports whether a file with this name may be that of another part of the message.

@@ -288,11 +288,16 @@ func (o *output) verify(ctx context.Context, part *component.Message, name strin
 	if o.isContested(ctx, part, name) {
 		return contestedError(name)
 	}
-	if host, can := component.HostFrom(ctx).(component.Verifier); !can || !host.Exact() {
+	owner := o.takeName(ctx, name)
+	if host, can := component.HostFrom(ctx).(component.Verifier); owner == o.config.Path && (!can || !host.Exact()) {
 		return o.verifyUnclaimed(ctx, part, name)
 	}
 	if same, err := holds(ctx, o.storage, name, contentOf(part), o.inPlace()); same || err != nil {
 		return unless(err, fs.ErrPermission) // a partner may allow only writing
+	}
+	if owner != o.config.Path {
+		return component.Content(fmt.Errorf("%s already exists with other content, and %s uses that name too: give one of the two another "+
+			"name or folder, and retry", name, owner))
 	}
 	return component.Content(fmt.Errorf("%s already exists with other content, because its message id was used before, here or by another "+
 		"cluster, or the message was changed: move the file away and retry", name))

@@ -52,6 +52,9 @@ func (h *host) IsContested(part *component.Message, name string) bool {
 	return h.isRecorded(anyPart, contested, name) || h.isRecorded(h.row(part), contested, name)
 }
 
+// Take is ports.Owners.Take. It needs no table.
+func (h *host) Take(name, path string) string { return ports.CallOf(h.ctx).Owners.Take(name, path) }
+
 func (h *host) isRecorded(row ports.Digest, fact, name string) bool {
 	table := ports.CallOf(h.ctx).Claims
 	return table.Len() > 0 && table.State(row, h.column(fact, name)) == ports.Accepted
