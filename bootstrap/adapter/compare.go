@@ -65,7 +65,7 @@ func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
 	add(w.Consumer)
 	for _, s := range w.Services {
 		add(s.Spec)
-		fmt.Fprintln(&out, s.Checkpoint)
+		fmt.Fprintln(&out, s.Checkpoint, s.HasID)
 	}
 	add(w.Producer)
 	out.WriteString(b.handlerText(w.OnError))

@@ -97,7 +97,7 @@ func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
 	settings, found := spec.Canonical(compatibility.Identifying(s.Node)), b.factory.Inspect(s.Spec)
 	return flow.Service{
 		ID: s.ID, Type: s.Type, Digest: ports.DigestOf(settings).String(), Target: b.traits(s.Spec).Target,
-		Checkpoint: s.Checkpoint, Logic: ports.DigestOf(found.Logic).String(),
+		Checkpoint: s.Checkpoint, HasID: s.HasID, Logic: ports.DigestOf(found.Logic).String(),
 		PerPart:    found.SelfContained && found.PerPart && !readsBatch.MatchString(settings+found.Logic),
 		Transforms: found.SelfContained && !dependsOnTurn.MatchString(settings+found.Logic),
 		Affects:    !found.SelfContained, LooksUp: found.LooksUp, Varies: found.SelfContained && mayVary.MatchString(settings+found.Logic),

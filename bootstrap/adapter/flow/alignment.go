@@ -16,6 +16,8 @@ type alignment struct {
 	to, from []int
 	// trustsIDs is set if an operator has sent the message. Services with ids may then have changed places, or replaced each other.
 	trustsIDs bool
+	// keepsIDs is the result of the function keepsIDs. A default id then counts like any other.
+	keepsIDs bool
 	// skipped is the number of removed services, after the finished ones, that the message has left out already.
 	skipped int
 }
@@ -24,10 +26,10 @@ type alignment struct {
 // and their neighbours.
 func align(old Route, p *Policy) *alignment {
 	now := p.Route
-	a := &alignment{old: old, now: now, from: slices.Repeat([]int{unmatched}, len(now.Stations))}
+	a := &alignment{old: old, now: now, from: slices.Repeat([]int{unmatched}, len(now.Stations)), keepsIDs: keepsIDs(old, p)}
 	a.to = append(slices.Repeat([]int{unmatched}, len(old.Stations)), len(now.Stations))
 	was, is := old.Stations, now.Stations
-	a.match(func(i, k int) bool { return was[i].ID == is[k].ID && (was[i].isNamed(i) || is[k].isNamed(k)) })
+	a.match(func(i, k int) bool { return was[i].ID == is[k].ID && (a.keepsIDs || was[i].isNamed(i) || is[k].isNamed(k)) })
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest && i == k && len(was) == len(is) })
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
 	a.match(func(i, k int) bool {
@@ -36,6 +38,29 @@ func align(old Route, p *Policy) *alignment {
 	})
 	a.match(a.isEdited)
 	return a
+}
+
+// keepsIDs reports whether the file spells out all ids of an old route, and nothing suggests that they only number its services.
+func keepsIDs(old Route, p *Policy) bool {
+	kept := 0
+	for k, is := range p.Route.Stations {
+		i := slices.IndexFunc(old.Stations, func(s Station) bool { return s.ID == is.ID })
+		if i >= 0 {
+			kept++
+		}
+		if is.isNamed(k) {
+			continue
+		}
+		if i < 0 || !p.Services[k].HasID {
+			return false
+		}
+		was := old.Stations[i]
+		moved := was.Digest != is.Digest && slices.ContainsFunc(old.Stations, func(s Station) bool { return s.Digest == is.Digest })
+		if is.Type != "noop" && (moved || !areAlike(was.Type, is.Type)) {
+			return false
+		}
+	}
+	return kept == len(old.Stations)
 }
 
 // match pairs each unmatched old service with the first unmatched current one that is the same.
@@ -88,7 +113,7 @@ func (a *alignment) afterReplacements(done, next int) int {
 // service in the recorded route.
 func (a *alignment) mayReorder(start, end int) bool {
 	for k := start; k < end; k++ {
-		if !a.now.Stations[k].isNamed(k) {
+		if !a.keepsIDs && !a.now.Stations[k].isNamed(k) {
 			return false
 		}
 	}

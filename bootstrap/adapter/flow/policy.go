@@ -48,6 +48,8 @@ type Policy struct {
 type Service struct {
 	// Digest is that of its settings, and Target is that of ports.Traits.
 	ID, Type, Digest, Target string
+	// HasID says that the adapter file gives the ID, which may still equal the default.
+	HasID bool
 	// Affects says that it uses a server, a cache or a program. A service that only logs or waits is not Pure, and affects nothing.
 	// LooksUp says that it only reads from them.
 	Affects, LooksUp bool

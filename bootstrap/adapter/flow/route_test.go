@@ -18,7 +18,7 @@ func policyOf(services string) *Policy {
 		}
 		typ, _, _ := strings.Cut(settings, ":")
 		pure := typ == "map" || typ == "log"
-		p.Services = append(p.Services, Service{ID: id, Type: typ, Digest: settings, Pure: pure, Affects: !pure})
+		p.Services = append(p.Services, Service{ID: id, HasID: named, Type: typ, Digest: settings, Pure: pure, Affects: !pure})
 	}
 	p.Route = NewRoute(p.Services)
 	return p
@@ -43,6 +43,8 @@ func TestLocate(t *testing.T) {
 		"merged into a passed one":       {before: "a=map:a b=map:b | c=sql:a", after: "a=try:abc"},
 		"renamed":                        {before: "a=map:a | b=sql:a", after: "c=map:a | d=sql:a"},
 		"old ids kept":                   {before: "map:a | sql:a", after: "new=map:new service-1=map:b | service-2=sql:b"},
+		"ids renumbered":                 {before: "service-1=map:a |", after: "service-1=log service-2=map:b |"},
+		"ids renumbered in a swap":       {before: "map:a | map:b", after: "service-1=map:b service-2=map:a", failed: true},
 		"added before a write":           {before: "map:a | sql:a", after: "map:a map:new | sql:a"},
 		"added before a mapping":         {before: "map:a | map:b", after: "map:a | map:new map:b"},
 		"added before the failed step":   {before: "map:a | sql:a", after: "map:a | map:fix sql:a", failed: true},
@@ -179,6 +181,34 @@ func TestRenamedAndEditedMapping(t *testing.T) {
 			_, _, held := after.Locate(at)
 			if passes := held == nil && !slices.Contains(after.Bypassed(at), "b"); passes != (after.Lookalike(at) != "") {
 				t.Errorf("%s, failed %t: passes it %t, warning %q", services, failed, passes, after.Lookalike(at))
+			}
+		}
+	}
+}
+
+// This is the remedy for a refused retry. A noop stands in for a removed service.
+func TestRetryWithTheRecordedIDs(t *testing.T) {
+	for seed := range uint64(5000) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var old, now []string
+		for i := range 1 + random.IntN(5) {
+			service := fmt.Sprint([]string{"map:", "map:", "sql:", "http:"}[random.IntN(4)], i)
+			old = append(old, service)
+			now = append(now, fmt.Sprintf("service-%d=%s", i+1, []string{service, service + "-edited", "noop"}[random.IntN(3)]))
+		}
+		for i := range random.IntN(3) {
+			now = append(now, fmt.Sprintf("new-%d=map:new-%[1]d", i))
+		}
+		random.Shuffle(len(now), func(i, k int) { now[i], now[k] = now[k], now[i] })
+		before, after, done := policyOf(strings.Join(old, " ")), policyOf(strings.Join(now, " ")), 1+random.IntN(len(old))
+		route, next, err := after.Locate(Bookmark{Route: before.Route.String(), Step: before.Services[done-1].ID, Failed: true})
+		passes := map[string]bool{}
+		for ; next < len(now); next = route.following(next) {
+			passes[after.Services[next].ID] = true
+		}
+		for i, s := range before.Services {
+			if err != nil || passes[s.ID] != (i >= done) {
+				t.Fatalf("after %d of %v, a retry in %v passes %v: %v", done, old, now, passes, err)
 			}
 		}
 	}

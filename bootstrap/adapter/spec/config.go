@@ -197,6 +197,8 @@ type ServiceConfig struct {
 	ports.Spec
 	// Checkpoint waits until the standbys have what the service made of the message.
 	Checkpoint bool
+	// HasID says that the file gives the ID, which may still equal the default.
+	HasID bool
 }
 
 // Check asks the factory about every component that has a type, and joins what it finds wrong. Nothing is built.

@@ -141,7 +141,7 @@ func (r *reader) service(n *yaml.Node, path string, i int, place string, steps m
 	}
 	spec, v := r.component(n, named, profiler.KindService, place, fmt.Sprintf("service-%d", i+1), "id", "checkpoint")
 	r.unique(steps, spec.ID, v["id"], n, path, "step")
-	return ServiceConfig{Spec: spec, Checkpoint: r.flag(v, path, "checkpoint")}
+	return ServiceConfig{Spec: spec, Checkpoint: r.flag(v, path, "checkpoint"), HasID: v["id"] != nil}
 }
 
 // flag reads a setting that is false by default.
