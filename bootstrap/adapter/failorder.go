@@ -21,7 +21,7 @@ const (
 	redeliveryPause = 10 * time.Millisecond
 )
 
-// Fail moves a message of a running workflow to the failed-message store, with reason as its error. If a receiver has some of its parts, each
+// Fail moves a message in flight to the failed-message store, with reason as its error. If a receiver has some of its parts, each
 // of the others becomes a failed message; stored counts them. The order stays in effect when ctx ends.
 func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err error) {
 	notMoved := func(why error) error { return fmt.Errorf("message %s %w: %w", id, ErrNotMoved, why) }
@@ -41,7 +41,7 @@ func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err 
 	}
 	order := r.Table.OrderFail(id, reason)
 	if order == nil {
-		order = a.failAwaited(ctx, f, reason)
+		order = a.failWaiting(ctx, f, reason)
 	}
 	if order == nil {
 		return 0, notMoved(fmt.Errorf("no worker has it, so it blocks nothing: %s", f.Activity))
@@ -62,19 +62,27 @@ func (a *Adapter) Fail(ctx context.Context, id, reason string) (stored int, err 
 		for looks := 0; order == nil && looks < redeliveryLooks && wait.Sleep(ctx, redeliveryPause); looks++ {
 			order = r.Table.OrderFail(id, reason)
 		}
+		if order == nil && ctx.Err() == nil { // its workflow may have stopped meanwhile
+			order = a.failWaiting(ctx, f, reason)
+		}
 	}
 	return 0, notMoved(errors.New("it has just finished, or returned to its source"))
 }
 
-// failAwaited returns nil unless the message waits for the source of a running workflow.
-func (a *Adapter) failAwaited(ctx context.Context, f Flight, reason string) *inflight.FailOrder {
+// failWaiting returns nil unless the message waits for its source, or for the start of its workflow.
+func (a *Adapter) failWaiting(ctx context.Context, f Flight, reason string) *inflight.FailOrder {
 	r, err := a.lockRun(ctx)
 	if err != nil {
 		return nil
 	}
 	defer a.unlock()
-	if l := r.loopOf(f.Workflow); l != nil {
+	u := a.unit(f.Workflow)
+	if u == nil {
+		return nil
+	}
+	defer u.lockLeftovers()()
+	if l := u.loop.Load(); l != nil && State(u.state.Load()) == StateClosed {
 		return l.FailAwaited(f.MessageID, reason) //nolint:contextcheck // the order stays in effect when ctx ends
 	}
-	return nil
+	return r.FailUnstarted(ctx, u.workflow.Workflow, f.MessageID, reason)
 }

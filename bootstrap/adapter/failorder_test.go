@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -118,19 +119,68 @@ func TestOrdersForQueuedMessages(t *testing.T) {
 					t.Error(w.calls())
 				}
 				time.Sleep(2 * time.Hour)
-				var produced []string
-				for _, call := range w.calls() {
-					if strings.HasPrefix(call, "produce ") {
-						produced = append(produced, strings.Fields(call)[2])
-					}
-				}
-				if !slices.Equal(produced, []string{"a", "a", "kept", "z"}) {
+				if !slices.Equal(w.producedInOrder(), []string{"a", "a", "kept", "z"}) {
 					t.Error(w.calls())
 				}
 				stop(t, a)
 			})
 		})
 	}
+}
+
+// A long outage of the receiver restarts the workflow, which then cannot open.
+func TestFailWhileTheWorkflowIsDown(t *testing.T) {
+	for _, origin := range []string{"replayed", "awaited"} {
+		t.Run(origin, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				ids := []string{"a", "failed", "kept", "z"}
+				var inFlight []ports.Entry
+				for _, id := range ids {
+					inFlight = append(inFlight, entry(id, cluster.EntryReceived, "", id))
+					w.entries[id] = inFlight[len(inFlight)-1]
+				}
+				if origin == "awaited" {
+					w.source().redelivers = true
+					w.source().put(ids...)
+				}
+				w.plan("open consumer", slices.Repeat([]error{errors.New("down")}, 20)...)
+				w.plan("store put kept", errDisk)
+				w.failed, w.factory.pure = newFailedStore(w), true
+				cfg, err := load(t, workflowText("on-error: store"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				a, err := adapter.New(cfg, w.factory, nil, slog.New(slog.DiscardHandler), adapter.Options{Failed: w.failed, Independent: true})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: inFlight})); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				if _, err := a.Fail(within(t, time.Second), "failed", "by order"); err != nil || !w.has("mirror held failed") {
+					t.Errorf("fail: %v, %v", err, w.calls())
+				}
+				if _, err := a.Fail(within(t, time.Second), "kept", "by order"); !errors.Is(err, errDisk) {
+					t.Errorf("fail with a full store: %v", err)
+				}
+				time.Sleep(time.Hour)
+				if _, err := a.RetryFailed(t.Context(), "failed"); err != nil || !slices.Equal(w.producedInOrder(), []string{"a", "kept", "z", "failed"}) {
+					t.Error(err, w.calls())
+				}
+				stop(t, a)
+			})
+		})
+	}
+}
+
+func (w *world) producedInOrder() (ids []string) {
+	for _, call := range w.calls() {
+		if strings.HasPrefix(call, "produce ") {
+			ids = append(ids, strings.Fields(call)[2])
+		}
+	}
+	return ids
 }
 
 // eager is a mirror that commits groups at once.

@@ -30,6 +30,8 @@ type unit struct {
 	loop atomic.Pointer[worker.Loop]
 	// opening is the last one, or nil.
 	opening *opening
+	// leftovers is a lock: an opening must not miss a message that an operator's order has taken and may put back.
+	leftovers chan struct{}
 	// hasRun is set once the workflow has opened. Until then failedStarts counts the attempts, and unstarted is for Adapter.Unstarted.
 	hasRun       bool
 	failedStarts int
@@ -46,7 +48,7 @@ type unit struct {
 }
 
 func (b *builder) unit(c *channel, cfg *spec.WorkflowConfig, counts *stats.Workflow) *unit {
-	u := &unit{channel: c, channelID: c.id, cfg: cfg, stats: counts}
+	u := &unit{channel: c, channelID: c.id, cfg: cfg, stats: counts, leftovers: make(chan struct{}, 1)}
 	if t := cfg.Throttle; t.Count > 0 {
 		u.limiter = rate.NewLimiter(rate.Limit(float64(t.Count)/t.Per.Seconds()), t.Burst)
 	}
@@ -58,6 +60,11 @@ func (b *builder) unit(c *channel, cfg *spec.WorkflowConfig, counts *stats.Workf
 func (u *unit) set(w *workflow) {
 	u.workflow = w
 	u.shown.Store(w)
+}
+
+func (u *unit) lockLeftovers() (unlock func()) {
+	u.leftovers <- struct{}{}
+	return func() { <-u.leftovers }
 }
 
 // opening is an attempt to open a workflow without the lifecycle lock. Until done is closed, nothing else may change the workflow.
@@ -145,6 +152,7 @@ func (u *unit) concludeOpening(ctx context.Context, r *run, failure error) (repl
 		u.withdraw()
 		return nil
 	}
+	defer u.lockLeftovers()()
 	for _, id := range r.Table.Pending(u.cfg.ID, flow.Leftover) {
 		if claim, _ := r.Table.TryClaim(id); claim != nil { // else an operator is dropping it
 			w, _ := claim.Take(flow.Leftover)

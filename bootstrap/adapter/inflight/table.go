@@ -103,7 +103,7 @@ func (t *Table) setWaitingLocked(r *row, w *Waiting) {
 func (t *Table) Put(w Waiting) {
 	t.edit(w.MessageID, func(r *row) {
 		t.puts++
-		w.arrived, w.number = false, t.puts
+		w.arrived, w.number = false, cmp.Or(w.number, t.puts) // a message that is put back keeps its place
 		t.setWaitingLocked(r, &w)
 	})
 }

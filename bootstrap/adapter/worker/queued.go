@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"context"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 )
@@ -95,27 +97,48 @@ func (t *task) putAside(was inflight.Waiting) {
 
 // FailAwaited orders a message into the failed-message store that waits for its source. It returns nil if there is no such message.
 func (l *Loop) FailAwaited(id, reason string) *inflight.FailOrder {
-	table := l.term.Table
-	claim, _ := table.TryClaim(id)
-	if claim == nil {
-		return nil
-	}
-	was, found := claim.Take(flow.Awaited)
-	if !found {
-		claim.Release()
-		return nil
-	}
-	t := l.replayTask(Replay{Claim: claim, Record: was.Record})
-	t.enqueue()
-	order := table.OrderFail(id, reason)
+	order, await := l.failWaiting(id, reason, flow.Awaited)
 	l.term.Background.Go(func() {
-		if order != nil {
-			<-order.Done
-		}
-		if t.dequeue() {
-			t.putAside(was)
+		if await() {
 			l.awaitSource(l.receiving)
 		}
 	})
 	return order
+}
+
+// FailUnstarted is FailAwaited for a message that waits for the start of its workflow. It returns when the order has ended.
+func (t *Term) FailUnstarted(ctx context.Context, w *Workflow, id, reason string) *inflight.FailOrder {
+	l := NewLoop(t, w) //nolint:contextcheck // it has the contexts of the term
+	defer l.Cancel()
+	defer context.AfterFunc(ctx, l.Cancel)()
+	order, await := l.failWaiting(id, reason, flow.Awaited, flow.Leftover, flow.Undecided)
+	await()
+	return order
+}
+
+// failWaiting gives the order to a message with one of these statuses. The caller must call await, which reports whether it waits again.
+func (l *Loop) failWaiting(id, reason string, statuses ...flow.Status) (order *inflight.FailOrder, await func() bool) {
+	table, absent := l.term.Table, func() bool { return false }
+	claim, _ := table.TryClaim(id)
+	if claim == nil {
+		return nil, absent
+	}
+	was, found := claim.Take(statuses...)
+	if !found {
+		claim.Release()
+		return nil, absent
+	}
+	t := l.replayTask(Replay{Claim: claim, Record: was.Record})
+	t.enqueue()
+	order = table.OrderFail(id, reason)
+	return order, func() bool {
+		if order != nil {
+			<-order.Done
+		}
+		waits := t.dequeue()
+		if waits {
+			t.putAside(was)
+		}
+		return waits
+	}
 }
