@@ -55,7 +55,10 @@ func keepsIDs(old Route, p *Policy) bool {
 			return false
 		}
 		was := old.Stations[i]
-		moved := was.Digest != is.Digest && slices.ContainsFunc(old.Stations, func(s Station) bool { return s.Digest == is.Digest })
+		moved := slices.ContainsFunc(old.Stations, func(other Station) bool {
+			return other.Digest == is.Digest && was.Digest != is.Digest ||
+				p.Services[k].Affects && other.target() == is.target() && was.target() != is.target()
+		})
 		if is.Type != "noop" && (moved || !areAlike(was.Type, is.Type)) {
 			return false
 		}

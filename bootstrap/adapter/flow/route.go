@@ -52,6 +52,12 @@ func NewRoute(services []Service) Route {
 // isNamed reports whether the station with this index has an id other than its default.
 func (s Station) isNamed(index int) bool { return s.ID != defaultIDPrefix+strconv.Itoa(index+1) }
 
+// target returns the part of a default Key that stands for the receiver.
+func (s Station) target() string {
+	target, _, _ := strings.Cut(s.Key, "#")
+	return target
+}
+
 // mayMakeOtherParts reports whether the service has changed since in a way that can move its parts.
 func (s Station) mayMakeOtherParts(now *Service) bool { return s.differsFrom(now) && !now.writes() }
 

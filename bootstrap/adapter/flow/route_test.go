@@ -9,6 +9,7 @@ import (
 )
 
 // policyOf reads services such as "map:x100 save=sql:insert": an optional id, the type and the settings. Only maps and logs are pure.
+// A target follows an @.
 func policyOf(services string) *Policy {
 	p := &Policy{Consumer: "in", Producer: "out"}
 	for i, text := range strings.Fields(services) {
@@ -17,8 +18,9 @@ func policyOf(services string) *Policy {
 			id, settings = fmt.Sprint("service-", i+1), text
 		}
 		typ, _, _ := strings.Cut(settings, ":")
+		_, target, _ := strings.Cut(settings, "@")
 		pure := typ == "map" || typ == "log"
-		p.Services = append(p.Services, Service{ID: id, HasID: named, Type: typ, Digest: settings, Pure: pure, Affects: !pure})
+		p.Services = append(p.Services, Service{ID: id, HasID: named, Type: typ, Digest: settings, Target: target, Pure: pure, Affects: !pure})
 	}
 	p.Route = NewRoute(p.Services)
 	return p
@@ -45,6 +47,7 @@ func TestLocate(t *testing.T) {
 		"old ids kept":                   {before: "map:a | sql:a", after: "new=map:new service-1=map:b | service-2=sql:b"},
 		"ids renumbered":                 {before: "service-1=map:a |", after: "service-1=log service-2=map:b |"},
 		"ids renumbered in a swap":       {before: "map:a | map:b", after: "service-1=map:b service-2=map:a", failed: true},
+		"ids renumbered, both edited":    {before: "http:a@e | http:a@y", after: "service-1=http:b@y service-2=http:b@e", failed: true},
 		"added before a write":           {before: "map:a | sql:a", after: "map:a map:new | sql:a"},
 		"added before a mapping":         {before: "map:a | map:b", after: "map:a | map:new map:b"},
 		"added before the failed step":   {before: "map:a | sql:a", after: "map:a | map:fix sql:a", failed: true},

@@ -64,10 +64,11 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 	l.writer, l.lateWriter = Writer{mirror: t.Mirror, halted: l.halted, log: w.Log}, t.Writer(w.Log)
 	l.ctx, l.cancel = context.WithCancelCause(t.Work)
 	l.receiving, l.stopReceiving = context.WithCancel(l.ctx)
-	context.AfterFunc(t.Receiving, l.stopReceiving)
+	unregister := context.AfterFunc(t.Receiving, l.stopReceiving)
 	waiting, leave := context.WithCancel(l.ctx)
 	l.waiting = waiting
 	context.AfterFunc(l.receiving, func() {
+		unregister()
 		if l.continues() {
 			leave()
 		}
