@@ -3,8 +3,8 @@ package adapter_test
 import (
 	"context"
 	"errors"
-	"maps"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"

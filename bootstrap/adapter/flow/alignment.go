@@ -29,7 +29,9 @@ func align(old Route, p *Policy) *alignment {
 	a := &alignment{old: old, now: now, from: slices.Repeat([]int{unmatched}, len(now.Stations)), keepsIDs: keepsIDs(old, p)}
 	a.to = append(slices.Repeat([]int{unmatched}, len(old.Stations)), len(now.Stations))
 	was, is := old.Stations, now.Stations
-	a.match(func(i, k int) bool { return was[i].ID == is[k].ID && (a.keepsIDs || was[i].isNamed(i) || is[k].isNamed(k)) })
+	a.match(func(i, k int) bool {
+		return was[i].ID == is[k].ID && (a.keepsIDs || was[i].isNamed(i) || is[k].isNamed(k))
+	})
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest && i == k && len(was) == len(is) })
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
 	a.match(func(i, k int) bool {
