@@ -34,8 +34,9 @@ func (r *recording) wanted(host *ownHost, last cluster.InSyncSet) (set cluster.I
 		// An earlier master had a mirror, and this one has none. An empty set replaces the last one, which would keep nodes from leading.
 		return cluster.InSyncSet{Term: r.term, Version: 1}, true
 	}
-	set = host.Set
-	return set, set.Term == r.term && len(set.Members) > 0 && max(len(set.Members), len(set.Before)) <= MaxPeers
+	set = insync.Replace(last, host.Set)
+	set.Before = set.Before[:min(len(set.Before), MaxPeers)] // A datagram holds no more.
+	return set, set.Term == r.term && len(set.Members) > 0 && max(len(set.Members), len(host.Set.Before)) <= MaxPeers
 }
 
 // restart makes only the acknowledgements of later heartbeats count: there is a new set, or a write has failed.

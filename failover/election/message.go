@@ -223,7 +223,8 @@ type Answer struct {
 	Vote bool
 	// Highest is the highest term number known to the sender. A claimant that has lost its disk continues above it.
 	Highest uint64
-	// Set is the in-sync set because of which the voter refuses the claim; zero if that is not the reason.
+	// Set is the voter's last in-sync set, if it refuses the claim because of that set, or grants it. The winner thus learns the last
+	// recorded set from its majority.
 	Set cluster.InSyncSet
 }
 

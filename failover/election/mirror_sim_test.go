@@ -121,6 +121,7 @@ func (c *testCluster) mirrorLeads(n *node) {
 	if n.machine.State().Recorded < m.known.Version && c.mutation != setNotRecorded {
 		return
 	}
+	c.checkRecordedSet(n)
 	m.counting, m.known.Before = m.known.Members, nil
 	c.mirrors.counts = m.counting
 	if c.random.IntN(2) == 0 {
@@ -161,6 +162,19 @@ func (c *testCluster) checkMirror(n *node) {
 		c.fault("%s leads in term %v and lacks committed changes: it has %v of %v; set %v", n.id, n.term, n.mirror.log, c.mirrors.committed, n.mirror.known)
 	}
 	c.mirrors.committed = slices.DeleteFunc(slices.Clone(c.mirrors.committed), func(change int) bool { return !slices.Contains(n.mirror.log, change) })
+}
+
+// checkRecordedSet runs before a master's set takes effect. Until then the voters must know of every node that checkMirror relies on.
+func (c *testCluster) checkRecordedSet(n *node) {
+	if len(n.mirror.known.Before) == 0 || !c.open(n) {
+		return
+	}
+	set := n.savedVote.Set
+	for _, id := range c.mirrors.counts {
+		if !set.Has(id) && !slices.Contains(set.Before, id) {
+			c.fault("%s has recorded %v after %v, which forgets %s of the set in effect, %v", n.id, set, set.Before, id, c.mirrors.counts)
+		}
+	}
 }
 
 // giveUpRemovedMirrors follows the advice of a cluster that has no master because only a removed node has kept its mirror.

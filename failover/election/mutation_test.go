@@ -41,7 +41,7 @@ const (
 	setNotRecorded mutation = "the mirror does not wait for the record"
 	// setNotTold: heartbeats do not say what the set is, and are acknowledged all the same.
 	setNotTold mutation = "the in-sync set does not reach the voters"
-	// outsidersVouch: whoever claims says that it knows the latest set.
+	// outsidersVouch: whoever claims says that it knows the latest set, and ignores the sets in grants, which would make it withdraw.
 	outsidersVouch mutation = "a claimant vouches for what it does not have"
 	// ownPromise: a voter promises a master no more than its own delay and retries say.
 	ownPromise mutation = "the promise is shorter than the master's lease"
@@ -151,6 +151,10 @@ func (c *testCluster) mutateMessage(msg election.Message) []election.Message {
 		multiply = c.mutation == strangersAcknowledge
 	case election.Answer:
 		multiply = c.mutation == strangersGrant && body.Verdict == election.Grant
+		if c.mutation == outsidersVouch && body.Verdict == election.Grant {
+			body.Set = cluster.InSyncSet{}
+			msg.Body = body
+		}
 		if c.mutation == objectionLost && body.Verdict == election.Object {
 			return nil
 		}

@@ -222,7 +222,7 @@ func (m *Machine) answer(c Claim, verdict Verdict) {
 		m.turn.passed.granted = true
 	}
 	answer := Answer{Claim: c.Term, Boot: m.peers.find(c.Term.Node).boot, Verdict: verdict, Vote: verdict == Grant && m.votes(), Highest: m.highest}
-	if verdict != Grant && m.votes() && m.mirrors.lack(c, m.sets()) != insync.Nothing {
+	if answer.Vote || m.votes() && m.mirrors.lack(c, m.sets()) != insync.Nothing {
 		answer.Set = m.vote.Set
 	}
 	m.sendTo(c.Term.Node, answer)
@@ -249,10 +249,10 @@ func (m *Machine) judge(c Claim) Verdict {
 func (m *Machine) receiveAnswer(p *peer, disk uint64, a Answer) {
 	m.highest = max(m.highest, a.Highest)
 	if m.quorum() && !m.role.is(Master) {
-		if last := m.vote.Set; !a.Set.IsZero() && last.Supersedes(a.Set) {
+		if last := m.vote.Set; a.Verdict != Grant && !a.Set.IsZero() && last.Supersedes(a.Set) {
 			m.sendTo(p.id, Answer{Claim: a.Claim, Verdict: Defer, Highest: m.highest, Set: last}) // The voter refuses because of a set that is out of date.
 		}
-		m.takeSet(a.Set) // With the set this node stops claiming, and its status says why.
+		m.takeSet(a.Set) // If its mirror lacks the set, this node stops claiming, and its status says why.
 	}
 	m.noteLateVote(p.id, a)
 	own := m.role.claim()

@@ -43,7 +43,7 @@ func TestSimulation(t *testing.T) {
 // In these schedules a node is removed while it has the best mirror or the highest priority, or is elected before it receives that.
 func TestSchedulesWithRemovals(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{1010, 4209, 14347, 17645, 83928} {
+	for _, seed := range []uint64{1010, 4209, 14347, 17645, 83928, 521749} {
 		report(t, seed, simulate(seed, "", nil))
 	}
 }

@@ -9,6 +9,7 @@
 //     is a member of the last recorded set and holds that set, or of a later set that was not recorded in time.
 //   - Every member receives a set before it is recorded. A member that does not hold the set has lost its data, for example by a restart
 //     with an in-memory mirror.
+//   - Until a set takes effect, it also names the nodes of the sets that it replaces, even those of earlier masters: see Replace.
 //   - If all members are live and each reports that it has lost its data, waiting cannot help: the node with the latest set leads.
 //   - A master without a mirror replaces any recorded set with an empty one, which keeps no node from leading.
 //   - With failover.unclean=true the operator accepts the loss of messages, and none of these checks apply.
@@ -20,6 +21,21 @@ import (
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
+
+// Replace returns the set to record in place of last, when the master's mirror reports next. Until next takes effect, any node that last
+// names may have the only copy of a commit, so it is appended to Before. The mirror cannot supply these nodes: it does not know which set
+// of an earlier master took effect.
+func Replace(last, next cluster.InSyncSet) cluster.InSyncSet {
+	if len(next.Before) == 0 {
+		return next
+	}
+	for _, id := range slices.Concat(last.Before, last.Members) {
+		if !slices.Contains(next.Before, id) {
+			next.Before = append(slices.Clip(next.Before), id)
+		}
+	}
+	return next
+}
 
 // Mirror is the mirror status that a live node reports.
 type Mirror struct {

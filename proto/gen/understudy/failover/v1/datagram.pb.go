@@ -1498,7 +1498,7 @@ type Answer struct {
 	Vote bool `protobuf:"varint,3,opt,name=vote,proto3" json:"vote,omitempty"`
 	// The highest number of a term that the sender knows.
 	Highest uint64 `protobuf:"varint,4,opt,name=highest,proto3" json:"highest,omitempty"`
-	// The in-sync set for which the sender, a voter, does not grant; absent if that is not the reason.
+	// The voter's last in-sync set, if it grants the claim, or refuses it because of that set.
 	InSyncSet *v1.InSyncSet `protobuf:"bytes,5,opt,name=in_sync_set,json=inSyncSet,proto3" json:"in_sync_set,omitempty"`
 	// The boot_id of the life that has claimed: a later one may claim the same term.
 	ClaimantBootId uint64 `protobuf:"varint,6,opt,name=claimant_boot_id,json=claimantBootId,proto3" json:"claimant_boot_id,omitempty"`
