@@ -44,6 +44,7 @@ type election struct {
 	terms    terms               // guarded by mu
 	changed  chan struct{}       // guarded by mu; closed when role, term, master, conflicts won or having a lease changes
 	mute     bool                // guarded by mu; the plugin is running but does not respond
+	inSync   contract.InSyncSet  // guarded by mu; the last set that was reported
 	mirrors  mirrorAddresses
 }
 

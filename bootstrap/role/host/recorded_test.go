@@ -71,3 +71,30 @@ func TestInSyncSetsGoToTheElectionAndBack(t *testing.T) {
 		s.end(t)
 	})
 }
+
+// A mirror stops leading before its node resigns. The election must not take what it reports then for a set that is in effect.
+func TestSteppingDownConfirmsNoSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStage(t, true)
+		s.failover.become(contract.RoleReport{Role: contract.RoleMaster, Term: term7, Valid: 5 * time.Second, Records: true})
+		synctest.Wait()
+		members, before := []string{"a", "b"}, []string{"a", "b", "c"}
+		for _, state := range []contract.MirrorState{
+			{Leading: true, SetTerm: term7, SetVersion: 1, SetMembers: members, SetBefore: before},
+			{SetTerm: term7, SetVersion: 1, SetMembers: members},
+			{SetTerm: term7, SetVersion: 2, SetMembers: before},
+		} {
+			s.mirror.state <- state
+			time.Sleep(time.Second)
+			if _, report, _ := s.failover.now(); report.Set.Version != 1 || !slices.Equal(report.Set.Before, before) {
+				t.Errorf("after %+v the election hears %#v", state, report.Set)
+			}
+		}
+		s.failover.become(contract.RoleReport{Role: contract.RoleStandby})
+		time.Sleep(time.Second)
+		if _, report, _ := s.failover.now(); report.Set.Version != 2 {
+			t.Errorf("the standby reports %v, want the set that its mirror holds", report.Set)
+		}
+		s.end(t)
+	})
+}

@@ -118,8 +118,20 @@ func (e *election) report() contract.HostReport {
 		Clock: now, GateOpen: g.Open, Term: g.Term, AtRest: idle, Heard: &led, CanLead: canLead, Reason: reason,
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
-		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
+		Set:      e.inSyncSetLocked(mirror),
 		Handicap: uint32(len(e.health.avoided)<<16 + e.health.faults), ShortLease: short,
 		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(component.FormatNewest),
 	})
+}
+
+// inSyncSetLocked returns the in-sync set to report. The election records the sets of a master's own term, but a mirror that has stopped
+// leading no longer says whether its set has reached the members or taken effect. So the last report stands until the term has ended.
+func (e *election) inSyncSetLocked(mirror contract.MirrorState) contract.InSyncSet {
+	if mirror.SetTerm.IsZero() {
+		return contract.InSyncSet{}
+	}
+	if steppingDown := !mirror.Leading && e.latest.Role == contract.RoleMaster && e.latest.Term == mirror.SetTerm; !steppingDown {
+		e.inSync = contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore}
+	}
+	return e.inSync
 }
