@@ -107,13 +107,21 @@ func (s *FileStore) RecoverAs(node Survivor, lost []string) (Recovery, error) {
 		// Take the removed nodes out of the in-sync set, so that no election waits for their mirrors. The surviving voters still have the old
 		// set, so the new one gets a later stamp.
 		removed := func(id string) bool { return loneWitness || !left.Has(id) && slices.Contains(vote.Roster.Removed, id) }
-		vote.Set = cluster.InSyncSet{
-			Term: cluster.Term{Number: number, Node: r.After[0]}, Version: 1,
-			Members: slices.DeleteFunc(slices.Clone(set.Members), removed), Before: slices.DeleteFunc(slices.Clone(set.Before), removed),
-		}
+		vote.Set = withoutNodes(set, removed)
+		vote.Set.Term, vote.Set.Version = cluster.Term{Number: number, Node: r.After[0]}, 1
 	}
 	r.saved = saved
 	return r, nil
+}
+
+// withoutNodes returns set without the removed nodes. If no member is left, those of the previous set take their place, because they may
+// have every commit, and a set without members lets any node lead.
+func withoutNodes(set cluster.InSyncSet, removed func(id string) bool) cluster.InSyncSet {
+	set.Members, set.Before = slices.DeleteFunc(slices.Clone(set.Members), removed), slices.DeleteFunc(slices.Clone(set.Before), removed)
+	if len(set.Members) == 0 {
+		set.Members, set.Before = slices.Sorted(slices.Values(set.Before)), nil
+	}
+	return set
 }
 
 // damaged returns the names of the files that Load cannot decode, and that a node can start without.

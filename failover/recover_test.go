@@ -263,3 +263,25 @@ func TestRecoverOnALoneWitnessWaitsForNoMirror(t *testing.T) {
 		}
 	})
 }
+
+// The set of the lost master alone had not taken effect, so the survivor may have every commit. An empty set would let any node lead.
+func TestRecoverFallsBackToThePreviousSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		vote := stoppedVoters(t, memnet.New(1), "a", "b", "c")["c"].store.saved.Vote
+		vote.Set = cluster.InSyncSet{Term: cluster.Term{Number: 1, Node: "a"}, Version: 3, Members: []string{"a"}, Before: []string{"a", "c"}}
+		disk := openStore(t, t.TempDir())
+		if err := disk.SaveVote(vote); err != nil {
+			t.Fatal(err)
+		}
+		recovery, err := disk.RecoverAs(failover.Survivor{WideTerms: true}, []string{"a", "b"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := recovery.Save(); err != nil {
+			t.Fatal(err)
+		}
+		if saved, err := disk.Load(); err != nil || !slices.Equal(saved.Vote.Set.Members, []string{"c"}) {
+			t.Errorf("set %v, error %v; want the member c", saved.Vote.Set, err)
+		}
+	})
+}
