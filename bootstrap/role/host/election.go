@@ -52,6 +52,8 @@ type election struct {
 type terms struct {
 	// led is the last term in which the current session has reported this node as master.
 	led contract.Term
+	// held is the term in which the election may still regard this node as master; zero if none. It outlasts a session, as the plugin can.
+	held contract.Term
 	// declined is the last term in which this node has refused to work, or that it has given up.
 	declined contract.Term
 	// heard is the highest term of any master that the election has seen directly.
@@ -69,9 +71,11 @@ func (t *terms) take(r contract.RoleReport) {
 	}
 	switch r.Role {
 	case contract.RoleMaster:
-		t.led = r.Term
+		t.led, t.held = r.Term, r.Term
 	case 0: // No session. Forget the term: the next session may promote this node in it again.
 		t.led = contract.Term{}
+	default:
+		t.held = contract.Term{}
 	}
 }
 

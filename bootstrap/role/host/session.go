@@ -130,7 +130,7 @@ func (e *election) inSyncSetLocked(mirror contract.MirrorState) contract.InSyncS
 	if mirror.SetTerm.IsZero() {
 		return contract.InSyncSet{}
 	}
-	if steppingDown := !mirror.Leading && e.latest.Role == contract.RoleMaster && e.latest.Term == mirror.SetTerm; !steppingDown {
+	if mirror.Leading || mirror.SetTerm != e.terms.held {
 		e.inSync = contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore}
 	}
 	return e.inSync
