@@ -29,7 +29,7 @@ type lease struct {
 
 // noteLease is what the plugin answers to a host's report.
 func (c *testCluster) noteLease(n *node) {
-	if s := n.machine.State(); s.Lease > 0 {
+	if s := n.machine.MasterState(); s.Lease > 0 {
 		n.lease = lease{term: s.Term, until: s.Lease}
 	}
 }

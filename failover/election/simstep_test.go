@@ -64,7 +64,7 @@ func (c *testCluster) step(n *node, event election.Event) {
 		c.pause(n, saving)
 	}
 	until := n.until
-	n.until = max(n.until, n.machine.State().Lease)
+	n.until = max(n.until, n.machine.MasterState().Lease)
 	c.checkGates(n)
 	if c.oneGate && (voted || n.until != until) {
 		c.checkCover()
