@@ -123,7 +123,8 @@ func (f *forecast) withoutMaster(nodes electorate) Finding {
 	}
 	last := "see `bootstrap restore`, or " + discardVotes
 	if len(left) > 0 {
-		last = fmt.Sprintf("stop all nodes, and run `bootstrap members recover %s` on %s", strings.Join(lost, " "), strings.Join(left, " or "))
+		last = fmt.Sprintf("stop all nodes, and run `bootstrap members recover %s` on %s. With cachesync.store=memory the stop loses the messages "+
+			"that `bootstrap inflight list` shows: save each first with `bootstrap inflight show ID --payload`", strings.Join(lost, " "), strings.Join(left, " or "))
 	}
 	return Finding{
 		"there is no majority without the votes of " + strings.Join(lost, ", "),
