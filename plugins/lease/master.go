@@ -3,7 +3,6 @@ package lease
 import (
 	"time"
 
-	"github.com/understudy-ha/understudy/failover/election/insync"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -43,7 +42,7 @@ func (m *Machine) writeOwn(now time.Duration, r Record) Step {
 // renew renews the lease once a beat, and at once for a challenge, a new in-sync set or a new roster.
 func (m *Machine) renew(now time.Duration) Step {
 	r, due := m.key.copy(), m.masterState.lastWriteAt+m.timing.Beat
-	if set := insync.Replace(r.Set, m.host.Set); set.Term == m.ownTerm() && set.Supersedes(r.Set) {
+	if set := m.host.Set; set.Term == m.ownTerm() && set.Supersedes(r.Set) {
 		r.Set = set
 	} else if roster := m.masterState.roster; roster.Version > r.Roster.Version {
 		r.Roster = roster

@@ -26,7 +26,7 @@ func (c *campaign) wantedSetLocked() cluster.InSyncSet {
 	case len(r.Set.Members) == 0:
 		return cluster.InSyncSet{}
 	}
-	return r.Set
+	return insync.Replace(c.machine.InSyncSet(), r.Set)
 }
 
 // mirrorLocked returns this node's mirror status for package insync. A mirror receives a set before it is stored in the key, but the host's
