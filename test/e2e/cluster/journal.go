@@ -25,6 +25,10 @@ type Write struct {
 // Time is when it was written.
 func (w Write) Time() time.Time { return time.Unix(0, w.TimeUnixNano) }
 
+func (w Write) String() string {
+	return fmt.Sprintf("(message %s as %s in term %s at %s)", w.MessageID, filepath.Base(w.File), w.Term, w.Time().UTC().Format("15:04:05.000000"))
+}
+
 // Journals reads the journals of a cluster's nodes, each line once. It is used by one goroutine at a time.
 type Journals struct {
 	files []journal

@@ -93,6 +93,7 @@ func (c *Cluster) VerifyFlow(flow Flow, want map[string]string) (Result, error) 
 	slices.SortStableFunc(writes, func(a, b Write) int { return int(a.TimeUnixNano - b.TimeUnixNano) })
 	counts := map[string]int{}   // source name, or message id when the file is not there -> writes
 	names := map[string]string{} // message id -> source name
+	journaled := map[string][]Write{}
 	for _, write := range writes {
 		if !slices.Contains(result.Terms, write.Term) {
 			result.Terms = append(result.Terms, write.Term)
@@ -103,6 +104,7 @@ func (c *Cluster) VerifyFlow(flow Flow, want map[string]string) (Result, error) 
 			fault("%s has written %s, which is not there", write.Node, write.File)
 		}
 		counts[key]++
+		journaled[key] = append(journaled[key], write)
 		if other, seen := names[write.MessageID]; seen && other != key {
 			fault("message id %s stands for %s and %s", write.MessageID, other, key)
 		}
@@ -123,7 +125,7 @@ func (c *Cluster) VerifyFlow(flow Flow, want map[string]string) (Result, error) 
 		if count > 1 {
 			result.Duplicated += count - 1
 			result.DuplicatedNames = append(result.DuplicatedNames, key)
-			fault("%s was written %d times", key, count)
+			fault("%s was written %d times: %v", key, count, journaled[key])
 		}
 	}
 	if flow.In != "" {
