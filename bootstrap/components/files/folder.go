@@ -38,6 +38,8 @@ type Folder interface {
 
 	// Claim renames a file, and returns its new name.
 	Claim(ctx context.Context, name string, file Entry) (string, error)
+	// IsPending reports whether a claim was interrupted. Claim has to be called again before the file is read.
+	IsPending(claim string) bool
 	// Unclaim gives a file its original name, and reports whether that was possible.
 	Unclaim(claim string) bool
 	// Returned returns the name under which an old master may have left a claimed file that has disappeared.
@@ -160,6 +162,7 @@ func (f plainFolder) Claim(ctx context.Context, name string, _ Entry) (string, e
 
 func (plainFolder) Changes() <-chan struct{}               { return nil }
 func (plainFolder) IsUpload(string) bool                   { return false }
+func (plainFolder) IsPending(string) bool                  { return false }
 func (plainFolder) Unclaim(string) bool                    { return false }
 func (plainFolder) Returned(claim string) string           { return claim }
 func (plainFolder) Adopt(string, bool, time.Duration) bool { return true }

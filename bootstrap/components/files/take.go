@@ -102,8 +102,10 @@ func (t taker) tooLarge(ctx context.Context, c *candidate, size int64) error {
 
 // claim renames a file, and describes it again, because a claim can change its time.
 func (t taker) claim(ctx context.Context, c *candidate, file Entry) (Entry, error) {
-	if err := t.markers.Claim(ctx, t.path(c.name)); err != nil {
-		return file, err
+	if !IsClaimed(c.name) {
+		if err := t.markers.Claim(ctx, t.path(c.name)); err != nil {
+			return file, err
+		}
 	}
 	name, err := t.folder.Claim(ctx, c.name, file)
 	if err != nil {
@@ -135,7 +137,7 @@ func (t taker) changed(c *candidate) {
 
 // deliver claims and reads a file.
 func (t taker) deliver(ctx context.Context, c *candidate, file Entry) (_ *component.Delivery, err error) {
-	if t.claims && !IsClaimed(c.name) && !t.downloads.has(c.name) {
+	if t.claims && !IsClaimed(c.name) && !t.downloads.has(c.name) || t.folder.IsPending(c.name) {
 		if file, err = t.claim(ctx, c, file); err != nil {
 			return nil, err
 		}

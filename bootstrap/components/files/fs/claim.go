@@ -82,18 +82,9 @@ func (f *folder) Claim(ctx context.Context, name string, file files.Entry) (stri
 		return "", err
 	}
 	_ = opened.Close()
-	claim, marked := name+claimSuffix, claimedName(originalName(name), files.RandomName()[:12], &f.config.Filter, f.host.Format())
-	if err := renameNew(f.path(name), f.path(claim)); err != nil {
+	claim, err := f.rename(ctx, name, file, keepsID)
+	if err != nil {
 		return "", err
-	}
-	if err := component.HostFrom(ctx).Leads(); err != nil {
-		return "", err // The next master may work on the file by now. With another time or name it would be a second message.
-	}
-	if marked != claim && !keepsID && !distinguish(f.path(claim), file.ModTime) {
-		if err := osfile.Rename(f.path(claim), f.path(marked)); err != nil { // no other file has that name
-			return "", err
-		}
-		claim = marked
 	}
 	if f.config.Sync {
 		f.config.synced.add(filepath.Dir(f.path(claim)))
@@ -105,6 +96,35 @@ func (f *folder) Claim(ctx context.Context, name string, file files.Entry) (stri
 	delete(f.returned, name)
 	f.config.Claims.take(f.path(claim), f, true)
 	return claim, nil
+}
+
+// rename gives a file the name and the time of its claim.
+func (f *folder) rename(ctx context.Context, name string, file files.Entry, keepsID bool) (_ string, err error) {
+	format := f.host.Format()
+	if f.IsPending(name) {
+		if keepsID { // an older release has begun its message
+			return name, nil
+		}
+		format = component.FormatReplies
+	}
+	first, tagged := name+claimSuffix, claimedName(originalName(name), newTag(), &f.config.Filter, format)
+	oneStep := keepsID || tagged == first
+	if oneStep || format < component.FormatReplies {
+		err = renameNew(f.path(name), f.path(first))
+	} else {
+		first, err = f.beginClaim(name)
+	}
+	if err == nil {
+		err = component.HostFrom(ctx).Leads() // unless the claim is pending, the next master may work on the file by now
+	}
+	if err != nil || oneStep {
+		return first, err
+	}
+	claim, err := f.completeClaim(first, tagged, file)
+	if err == nil {
+		f.Forget(first)
+	}
+	return claim, err
 }
 
 // keepsID reports whether an earlier master has begun or finished the message of an unclaimed file under its current id.

@@ -3,6 +3,7 @@ package fs_test
 import (
 	"context"
 	"os"
+	"sync"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -52,9 +53,50 @@ func TestDeposedMasterLeavesItsClaim(t *testing.T) {
 		_, err := os.Stat(join(dir, "a"))
 		return err != nil
 	})
-	after, err := os.Stat(join(dir, "a.wip"))
+	after, err := os.Stat(claimed(t, dir, "a"))
 	must(t, err)
 	if !after.ModTime().Equal(before.ModTime()) {
 		t.Error("the file has got another time, and so another message id")
+	}
+}
+
+// freezeInClaim lets a master claim the file a, and freezes it just after it has found its gate open. wake returns when it has stopped.
+func freezeInClaim(t *testing.T, dir string) (wake func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(within(t))
+	frozen, stopped := make(chan struct{}), make(chan struct{})
+	freeze := sync.OnceFunc(func() { close(frozen); <-ctx.Done() })
+	gate := func() error {
+		if _, err := os.Stat(join(dir, "a")); err != nil {
+			freeze()
+		}
+		return nil
+	}
+	old := openConsumer(t, consumerConfig(dir))
+	go func() {
+		defer close(stopped)
+		_, _ = old.Receive(ports.WithCall(ctx, func(c *ports.Call) { c.Leads = gate }))
+	}()
+	<-frozen
+	return func() { cancel(); <-stopped }
+}
+
+func TestLateClaimMakesNoSecondMessage(t *testing.T) {
+	for name, tagged := range map[string]bool{"claim with a new time": false, "claim with a tag": true} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			write(t, join(dir, "a"), "order")
+			if tagged {
+				must(t, os.Link(join(dir, "a"), join(dir, ".link")))
+			}
+			wake := freezeInClaim(t, dir)
+			delivery := receive(t, openConsumer(t, consumerConfig(dir)))
+			wake()
+			if receive(t, openConsumer(t, consumerConfig(dir))).MessageID != delivery.MessageID {
+				t.Error("the file has another id after a further takeover")
+			}
+			must(t, delivery.Settle(t.Context(), nil))
+			expectNames(t, dir)
+		})
 	}
 }

@@ -42,6 +42,8 @@ type folder struct {
 	origin string
 	// listed is when the latest listing began, and opened when the first did. No file is taken before heldUntil.
 	opened, listed, heldUntil time.Time
+	// recovered is set after the first listing, which has the claims of earlier masters.
+	recovered bool
 	// returnable counts down the listings that may find a file which a master of version 0.1.0 has returned, and returned has those
 	// files until they are claimed; see keepsID.
 	returnable int
@@ -83,9 +85,13 @@ func (f *folder) List(ctx context.Context, visit func(files.Entry)) (partial, er
 		if f.returnable > 0 && !files.IsClaimed(entry.Name) {
 			f.returned[entry.Name] = true
 		}
+		if !f.recovered && f.isSecondName(entry.Name) && os.Remove(f.path(entry.Name)) == nil {
+			return true
+		}
 		visit(entry)
 		return true
 	})
+	f.recovered = f.recovered || err == nil
 	if err == nil && f.config.Recursive {
 		f.watch.forget(func(dir string) bool { return visited[dir] })
 	}

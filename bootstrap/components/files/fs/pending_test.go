@@ -1,0 +1,58 @@
+package fs_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const pendingA = "a_wip000000abcdef.wip"
+
+func TestPendingClaimComesBeforeTheNextFileOfItsName(t *testing.T) {
+	s := newSite(t)
+	s.put(pendingA, "order")
+	s.put("a.done.wip", "")
+	s.put("a", "amended")
+	s.put("a.done", "")
+	s.consume(s.consumer("marker: .done"), "order", "amended")
+	expectNames(t, join(s.dir, "in"))
+}
+
+func TestPendingClaimReplacesNoOtherClaim(t *testing.T) {
+	dir := t.TempDir()
+	write(t, join(dir, "a.wip"), "order")
+	write(t, join(dir, pendingA), "amended")
+	consumer := openConsumer(t, consumerConfig(dir))
+	receive(t, consumer)
+	must(t, receive(t, consumer).Settle(t.Context(), nil))
+	if got := read(t, join(dir, "a.wip")); got != "order" {
+		t.Errorf("the earlier claim has %q", got)
+	}
+}
+
+func TestClaimWithBothNamesIsOneMessage(t *testing.T) {
+	dir := t.TempDir()
+	write(t, join(dir, pendingA), "order")
+	must(t, os.Link(join(dir, pendingA), join(dir, "a.wip")))
+	must(t, receive(t, openConsumer(t, consumerConfig(dir))).Settle(t.Context(), nil))
+	expectNames(t, dir)
+}
+
+func TestNoPendingNameBesideOlderNodes(t *testing.T) {
+	dir := t.TempDir()
+	write(t, join(dir, "a"), "order")
+	during := ""
+	gate := func() error {
+		if _, err := os.Stat(join(dir, "a")); err != nil && during == "" {
+			during = claimed(t, dir, "a")
+		}
+		return nil
+	}
+	_, err := succeed(t, dir, component.FormatKeys, &history{}).Receive(ports.WithCall(within(t), func(c *ports.Call) { c.Leads = gate }))
+	must(t, err)
+	if during != join(dir, "a.wip") {
+		t.Errorf("the file is %q during its claim", during)
+	}
+}
