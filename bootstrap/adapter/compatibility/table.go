@@ -110,6 +110,7 @@ var later = []Default{
 	{V05, Consumer, "sql", "track-marks", "true", nil},
 	{V05, Producer, "amqp kafka", "keep-times", "true", nil},
 	{V05, Producer, "amqp", "if-unsubscribed", "retry", contains("topic", "")},
+	{V05, Consumer, "fs", "tag-claims", "true", claimsFiles},
 	{V05, Consumer, "fs", "trust-close", "false", claimsFiles},
 	{V05, Consumer, "fs sftp ftp", "last-line", "fail", both(both(contains("after", "keep"), contains("records", "")), both(is("marker", ""), is("temporary", "")))},
 	{V05, Consumer, "fs", "fsync", "true", claimsFiles},

@@ -42,6 +42,8 @@ type inbox struct {
 	backlog bool
 	// logged is the error of the last listing, or "".
 	logged string
+	// completed is the original name of a pending claim that its old master has completed since the last listing, or "".
+	completed string
 }
 
 // source is the folder of an open consumer.
@@ -119,7 +121,7 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, lineage, error)
 // noteRescan closes rescanned when the files that an earlier master may have begun have been offered. That includes a file that is still in
 // its quiet time, and is to be streamed in place: the mirror cannot replace it.
 func (in *inbox) noteRescan() {
-	if in.isRescanned || in.listings == 0 || in.down || len(in.queue) > 0 && IsClaimed(in.queue[0].name) {
+	if in.isRescanned || in.listings == 0 || in.down || in.completed != "" || len(in.queue) > 0 && IsClaimed(in.queue[0].name) {
 		return
 	}
 	if in.claims || !in.files.some(func(c *candidate) bool { return c.inherited && !c.recheck.IsZero() && in.config.streams(c.seen.Size) }) {
@@ -242,6 +244,7 @@ func (in *inbox) list(ctx context.Context, began time.Time) (partial, err error)
 	in.left.report()
 	in.listings, in.again = in.listings+1, room < 0
 	in.enqueue(in.inOrder(ctx, found), names, began)
+	in.completed = ""
 	if unread, lost := in.forgetUnlisted(); len(unread) > 0 && partial == nil && in.host.Leads() == nil {
 		in.config.Logger.Warn("files were removed or renamed by another program before they were delivered", "files", len(unread), "path", in.path(slices.Min(unread)))
 		if lost {
@@ -274,10 +277,23 @@ func (in *inbox) inOrder(ctx context.Context, entries []Entry) []Entry {
 			others = append(others, entry)
 		}
 	}
-	for _, group := range [][]Entry{begun, claimed, others} {
-		slices.SortFunc(group, in.config.compare)
-	}
+	in.sortByOriginal(begun)
+	in.sortByOriginal(claimed)
+	slices.SortFunc(others, in.config.compare)
 	return slices.Concat(begun, claimed, others)
+}
+
+// sortByOriginal sorts files as before their claims, whose names may have a random part.
+func (in *inbox) sortByOriginal(entries []Entry) {
+	originals := make(map[string]Entry, len(entries))
+	for _, entry := range entries {
+		original := entry
+		original.Name, _ = in.folder.Original(entry.Name)
+		originals[entry.Name] = original
+	}
+	slices.SortFunc(entries, func(a, b Entry) int {
+		return cmp.Or(in.config.compare(originals[a.Name], originals[b.Name]), a.ModTime.Compare(b.ModTime), strings.Compare(a.Name, b.Name))
+	})
 }
 
 // coarsestTime is the resolution of the times in the coarsest listing, with a margin.
@@ -296,6 +312,7 @@ func (in *inbox) enqueue(found []Entry, names map[uint64]uint64, began time.Time
 		if c == nil {
 			c = &candidate{name: entry.Name, found: now, inherited: in.listings == 1}
 			c.original, _ = in.folder.Original(c.name)
+			c.inherited = c.inherited || IsClaimed(c.name) && c.original == in.completed
 			in.files.addLocked(c)
 		}
 		twice := c.listing == in.listings
@@ -346,7 +363,7 @@ func (in *inbox) offer(ctx context.Context, c *candidate) (*component.Delivery, 
 	}
 	if in.local {
 		file, err := in.storage.Stat(ctx, in.path(c.name))
-		if errors.Is(err, fs.ErrNotExist) && IsClaimed(c.name) && (c.owned || c.inherited) {
+		if errors.Is(err, fs.ErrNotExist) && IsClaimed(c.name) && !in.folder.IsPending(c.name) && (c.owned || c.inherited) {
 			in.files.rename(c, in.folder.Returned(c.name)) // the next listing may be far away, and this message was in flight
 			file, err = in.storage.Stat(ctx, in.path(c.name))
 		}
@@ -433,6 +450,9 @@ func (in *inbox) postpone(ctx context.Context, c *candidate, reason error) {
 		in.config.Logger.Error("file cannot be consumed, and is skipped until it changes", "path", in.path(c.name), "reason", reason)
 		return
 	case missing && in.local: // another consumer was faster
+		if in.folder.IsPending(c.name) && (c.owned || c.inherited) { // no other file may overtake it
+			in.queue, in.again, in.completed = nil, true, c.original
+		}
 		in.files.forget(c)
 		return
 	case missing || isGone(reason) || errors.Is(reason, ErrChanged):

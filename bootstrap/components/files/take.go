@@ -123,7 +123,7 @@ func (t taker) claim(ctx context.Context, c *candidate, file Entry) (Entry, erro
 }
 
 func (t taker) unclaim(c *candidate) {
-	if IsClaimed(c.name) && t.folder.Unclaim(c.name) {
+	if IsClaimed(c.name) && t.host.Leads() == nil && t.folder.Unclaim(c.name) { // the next master may have a later file under that name
 		t.files.rename(c, c.original)
 	}
 }

@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
@@ -99,7 +101,7 @@ func (f *folder) Claim(ctx context.Context, name string, file files.Entry) (stri
 }
 
 // rename gives a file the name and the time of its claim.
-func (f *folder) rename(ctx context.Context, name string, file files.Entry, keepsID bool) (_ string, err error) {
+func (f *folder) rename(ctx context.Context, name string, file files.Entry, keepsID bool) (string, error) {
 	format := f.host.Format()
 	if f.IsPending(name) {
 		if keepsID { // an older release has begun its message
@@ -107,24 +109,45 @@ func (f *folder) rename(ctx context.Context, name string, file files.Entry, keep
 		}
 		format = component.FormatReplies
 	}
-	first, tagged := name+claimSuffix, claimedName(originalName(name), newTag(), &f.config.Filter, format)
-	oneStep := keepsID || tagged == first
-	if oneStep || format < component.FormatReplies {
-		err = renameNew(f.path(name), f.path(first))
-	} else {
-		first, err = f.beginClaim(name)
+	plain, tagged := name+claimSuffix, claimedName(originalName(name), newTag(), &f.config.Filter, format)
+	if keepsID || tagged == plain {
+		return plain, renameNew(f.path(name), f.path(plain))
 	}
-	if err == nil {
-		err = component.HostFrom(ctx).Leads() // unless the claim is pending, the next master may work on the file by now
+	if format >= component.FormatReplies {
+		claim, err := f.claimFenced(ctx, name, tagged, file)
+		if !errors.Is(err, syscall.ENAMETOOLONG) { // some file systems allow fewer bytes than files.MaxName
+			return claim, err
+		}
 	}
-	if err != nil || oneStep {
-		return first, err
+	if err := renameNew(f.path(name), f.path(plain)); err != nil {
+		return "", err
 	}
-	claim, err := f.completeClaim(first, tagged, file)
-	if err == nil {
-		f.Forget(first)
+	return f.completeClaim(ctx, plain, tagged, file)
+}
+
+// completeClaim makes the id of a file unique by its time, or else by the name tagged, and returns its final name.
+func (f *folder) completeClaim(ctx context.Context, name, tagged string, file files.Entry) (string, error) {
+	if err := component.HostFrom(ctx).Leads(); err != nil {
+		return "", err // The next master may work on the file by now. With another time or name it would be a second message.
 	}
-	return claim, err
+	if distinguish(f.path(name), file.ModTime) {
+		if !f.IsPending(name) {
+			return name, nil
+		}
+		plain := originalName(name) + claimSuffix
+		if err := renameNew(f.path(name), f.path(plain)); !errors.Is(err, fs.ErrExist) {
+			return plain, err
+		}
+	}
+	return tagged, f.tag(name, tagged)
+}
+
+// tag gives a file a random name. Its error omits that name, or the same reason would be logged at each attempt.
+func (f *folder) tag(name, tagged string) error {
+	if err := renameUnique(f.path(name), f.path(tagged)); err != nil {
+		return &fs.PathError{Op: "rename", Path: f.path(name), Err: cmp.Or(errors.Unwrap(err), err)}
+	}
+	return nil
 }
 
 // keepsID reports whether an earlier master has begun or finished the message of an unclaimed file under its current id.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -99,4 +100,52 @@ func TestLateClaimMakesNoSecondMessage(t *testing.T) {
 			expectNames(t, dir)
 		})
 	}
+}
+
+func TestLateClaimKeepsTheOrder(t *testing.T) {
+	s := newSite(t)
+	s.put("a", "order")
+	wake := freezeInClaim(t, join(s.dir, "in"))
+	s.put("a", "amended")
+	s.put("b", "other")
+	next := s.consumer("")
+	wake()
+	s.consume(next, "order", "amended", "other")
+}
+
+// An old master deletes or archives a file by the name of its claim, at any later time.
+func TestNameOfTaggedClaimIsNotReused(t *testing.T) {
+	s := newSite(t)
+	consumer := s.consumer("tag-claims: true")
+	s.put("a", "order")
+	first := receive(t, consumer)
+	claim := claimed(t, join(s.dir, "in"), "a")
+	must(t, first.Settle(t.Context(), nil))
+	s.put("a", "amended")
+	receive(t, consumer)
+	if os.Remove(claim) == nil {
+		t.Error("a late removal of the order has removed its amendment")
+	}
+}
+
+func TestDeposedMasterLeavesTheNextClaimOfItsName(t *testing.T) {
+	dir := t.TempDir()
+	write(t, join(dir, "a.wip"), "order")
+	var deposed atomic.Bool
+	old := newConsumer(t, consumerConfig(dir))
+	must(t, old.Open(ports.WithCall(t.Context(), func(c *ports.Call) { c.Leads = lateGate{shut: deposed.Load, cancel: func() {}}.Check })))
+	delivery := receive(t, old)
+	deposed.Store(true)
+	write(t, join(dir, "a.wip"), "amended, and claimed by the next master")
+	must(t, delivery.Settle(t.Context(), nil))
+	must(t, old.Close(t.Context()))
+	expectNames(t, dir, "a.wip")
+}
+
+func TestClaimsAreRecoveredInTheOrderOfTheirOriginalNames(t *testing.T) {
+	s := newSite(t)
+	s.put("order_wipffffffffffff.1.csv.wip", "first")
+	s.put("order_wipf00000000000.2.csv.wip", "second")
+	s.put("order2_wipf00000000000.csv.wip", "third")
+	s.consume(s.consumer(""), "first", "second", "third")
 }

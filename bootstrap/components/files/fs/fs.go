@@ -10,8 +10,8 @@
 //
 // The message id follows from the claimed name and from inode, size and times of the file, so every node that finds the claimed file knows
 // the id without any other record; builds since 0.1.0 compute the same. To be a message of its own, each file gets a time of its own
-// within its second when it is claimed, see distinguish and pending.go. Where the node may not set the time of a file, the name gets a
-// number that is drawn for each claim:
+// within its second when it is claimed, see distinguish and pending.go. With tag-claims, or where the node may not set the time of a
+// file, the name instead gets a number that is drawn for each claim:
 //
 //	orders.csv  ->  orders_wip5f0c9a7d21be.csv.wip
 //

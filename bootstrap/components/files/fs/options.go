@@ -43,6 +43,7 @@ var consumerSpec = component.Spec{
 		{Name: "orphan-after", Type: component.TypeDuration, Default: "1m", Doc: "A claimed file that appears later is recovered when it has been unchanged for this long; " +
 			"with `0` only when the folder is opened. If other programs consume the folder too, make it longer than any message takes."},
 		{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each claim durable before the message is delivered, so that a file which reappears after a power cut keeps its id. `true` at compatibility level 0.5."},
+		{Name: "tag-claims", Type: component.TypeBool, Default: "false", Doc: "Give each claim a unique name, so that a frozen master cannot delete a later file of the same name. `true` at compatibility level 0.5."},
 		{Name: "trust-close", Type: component.TypeBool, Default: "true", Doc: "Take a file as [complete](#when-is-a-file-complete) when its writer closes it. `false` at compatibility level 0.5."},
 	}),
 }
@@ -86,6 +87,8 @@ type ConsumerConfig struct {
 	Watcher *Watcher
 	// Shared: the other nodes see the same folder.
 	Shared bool
+	// TagClaims gives every claimed file a unique name, in one step.
+	TagClaims bool
 	// Sync makes each claim durable, so that a power cut does not undo it.
 	Sync   bool
 	synced *claimSync
@@ -106,6 +109,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		OrphanAfter: options.Duration("orphan-after"),
 		Shared:      options.Bool("shared"),
 		Sync:        options.Bool("fsync"),
+		TagClaims:   options.Bool("tag-claims"),
 	}
 	if config.mount = NewMount(config.Directory, env.StateDir); !options.Bool("trust-close") {
 		config.renames = component.Shared(env.Process, func() *renames { return &renames{} })
@@ -126,7 +130,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	if config.Stream && !config.Shared {
 		options.Errorf("stream", "needs a folder that all nodes share, because the mirror does not get the content")
 	}
-	for _, name := range []string{"too-large", "watch", "orphan-after", "fsync", "trust-close"} {
+	for _, name := range []string{"too-large", "watch", "orphan-after", "fsync", "tag-claims", "trust-close"} {
 		if config.Keep && options.Has(name) {
 			options.Errorf(name, "has no effect with after: keep; remove it")
 		}

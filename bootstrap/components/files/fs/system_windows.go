@@ -47,6 +47,9 @@ func look(path string) (info, error) {
 // renameNew renames a file, and fails with fs.ErrExist if the new name is taken.
 func renameNew(from, to string) error { return osfile.RenameNew(from, to) }
 
+// renameUnique gives a file a name that no other file has. Only one of several callers succeeds.
+func renameUnique(from, to string) error { return osfile.RenameNew(from, to) }
+
 // links is the number of names that a file has; here it is not known.
 func links(fs.FileInfo) uint64 { return 0 }
 
