@@ -65,7 +65,7 @@ func (s *source) path(name string) string { return join(s.at.Directory, name) }
 // wants reports whether a listed file is for this consumer.
 func (s *source) wants(name string) bool {
 	original, claimed := s.folder.Original(name)
-	return original != "" && (s.claims || !claimed) && s.config.Filter.Matches(original)
+	return original != "" && (s.claims || !claimed) && !s.config.Filter.Hides(original) && s.config.Filter.Matches(original)
 }
 
 // fewFiles is how many files a consumer lists and sorts while it opens, which a takeover waits for.

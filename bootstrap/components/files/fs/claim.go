@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -115,7 +115,7 @@ func (f *folder) rename(ctx context.Context, name string, file files.Entry, keep
 	}
 	if format >= component.FormatReplies {
 		claim, err := f.claimFenced(ctx, name, tagged, file)
-		if !errors.Is(err, syscall.ENAMETOOLONG) { // some file systems allow fewer bytes than files.MaxName
+		if !oserr.BadFileName(err) { // some file systems allow fewer bytes than files.MaxName
 			return claim, err
 		}
 	}

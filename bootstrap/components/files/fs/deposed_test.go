@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 )
 
 // lateGate is the gate of a master that has stood still: no context ends before Check has found it shut.
@@ -26,12 +27,12 @@ func (g lateGate) Check() error {
 }
 
 // receiveDeposed wants a consumer to deliver nothing once shut says so.
-func receiveDeposed(t *testing.T, dir string, shut func() bool) {
+func receiveDeposed(t *testing.T, config fs.ConsumerConfig, shut func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
 	ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Leads = lateGate{shut: shut, cancel: cancel}.Check })
-	if _, err := openConsumer(t, consumerConfig(dir)).Receive(ctx); err == nil {
+	if _, err := openConsumer(t, config).Receive(ctx); err == nil {
 		t.Error("a file is delivered although the gate is shut")
 	}
 }
@@ -40,7 +41,7 @@ func receiveDeposed(t *testing.T, dir string, shut func() bool) {
 func TestDeposedMasterClaimsNothing(t *testing.T) {
 	dir := t.TempDir()
 	write(t, join(dir, "a"), "for the next master")
-	receiveDeposed(t, dir, func() bool { return true })
+	receiveDeposed(t, consumerConfig(dir), func() bool { return true })
 	expectNames(t, dir, "a")
 }
 
@@ -50,7 +51,7 @@ func TestDeposedMasterLeavesItsClaim(t *testing.T) {
 	write(t, join(dir, "a"), "for the next master")
 	before, err := os.Stat(join(dir, "a"))
 	must(t, err)
-	receiveDeposed(t, dir, func() bool {
+	receiveDeposed(t, consumerConfig(dir), func() bool {
 		_, err := os.Stat(join(dir, "a"))
 		return err != nil
 	})
@@ -59,6 +60,13 @@ func TestDeposedMasterLeavesItsClaim(t *testing.T) {
 	if !after.ModTime().Equal(before.ModTime()) {
 		t.Error("the file has got another time, and so another message id")
 	}
+}
+
+func TestDeposedMasterDeliversNoTaggedClaim(t *testing.T) {
+	config := consumerConfig(t.TempDir())
+	config.TagClaims = true
+	write(t, join(config.Directory, "a"), "for the next master")
+	receiveDeposed(t, config, func() bool { return names(t, config.Directory)[0] != "a" })
 }
 
 // freezeInClaim lets a master claim the file a, and freezes it just after it has found its gate open. wake returns when it has stopped.

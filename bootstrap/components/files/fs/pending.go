@@ -1,12 +1,14 @@
 package fs
 
 import (
+	"cmp"
 	"context"
-	"io/fs"
+	"errors"
 	"os"
 	"regexp"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Without tag-claims, a claim has several steps, each of which changes the message id. A frozen master may take the next step at any later
@@ -29,22 +31,34 @@ func (f *folder) IsPending(claim string) bool { return pendingSuffix.MatchString
 // claimFenced claims a file so that no late step can change its id.
 func (f *folder) claimFenced(ctx context.Context, name, tagged string, file files.Entry) (string, error) {
 	original := originalName(name)
-	if _, err := look(f.path(original + claimSuffix)); err == nil && !f.IsPending(name) { // another consumer has an earlier file
-		return "", &fs.PathError{Op: "rename to", Path: f.path(original + claimSuffix), Err: fs.ErrExist}
+	if !f.IsPending(name) && f.isClaimedByOther(original) {
+		_, gone := look(f.path(name)) // the other consumer may have claimed this very file
+		return "", cmp.Or(gone, errEarlierClaim)
 	}
-	if f.config.TagClaims {
-		return tagged, f.tag(name, tagged)
+	first := tagged
+	if !f.config.TagClaims {
+		first = original + pendingMark + files.RandomName()[:6] + claimSuffix
 	}
-	pending := original + pendingMark + files.RandomName()[:6] + claimSuffix
-	if err := f.tag(name, pending); err != nil {
+	if err := f.tag(name, first); err != nil {
 		return "", err
 	}
-	f.config.Claims.take(f.path(pending), f, true) // if a later step fails, the next listing continues the claim
-	claim, err := f.completeClaim(ctx, pending, tagged, file)
+	f.config.Claims.take(f.path(first), f, true) // if a later step fails, the next listing continues the claim
+	if f.config.TagClaims {
+		return first, component.HostFrom(ctx).Leads()
+	}
+	claim, err := f.completeClaim(ctx, first, tagged, file)
 	if err == nil {
-		f.Forget(pending)
+		f.Forget(first)
 	}
 	return claim, err
+}
+
+var errEarlierClaim = errors.New("another consumer has claimed an earlier file of this name")
+
+// isClaimedByOther finds the claims that are newer than the last listing, except the tagged ones of other processes.
+func (f *folder) isClaimedByOther(original string) bool {
+	_, err := look(f.path(original + claimSuffix))
+	return err == nil || f.config.Claims.hasOther(f.path(original), f)
 }
 
 // isSecondName reports whether a pending file has its final name too. On NFS renameNew has two steps, and a crash can come between them.

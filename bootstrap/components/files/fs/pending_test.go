@@ -56,3 +56,23 @@ func TestNoPendingNameBesideOlderNodes(t *testing.T) {
 		t.Errorf("the file is %q during its claim", during)
 	}
 }
+
+func TestAmendmentWaitsForTheTaggedClaimOfAnotherConsumer(t *testing.T) {
+	s := newSite(t)
+	s.put("a", "order")
+	s.put("b", "other")
+	one, other := s.consumer("tag-claims: true"), s.consumer("tag-claims: true")
+	order := receive(t, one)
+	s.put("a", "amended")
+	s.consume(other, "other")
+	must(t, order.Settle(t.Context(), nil))
+	s.consume(other, "amended")
+}
+
+func TestTagDoesNotRevealHiddenFile(t *testing.T) {
+	s := newSite(t)
+	s.put("_wipf00000000000.a.xml.wip", "hidden")
+	s.put("b.xml", "visible")
+	s.consume(s.consumer(""), "visible")
+	s.consume(s.consumer("hidden: true"), "hidden")
+}

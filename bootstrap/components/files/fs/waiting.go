@@ -103,7 +103,7 @@ func (b *Inbox) isMastersClaim(entry string, previous []string) bool {
 		return claimed
 	}
 	found, err := look(filepath.Join(b.config.Directory, entry))
-	return err == nil && found.changed != found.modified
+	return err == nil && (mark.MatchString(entry) || found.changed != found.modified)
 }
 
 // list returns nothing for a folder that cannot be read: a standby may get its folders only when it is promoted.
