@@ -153,6 +153,10 @@ func TestProgramHostRestartedAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("%s -> %s", master.ID, worker(t, e, master.ID))
+	eventually(t, "the restarted host answers, and so handles SIGTERM", func() error {
+		_, err := master.Status(within(t))
+		return err
+	})
 	stop(t, c)
 	alone(t, e)
 }
