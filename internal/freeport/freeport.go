@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"syscall"
 )
 
 // Ports come from below the range that the system assigns to sockets without a port of their own. A process reserves them in blocks, so
@@ -78,6 +79,11 @@ func (a *allocator) reserveLocked() bool {
 }
 
 func try(address string) error {
+	// A child that is forked meanwhile would keep the sockets open until its exec. On macOS package net takes this lock itself.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	listener, err := net.Listen("tcp4", address)
 	if err != nil {
 		return err

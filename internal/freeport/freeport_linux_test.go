@@ -1,6 +1,11 @@
 package freeport
 
-import "testing"
+import (
+	"net"
+	"os/exec"
+	"sync"
+	"testing"
+)
 
 // Each allocator stands for a process. Without reservations two of 40 would almost always draw the same block.
 func TestProcessesGetDifferentPorts(t *testing.T) {
@@ -20,5 +25,22 @@ func TestProcessesGetDifferentPorts(t *testing.T) {
 			}
 			given[port] = true
 		}
+	}
+}
+
+func TestChildProcessKeepsNoProbeOpen(t *testing.T) {
+	var forking sync.WaitGroup
+	t.Cleanup(forking.Wait)
+	forking.Go(func() {
+		for t.Context().Err() == nil {
+			_ = exec.Command("true").Run()
+		}
+	})
+	for range 500 {
+		listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: For(t)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = listener.Close()
 	}
 }
