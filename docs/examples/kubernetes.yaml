@@ -66,7 +66,7 @@ spec:
           labelSelector: {matchLabels: {app: orders}}
       containers:
         - name: understudy
-          image: registry.example/understudy:0.5.0
+          image: registry.example/understudy:0.6.0
           args: [-Dnode.id=$(POD_NAME), -Dfailover.interface=$(POD_IP), bootstrap.properties]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -24,6 +24,7 @@ func All() []Release {
 		{"0.2.0", "a019062ba6ecaae1e7bc206c4055fa66eafaf12a", 2},
 		{"0.3.0", "1d95ba8ba8c2c4f300fa4d648ca91d1c34bb4beb", 3},
 		{"0.4.0", "667d6287f6bf228f8785a727286a2eb9aafe5a2a", 4},
+		{"0.5.0", "1b1472698e7084d076604565fddafd8c649a31a3", 5},
 	}
 }
 
