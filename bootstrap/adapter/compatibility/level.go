@@ -16,6 +16,7 @@ const (
 	V03 Level = "0.3"
 	V04 Level = "0.4"
 	V05 Level = "0.5"
+	V06 Level = "0.6"
 
 	// Base is the level of a file that sets none, and the one whose defaults the components declare.
 	Base = V03
@@ -24,7 +25,9 @@ const (
 )
 
 // Levels returns all levels, the oldest first.
-func Levels() []string { return []string{string(V02), string(V03), string(V04), string(V05)} }
+func Levels() []string {
+	return []string{string(V02), string(V03), string(V04), string(V05), string(V06)}
+}
 
 // has reports whether a row of the table applies at this level, which it does from its own level on, away from Base.
 func (l Level) has(d Default) bool {
