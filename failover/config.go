@@ -44,7 +44,7 @@ type Config struct {
 	// Keys protect the datagrams: the first key seals outgoing ones, and any key may open incoming ones. Without keys, datagrams are sent
 	// in plain text and can be forged.
 	Keys [][wire.KeySize]byte
-	// LiveKeys (cluster.compatibility=0.5) is set if the caller follows the key file with SetKeys.
+	// LiveKeys (cluster.compatibility) is set if the caller follows the key file with SetKeys.
 	LiveKeys bool
 	// SocketMode is Multicast or TCP.
 	SocketMode string

@@ -17,7 +17,7 @@ To replace the key of a running cluster, run these steps on one node.
   1. bootstrap keygen --add FILE adds a new key, which no node signs with yet.
   2. bootstrap keygen --promote FILE puts the new key first.
   3. bootstrap keygen --drop FILE removes the old key.
-With cluster.compatibility=0.5 and adapter.deploy=true, as init writes them, each step sends the file to the other nodes, and names those
+With cluster.compatibility and adapter.deploy=true, as init writes them, each step sends the file to the other nodes, and names those
 that need a copy by hand. Without cluster.compatibility, copy the file to every node after each step, and restart them one after the other.`
 
 // newKeygenCommand makes and changes key files.

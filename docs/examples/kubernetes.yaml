@@ -22,7 +22,7 @@ data:
   adapter.yaml: |
     adapter:
       id: orders
-      compatibility: "0.5"
+      compatibility: "0.6"
       http: {address: "0.0.0.0:8080"}
       channels:
         - id: web

@@ -50,7 +50,7 @@ func nodeSection() Section {
 				Note: "Without it the id of the adapter is the name.",
 			},
 			{
-				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.5"}, Example: "0.5", Shared: true,
+				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.5", "0.6"}, Example: "0.6", Shared: true,
 				Users: []string{Host, Failover, CacheSync},
 				Help:  "The [level](../reference/compatibility.md#level-of-the-cluster) of the rules for key rotations, restores and changes of the members.",
 				Note:  "Set it in every new cluster, as `bootstrap init` does. Term numbers can then need 64 bits.",

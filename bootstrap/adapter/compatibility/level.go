@@ -21,7 +21,7 @@ const (
 	// Base is the level of a file that sets none, and the one whose defaults the components declare.
 	Base = V03
 	// Newest is the level of new files.
-	Newest = V05
+	Newest = V06
 )
 
 // Levels returns all levels, the oldest first.

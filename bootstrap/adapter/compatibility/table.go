@@ -125,6 +125,8 @@ var later = []Default{
 	{V05, Service, "pgp_decrypt", "inner-signature", "remove", is("verify-key-file", "")},
 	{V05, Workflow, "", "repeats", "identical", contains("message-id", "")},
 	{V05, Workflow, "", "without-id", "fail", contains("message-id", "")},
+
+	// The defaults of 0.6.0.
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

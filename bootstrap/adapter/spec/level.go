@@ -100,7 +100,7 @@ func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string, calculates f
 		if settings := without(before[w.ID], after[w.ID]); settings != "" {
 			changes = append(changes, "no longer set "+settings)
 		}
-		if slices.ContainsFunc(c.nodesOf(w), calculates) {
+		if !c.Compatibility.Level.AtLeast(compatibility.V05) && slices.ContainsFunc(c.nodesOf(w), calculates) {
 			changes = append(changes, "calculate in decimals and count characters in mappings")
 		}
 		if len(changes) > 0 {

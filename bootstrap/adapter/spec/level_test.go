@@ -36,7 +36,7 @@ func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
 }
 
 func TestNewestLevelNotes(t *testing.T) {
-	for level, want := range map[string]string{"0.2": "no longer set sql binary: text", "0.3": "sql groups: true", "0.5": ""} {
+	for level, want := range map[string]string{"0.2": "no longer set sql binary: text", "0.3": "sql groups: true", "0.6": ""} {
 		cfg, err := LoadGenerated("adapter.yaml", []byte("adapter: {id: a, compatibility: "+level+
 			", channels: [{workflows: [{id: w, consumer: {stdin: {}}, producer: {sql: {key-form: unique}}}]}]}"), nil)
 		if err != nil {

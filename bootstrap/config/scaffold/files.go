@@ -46,7 +46,7 @@ func properties(written Written, options Options) string {
 		peers += ";" + netip.AddrPortFrom(options.Join, electionPort).String()
 	}
 	_, listeners := ports(options)
-	level := "cluster.compatibility=0.5"
+	level := "cluster.compatibility=" + string(compatibility.Newest)
 	if written.noLevel {
 		level = "#" + level
 	}
@@ -128,17 +128,25 @@ const profiler = `# The node waits until it is elected.
 profiler.plugin.factory=failover
 `
 
-// IsExample reports whether a file is the adapter file of bootstrap init, unedited.
+// IsExample reports whether a file is the adapter file of bootstrap init, unedited. An earlier release may have written it.
 func IsExample(path string) bool {
 	text, err := os.ReadFile(path)
-	return err == nil && (string(text) == adapter("") || string(text) == adapter(config.SystemState))
+	if err != nil {
+		return false
+	}
+	for _, level := range []compatibility.Level{compatibility.V05, compatibility.V06} {
+		if string(text) == adapter("", level) || string(text) == adapter(config.SystemState, level) {
+			return true
+		}
+	}
+	return false
 }
 
-func adapter(state string) string {
+func adapter(state string, level compatibility.Level) string {
 	return `# What the master does. docs/build/workflows.md of Understudy has every setting.
 adapter:
   id: example
-  compatibility: "` + string(compatibility.Newest) + `"   # the release whose defaults apply
+  compatibility: "` + string(level) + `"   # the release whose defaults apply
   channels:
     - id: files
       workflows:

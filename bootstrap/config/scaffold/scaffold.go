@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
 
@@ -139,7 +140,7 @@ func Write(machine Machine, options Options) (Written, error) {
 	written.Ports, _ = ports(options)
 	files := map[string]string{propertiesFile: properties(written, options), profilerFile: profiler}
 	if options.hasAdapter() {
-		files[adapterFile] = adapter(options.State)
+		files[adapterFile] = adapter(options.State, compatibility.Newest)
 	}
 	for name, text := range files {
 		if err := os.WriteFile(at(name), []byte(text), 0o644); err != nil {

@@ -1,6 +1,6 @@
 adapter:
   id: bank-files
-  compatibility: "0.5"
+  compatibility: "0.6"
   channels:
     - id: bank
       workflows:

@@ -1,6 +1,6 @@
 adapter:
   id: kafka-to-api
-  compatibility: "0.5"
+  compatibility: "0.6"
   channels:
     - id: shipping
       workflows:

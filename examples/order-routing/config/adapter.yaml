@@ -1,6 +1,6 @@
 adapter:
   id: order-routing
-  compatibility: "0.5"
+  compatibility: "0.6"
   http: {address: "${LISTEN}"}
   channels:
     - id: shop

@@ -1,6 +1,6 @@
 adapter:
   id: accounts
-  compatibility: "0.5"
+  compatibility: "0.6"
   channels:
     - id: bank
       workflows:

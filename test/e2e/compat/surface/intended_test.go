@@ -9,6 +9,7 @@ var intendedChanges = []struct{ where, item, why string }{
 	{`^property log\.level$`, `^[A-Z]`, "plugins are told the level in small letters; they read it in any"},
 	{`^init`, `^bootstrap\.properties: failover\.interface=[0-9.]+$`, "init names the interface, so that the node can follow a new address"},
 	{`^init`, `^adapter\.yaml: \.adapter\.compatibility=`, "init writes the newest level"},
+	{`^init`, `^bootstrap\.properties: cluster\.compatibility=`, "init writes the newest level"},
 }
 
 func intended(where, item string) bool {
