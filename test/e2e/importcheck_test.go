@@ -8,6 +8,8 @@ import (
 	"path"
 	"strings"
 	"testing"
+
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
 const module = "github.com/understudy-ha/understudy"
@@ -73,6 +75,9 @@ func TestPluginsStayLight(t *testing.T) {
 
 func listPackages(t *testing.T, args ...string) []goPackage {
 	t.Helper()
+	if err := cluster.TrackSources(); err != nil {
+		t.Fatal(err)
+	}
 	var stderr strings.Builder
 	cmd := exec.Command("go", args...)
 	cmd.Stderr = &stderr

@@ -32,6 +32,9 @@ const (
 
 // TestMutations requires the simulation to find each fault by the invariant that it breaks. It skips the plans that lack the feature.
 func TestMutations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the test checks the simulation, not the product; make cores runs it")
+	}
 	splits := func(p *plan) bool { return p.Releases[0].fixed() > 0 }
 	uses := func(text string) func(*plan) bool {
 		return func(p *plan) bool { return strings.Contains(p.file(0), text) }

@@ -97,6 +97,9 @@ func BuildCommand(ctx context.Context, file, path string) error {
 }
 
 func build(ctx context.Context, file, path string, flags ...string) error {
+	if err := TrackSources(); err != nil {
+		return err
+	}
 	args := append([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", file + exeSuffix()}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, path)...)
 	if slices.Contains(flags, "-race") {

@@ -121,6 +121,9 @@ func (s *server) end() {
 
 // each runs a test with every database that is installed here. query makes and reads what the test needs.
 func each(t *testing.T, test func(t *testing.T, s *server, query func(text string) string)) {
+	if testing.Short() {
+		t.Skip("the test starts database servers; run without -short")
+	}
 	for name, s := range servers {
 		t.Run(name, func(t *testing.T) {
 			s.once.Do(func() {
