@@ -81,6 +81,10 @@ go-test = $(if $(RETRY_LOG),$(RUNTESTS) -gotestsum=$(GOTESTSUM) -log="$(RETRY_LO
 race-test = CGO_ENABLED=1 $(call go-test,-race -exec='env CGO_ENABLED=0 GORACE=$(GORACE)' -vet=off $(1),$(2))
 # A program with the race detector sleeps for a second before it exits, and tests start hundreds of them.
 GORACE := atexit_sleep_ms=0
+# $(call affected,PACKAGES) are these packages, or with SINCE=COMMIT those that a change since that commit can affect.
+affected = $(if $(SINCE),go run ./internal/ci/affected $(SINCE) $(1),echo $(1))
+# $(call if-affected,PACKAGES,COMMAND) runs the command with the affected packages in $$packages, unless there are none.
+if-affected = packages=$$($(call affected,$(1))); if [ -z "$$packages" ]; then echo "No change since $(SINCE) affects these tests."; else $(2); fi
 TEST_TOOLS := $(if $(RETRY_LOG),$(GOTESTSUM) $(RUNTESTS))
 
 .PHONY: help
@@ -135,9 +139,11 @@ picture: dist ## take the README's screenshot of the web page again; needs Chrom
 .PHONY: test
 test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real nodes on loopback
 # Many packages wait for processes and connections most of the time, so more of them run at once than there are processors.
-# Linking is a third of the work. The tests must not inherit its GOGC, because some of them measure memory.
-	GOGC=400 $(call go-test,-exec='env -u GOGC' -short -vet=off -shuffle=on -p=6,$(UNIT) ./test/e2e/docs ./test/e2e/pipelines)
-	$(call go-test,-count=1 -vet=off -parallel=4 -run='$(STORIES)',./test/e2e)
+# Linking is a third of the work. Only the compiler and the linker get GOGC, because some tests measure memory.
+# Go repeats only the tests that a change affects. -count, -shuffle and -exec would turn that off; make race and make cores shuffle.
+# A test here that runs go, make or git must call cluster.TrackSources.
+	$(call go-test,-toolexec='env GOGC=400' -short -vet=off -p=6,$(UNIT) ./test/e2e/docs ./test/e2e/pipelines)
+	$(call go-test,-vet=off -parallel=4 -run='$(STORIES)',./test/e2e)
 
 .PHONY: stories
 stories: $(TEST_TOOLS) ## every story with real nodes on loopback, which takes some ten minutes; TESTED=1 leaves out those of make test
@@ -164,7 +170,7 @@ FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS|TestCol
 
 .PHONY: connectors
 connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
-	UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=25m -skip='$(FURTHER_RELAYS)',$(sort $(CONNECTOR_TESTS)))
+	$(call if-affected,$(sort $(CONNECTOR_TESTS)),UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=25m -skip='$(FURTHER_RELAYS)',$$packages))
 
 .PHONY: debs
 debs: ## list the Debian packages that make connectors needs
@@ -187,15 +193,18 @@ compat: $(TEST_TOOLS) ## compare this tree with each release, by running the bin
 breaking: $(BUF)
 	$(BUF) breaking --against $(AGAINST)
 
+RACE_STORIES := TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers
+
 .PHONY: race
 race: $(TEST_TOOLS) ## the unit tests of all code with goroutines, and real nodes, under the race detector; TESTED=1 leaves out those of make connectors
-	$(call race-test,-shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
-	$(call race-test,-short -shuffle=on -skip='$(SEQUENTIAL)',$(GENERATED))
-	GORACE=$(GORACE) UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
+	$(call if-affected,$(CONCURRENT),$(call race-test,-shuffle=on -p=4 -timeout=30m,$$packages))
+	$(call if-affected,$(GENERATED),$(call race-test,-short -shuffle=on -skip='$(SEQUENTIAL)',$$packages))
+	$(call if-affected,./test/e2e,GORACE=$(GORACE) UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='$(RACE_STORIES)',$$packages))
 
 .PHONY: cores
-cores: $(TEST_TOOLS) ## all tests of the state machines, which have no goroutines and no clock
-	$(call go-test,-vet=off -shuffle=on -timeout=60m,$(CORES))
+cores: $(TEST_TOOLS) ## all tests of the state machines, which have no goroutines and no clock, and the mutations of the engine
+	$(call if-affected,$(CORES),$(call go-test,-vet=off -shuffle=on -timeout=60m,$$packages))
+	$(call go-test,-vet=off -run='TestMutations$$',./bootstrap/adapter/simulation)
 
 .PHONY: e2e
 e2e: ## whole-system tests alone; as root with iproute2 also in network namespaces
@@ -203,7 +212,7 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 
 .PHONY: netns
 netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
-	UNDERSTUDY_NETNS=1 $(call go-test,-short -count=1 -vet=off -timeout=30m,./test/e2e/netns)
+	$(call if-affected,./test/e2e/netns,UNDERSTUDY_NETNS=1 $(call go-test,-short -count=1 -vet=off -timeout=30m,$$packages))
 
 .PHONY: wine
 wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine

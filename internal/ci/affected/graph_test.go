@@ -1,0 +1,44 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAffectedPackages(t *testing.T) {
+	packages := []goPackage{
+		{ImportPath: "m/base"},
+		{ImportPath: "m/base/inner"},
+		{ImportPath: "m/user", Deps: []string{"fmt", "m/base"}},
+		{ImportPath: "m/tester", XTestImports: []string{"testing", "m/user"}},
+		{ImportPath: "m/test/e2e"},
+	}
+	for i := range packages {
+		packages[i].Module.Path = "m"
+	}
+	const all = "base base/inner user tester test/e2e"
+	for file, want := range map[string]string{
+		"base/base.go":          "base user tester test/e2e",
+		"base/static/page.js":   "base user tester test/e2e",
+		"base/inner/inner.go":   "base/inner test/e2e",
+		"user/user.go":          "user tester test/e2e",
+		"user/user_test.go":     "user",
+		"tester/testdata/a.md":  "tester test/e2e",
+		"test/e2e/main_test.go": "test/e2e",
+		"base/README.md":        "test/e2e",
+		"docs/page.md":          "test/e2e",
+		"go.mod":                all,
+		"examples/adapter.yaml": all,
+	} {
+		changes := newGraph(packages).changesOf([]string{file})
+		var got []string
+		for _, p := range packages {
+			if changes.affect(p) {
+				got = append(got, p.folder())
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("a change of %s affects %q, want %q", file, got, want)
+		}
+	}
+}
