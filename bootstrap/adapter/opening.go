@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
@@ -42,7 +41,7 @@ func (r *run) startAll(ctx context.Context) error {
 	}
 	a.run, r.admitted = r, true
 	a.current.Store(r)
-	if !r.RepeatsUntil.IsZero() && a.cfg.Compatibility.Level.AtLeast(compatibility.V05) {
+	if !r.RepeatsUntil.IsZero() && !a.cfg.Compatibility.Legacy().RestoreMarksOnlyForPeriod {
 		r.catchUp.start(r)
 	}
 	if close(r.started); !r.inOrder {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -116,8 +115,8 @@ func (n *reloadPlan) unstarted(oldCfg *spec.Config, oldBuilder *builder) error {
 	if n.refused != nil {
 		return n.refused
 	}
-	level := n.cfg.Compatibility.Level
-	alone := level.AtLeast(compatibility.V05) && level == oldCfg.Compatibility.Level // another level can change any component
+	sameLevel := n.cfg.Compatibility.Level == oldCfg.Compatibility.Level // another level can change any component
+	alone := sameLevel && !n.cfg.Compatibility.Legacy().AnyFailedStartUndoesReload
 	faults := slices.Clone(n.nodeFailures)
 	for _, u := range n.built {
 		if err := n.failures[u]; err != nil && (!alone || !n.failsAnyway(u, oldBuilder)) {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -35,7 +34,7 @@ type run struct {
 
 func newRun(a *Adapter, with ports.Run) *run {
 	r := &run{adapter: a, started: make(chan struct{})}
-	r.inOrder = !a.options.Independent || a.options.Watched && !a.cfg.Compatibility.Level.AtLeast(compatibility.V05)
+	r.inOrder = !a.options.Independent || a.options.Watched && a.cfg.Compatibility.Legacy().StartsInOrder
 	r.stopMarks = stopMarks{run: r, stopped: map[string]bool{}}
 	for i := range with.InFlight { // also for a workflow that this file lacks: that of the next master may have it
 		if workflow, is := ports.StopMark(with.InFlight[i].MessageID); is {

@@ -29,7 +29,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		Consumer: cfg.Consumer.ID, Producer: cfg.Producer.ID, Window: cfg.Window, MaxTakeovers: cfg.MaxTakeovers, AllNodes: cfg.AllNodes,
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services, ByProducer: cfg.Retry.ByProducer},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
-		Imported: b.imported, ReadsAhead: cfg.ReadsAhead, Throttled: cfg.Throttle != spec.Throttle{},
+		Imported: b.imported, ReadsAhead: !cfg.Legacy.NoReadAhead, Throttled: cfg.Throttle != spec.Throttle{},
 	}
 	handlers := append(b.onError(n, cfg.OnError), c.onError...)
 	onErrors := b.addOnErrors(w, handlers)
@@ -45,8 +45,8 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		}
 		w.Services = append(w.Services, built)
 		described := b.describeService(s)
-		described.PerPart = described.PerPart && !described.Varies && cfg.RetriesOriginals
-		described.Transforms = described.Transforms && cfg.ReadsAhead || s.Type == "log"
+		described.PerPart = described.PerPart && !described.Varies && !cfg.Legacy.RetriesAtFailedStep
+		described.Transforms = described.Transforms && !cfg.Legacy.NoReadAhead || s.Type == "log"
 		described.Pure, described.Merges = built.Pure(), built.Merges()
 		w.Policy.Services = append(w.Policy.Services, described)
 	}
@@ -70,7 +70,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 
 // addTables sets what decides whether the lookups of a workflow may run ahead.
 func (b *builder) addTables(w *worker.Workflow, onErrors []ports.Spec) {
-	if !w.Config.ReadsAhead || !slices.ContainsFunc(w.Policy.Services, func(s flow.Service) bool { return s.LooksUp }) {
+	if w.Config.Legacy.NoReadAhead || !slices.ContainsFunc(w.Policy.Services, func(s flow.Service) bool { return s.LooksUp }) {
 		return
 	}
 	for _, s := range w.Config.Services {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
@@ -32,7 +33,8 @@ func newKeygenCommand(dataDir func() (string, error), configuration config.Optio
 			}
 			rotate := func(path, flag string, change func(keyring.Ring) (keyring.Ring, error), next string) error {
 				cfg, _, _ := config.Load(configuration) // a key file can be changed without a configuration
-				return keyStep{dataDir, cfg.ClusterV05, path, flag, change, next}.run(cmd.Context(), cmd.OutOrStdout())
+				live := !compatibility.LegacyOf("", cfg.ClusterLevel).RotationNeedsRestart
+				return keyStep{dataDir, live, path, flag, change, next}.run(cmd.Context(), cmd.OutOrStdout())
 			}
 			switch {
 			case output != "":

@@ -10,6 +10,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
@@ -33,8 +34,8 @@ type analyzer struct {
 	lookupEnv func(string) (string, bool)
 	relocate  func(*yaml.Node)
 	common    component.Env
-	// since04 and since05 are set from compatibility levels 0.4 and 0.5 on.
-	since04, since05 bool
+	// legacy has the old behaviours of the file's level.
+	legacy compatibility.Legacy
 
 	mu    sync.Mutex
 	trees map[ports.Spec]tree // guarded by mu
@@ -62,7 +63,7 @@ func (a *analyzer) tree(spec ports.Spec) tree {
 	}
 	for s := range root.All {
 		// Kafka and AMQP store the path of a producer, and it is a label of metrics.
-		if position := s.Position(); position != "" && !a.since04 {
+		if position := s.Position(); position != "" && a.legacy.NumberedSteps {
 			s.Path = root.Path + position
 		}
 	}
@@ -203,7 +204,7 @@ func (a *analyzer) traits(s *steptree.Step) (traits ports.Traits) {
 		}
 	}
 	if s.Chooses() {
-		traits.Catches, traits.Uses = a.runtime.Catches(s.Node), traits.Uses+strconv.FormatBool(a.since04)
+		traits.Catches, traits.Uses = a.runtime.Catches(s.Node), traits.Uses+strconv.FormatBool(!a.legacy.FailedCheckIsFalse)
 	}
 	if s.Errors == ports.ErrorsStrict {
 		traits.Catches, traits.Uses = a.handles(s), traits.Uses+" strict"

@@ -81,10 +81,10 @@ func (b builder) service(s *steptree.Step) (ports.Service, error) {
 // hideInPart redacts the error of a part. Mappings route by its text and write it into messages, so below level 0.5 it keeps the private
 // values, which may be ordinary data. The log, the history and try hide those themselves.
 func (b builder) hideInPart(err error) error {
-	if b.since05 {
-		return b.secrets.Error(err)
+	if b.legacy.PrivateValuesInErrors {
+		return b.secrets.WithoutCredentials(err)
 	}
-	return b.secrets.WithoutCredentials(err)
+	return b.secrets.Error(err)
 }
 
 func (b builder) plainService(s *steptree.Step) (ports.Service, error) {
@@ -159,7 +159,7 @@ func (b builder) router(s *steptree.Step) (_ ports.Producer, err error) {
 	}
 	switch s.Type {
 	case steptree.Switch:
-		return route.NewSwitch(s, members, b.since04, b.runtime.Files(), b.common.Logger)
+		return route.NewSwitch(s, members, !b.legacy.FailedCheckIsFalse, b.runtime.Files(), b.common.Logger)
 	case steptree.Fallback:
 		return route.NewFallback(s, members), nil
 	}

@@ -31,7 +31,7 @@ func (f *Factory) Check(spec ports.Spec) []error {
 			}
 		}
 	}
-	if f.analyzer.since05 && len(faults) == 0 {
+	if !f.analyzer.legacy.RisksOnlyWarn && len(faults) == 0 {
 		faults = f.analyzer.hazards(t.Step)
 	}
 	return f.secrets.Errors(faults)

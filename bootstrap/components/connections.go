@@ -46,7 +46,7 @@ func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 	}
 	var inside []*steptree.Step
 	switch {
-	case s.Routes && (a.since04 || !s.OnlyBenthos()): // older levels keep the numbers of their HTTP clients
+	case s.Routes && (!a.legacy.NumberedSteps || !s.OnlyBenthos()): // older levels keep the numbers of their HTTP clients
 		inside = s.Branches
 	case s.Definition != nil:
 		add(s.Path, s.Type, func() (*bridge.Instance, error) { return a.standalone(s, s.Node) })

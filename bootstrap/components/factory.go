@@ -41,7 +41,7 @@ type Options struct {
 	Resources *yaml.Node
 	// File is the adapter file's name, as faults in Resources show it.
 	File string
-	// Level is the compatibility level of the file, for what no option can express: the paths of nested steps, and failed checks of a switch.
+	// Level is the compatibility level of the file, which selects its compatibility.Legacy. Default: compatibility.Base.
 	Level compatibility.Level
 	// Traces is set if an agent exports spans. Below level 0.4, receivers get the trace context only then.
 	Traces bool
@@ -135,20 +135,20 @@ func New(options Options) (*Factory, error) {
 
 	a := &analyzer{
 		types: f.types, secrets: f.secrets, files: &fileDigests{dir: options.Dir}, servers: &servers{mux: mux, process: process},
-		lookupEnv: options.LookupEnv, relocate: options.Relocate, since04: options.Level.AtLeast(compatibility.V04), trees: map[ports.Spec]tree{},
-		since05: options.Level.AtLeast(compatibility.V05),
+		lookupEnv: options.LookupEnv, relocate: options.Relocate, legacy: options.Level.Legacy(), trees: map[ports.Spec]tree{},
 		common: component.Env{
 			Dir: options.Dir, StateDir: options.StateDir, MaxContent: max(options.MaxMirrored-metadataRoom, 0),
 			Logger: slog.New(f.secrets.Handler(options.Logger.Handler())), Process: process, Adapter: &component.Scope{},
 		},
 	}
-	if !a.since04 && !options.Traces {
+	if a.legacy.TracesNeedAgent && !options.Traces {
 		bridge.WithholdTraces(a.common.Adapter)
 	}
 	faults := a.readHTTP(options.File, options.HTTP, before.servers)
 	config := benthos.Config{
 		Source: a.source(options.File), Logger: a.common.Logger, Dir: options.Dir, Mux: mux, Served: options.Mux != nil || a.servers.shared != nil,
-		Native: f.types.native, Extend: extend, Env: a.common, Registry: &f.types.Registry, StrictInputs: a.since05, ProbesWebsockets: a.since05,
+		Native: f.types.native, Extend: extend, Env: a.common, Registry: &f.types.Registry,
+		StrictInputs: !a.legacy.InputResourcesPassErrors, ProbesWebsockets: !a.legacy.UnprobedWebsockets,
 	}
 	if options.Resources != nil {
 		var wrong []error

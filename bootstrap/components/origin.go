@@ -17,7 +17,7 @@ func isMapping(s *steptree.Step) bool {
 // withOrigin returns the configuration of a service. From level 0.5 on, a mapping gets the checks for the format that its input had.
 func (a *analyzer) withOrigin(s *steptree.Step) *yaml.Node {
 	at := slices.Index(s.Node.Content, s.Options)
-	if !a.since05 || !isMapping(s) || at < 0 || exact.DialectOf(s.Options) != exact.Own {
+	if a.legacy.UncheckedOrigins || !isMapping(s) || at < 0 || exact.DialectOf(s.Options) != exact.Own {
 		return s.Node
 	}
 	node, mapping, origin := *s.Node, *s.Options, a.originOf(s)

@@ -41,7 +41,7 @@ func orAccept(advice string, risk ports.Risk) string {
 func (v *survey) hazard(s *steptree.Step, risk ports.Risk, applies bool, advice string) {
 	switch {
 	case !applies || s.Accepted&risk != 0:
-	case !v.since05 || filepath.Ext(s.File) == ".xml" || isFromBenthos(s.Node):
+	case v.legacy.RisksOnlyWarn || filepath.Ext(s.File) == ".xml" || isFromBenthos(s.Node):
 		v.risk(s, risk, true, advice)
 	default:
 		v.refusals = append(v.refusals, s.Fault(s.Node.Line, "%s", orAccept(advice, risk)))
@@ -95,9 +95,8 @@ func (v *survey) inputRisks(s *steptree.Step) {
 	v.risk(s, ports.RiskDuplicates, !resumesPaging(s) && slices.ContainsFunc(clients, pages),
 		"paging begins at the first page after each start and takeover, under new keys; set resume: true if http_client is the consumer itself, "+
 			"or give the workflow a message-id")
-	// Below level 0.5 the name http_server is the choice.
 	ignoresKey := func(options *yaml.Node) bool {
-		return document.Flag(options, httpserver.KeyOption) || v.level.AtLeast(compatibility.V05) && document.Value(options, httpserver.KeyOption) == nil
+		return document.Flag(options, httpserver.KeyOption) || !v.legacy.NoIgnoredKeyWarning && document.Value(options, httpserver.KeyOption) == nil
 	}
 	v.risk(s, ports.RiskDuplicates, !v.namesByKey(s) && slices.ContainsFunc(v.optionsOf("http_server", s.Node), ignoresKey),
 		"the Idempotency-Key is ignored, so a request that its sender repeats is delivered twice; set idempotency_key: true, "+

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -23,7 +22,7 @@ func (f *Factory) CheckTogether(specs iter.Seq[ports.Spec]) []error {
 			v.registered(f.Steps(spec))
 		}
 	}
-	if f.options.Level.AtLeast(compatibility.V05) {
+	if !f.analyzer.legacy.RivalsOnlyWarn {
 		v.faults = append(v.faults, f.analyzer.rivals(specs)...)
 	}
 	return f.secrets.Errors(v.faults)

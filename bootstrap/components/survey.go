@@ -13,7 +13,6 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
@@ -28,7 +27,7 @@ import (
 // Survey checks valid components against this machine, and changes nothing. A missing or inaccessible folder is an error. Settings that may
 // be intended get a warning.
 func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
-	v := survey{analyzer: f.analyzer, level: f.options.Level, maxMirrored: f.options.MaxMirrored, memoryLimit: f.options.MemoryLimit}
+	v := survey{analyzer: f.analyzer, maxMirrored: f.options.MaxMirrored, memoryLimit: f.options.MemoryLimit}
 	var steps []*steptree.Step // of the current workflow, from its consumer on; nil in an on-error
 	for spec := range specs {
 		if spec.Kind == profiler.KindConsumer || steps != nil {
@@ -50,7 +49,6 @@ func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) 
 // survey collects the findings about steps, which it visits in the order of the file.
 type survey struct {
 	*analyzer
-	level                    compatibility.Level
 	maxMirrored, memoryLimit int64
 	faults, warnings         []error
 	endpoints                loopFinder
@@ -86,7 +84,7 @@ func (v *survey) visit(s *steptree.Step) {
 	}
 	if s.Kind == profiler.KindProducer {
 		warn(v.starves(s), adviceOnGathering)
-		warn(v.since05 && v.missesEarlierRows(s), adviceOnSplitLookup)
+		warn(!v.legacy.NoSplitLookupWarning && v.missesEarlierRows(s), adviceOnSplitLookup)
 		v.consumer = nil
 	}
 	v.warnings = append(v.warnings, surveyOpenPaths(source, s.Node)...)

@@ -31,7 +31,7 @@ func (v *survey) unevaluated(s *steptree.Step) {
 		fault := s.Fault(config.Line(option), "%s: ${! } is not evaluated in this option; write a fixed value, or choose among steps with switch", option)
 		switch {
 		case builtin && slices.Contains(sourceOptions, option):
-		case builtin && (connector || v.since04):
+		case builtin && (connector || !v.legacy.UnevaluatedOnlyWarns):
 			v.faults = append(v.faults, fault)
 		default:
 			v.warnings = append(v.warnings, fault)

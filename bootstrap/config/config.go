@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
@@ -138,8 +139,8 @@ type Config struct {
 	FailoverMembers int
 	// FailoverKeyFile is an absolute path; empty if nothing is authenticated.
 	FailoverKeyFile string
-	// ClusterV05 is set from cluster.compatibility=0.5 on. The plugins then follow the changes of that file.
-	ClusterV05 bool
+	// ClusterLevel is the value of cluster.compatibility; empty if it is not set.
+	ClusterLevel compatibility.Level
 	// Witness: this node votes and never leads. AdapterFile may be empty then.
 	Witness bool
 

@@ -3,6 +3,7 @@ package config
 import (
 	"log/slog"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
@@ -33,7 +34,7 @@ func (c *Config) take(v property.Values) {
 	c.FailoverEvidence = Toggle(v.String(evidenceKey))
 	c.FailoverLiveness = v.String("failover.liveness.listen")
 	c.FailoverPreempt = Toggle(v.String("failover.preempt"))
-	c.ClusterV05 = v.IsSet("cluster.compatibility")
+	c.ClusterLevel = compatibility.Level(v.String("cluster.compatibility"))
 	c.FailoverFitness = v.Bool("failover.fitness")
 	c.FailoverMembers = v.Int(membersKey)
 	c.CacheSyncEnabled = Toggle(v.String("cachesync.enabled"))

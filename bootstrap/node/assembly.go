@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/rollcall"
@@ -50,7 +49,7 @@ func (s *assembly) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.L
 		StateDir: filepath.Join(s.cfg.DataDir, positionsFolder), TokenDir: filepath.Join(s.cfg.DataDir, tokensFolder), After: after,
 		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs, OutputFolders: s.outputFolders,
 		Level: cfg.Compatibility.Level, Traces: s.traces, PrivateValues: cfg.PrivateValues, Problems: s.board, Values: &s.values,
-		FormerKeys: func() bool { return s.level.upgraded() || !cfg.Compatibility.Level.AtLeast(compatibility.V04) },
+		FormerKeys: func() bool { return s.level.upgraded() || cfg.Compatibility.Legacy().FormerKeys },
 	})
 	return factory, errors.Join(conflicts, err)
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
@@ -115,7 +114,7 @@ func (s *preflight) checkOwnPlace(election failover.Config, properties map[strin
 			s.checkMulticastPort("cachesync", properties)
 		}
 		return nil
-	case election.Interface != "", !failover.OnlyIPv6() && s.adapter != nil && s.adapter.Compatibility.Level.AtLeast(compatibility.V05):
+	case election.Interface != "", !failover.OnlyIPv6() && s.adapter != nil && !s.adapter.Compatibility.Legacy().MissingNetworkOnlyWarns:
 		return fmt.Errorf("failover.interface: %w", err)
 	case failover.OnlyIPv6():
 		return fmt.Errorf("failover.socket.mode: %w", err)

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -132,8 +131,7 @@ func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profi
 		guarded = e.host().Guard(factory)
 	}
 	options.Memory, options.MaxMirrored, options.Recorder = e.assembly.budget, e.setup.maxMirrored(), e.recorder()
-	// Below level 0.5 a node without an election exits if a workflow does not start.
-	options.Independent = options.AllNodes || e.elected() || cfg.Compatibility.Level.AtLeast(compatibility.V05)
+	options.Independent = options.AllNodes || e.elected() || !cfg.Compatibility.Legacy().FailedStartExits
 	if options.Independent {
 		guarded = e.withSharedErrors(cfg, guarded)
 	}

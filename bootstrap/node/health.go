@@ -32,7 +32,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 		Compatibility: &r.setup.level, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime, Values: &r.setup.values,
 	}
 	options.Loopback = r.setup.onLoopback()
-	options.AcceptsWaiting = func() bool { return r.engine.Config() != nil && !r.clusterV05() }
+	options.AcceptsWaiting = func() bool { return r.engine.Config() != nil && r.engine.legacy().WaitingIsHealthy }
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)
 	}

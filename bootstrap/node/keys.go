@@ -72,7 +72,7 @@ func (k *keyForm) format(supported ports.FormatVersion, level compatibility.Leve
 }
 
 func (k *keyForm) keeps(level compatibility.Level) bool {
-	return k.Get() == keysKept && !level.AtLeast(compatibility.V04)
+	return k.Get() == keysKept && level.Legacy().FormerKeys
 }
 
 // notes describes what a level means for a cluster that still has the former keys.

@@ -137,6 +137,9 @@ func (l *inheritedLevel) apply(cfg *spec.Config, err error) (*spec.Config, error
 	return cfg, err
 }
 
+// legacy returns the old behaviours of the node with the adapter file in use.
+func (e *engine) legacy() compatibility.Legacy { return control.Legacy(e.setup.cfg, e.Config()) }
+
 // followLevel rebuilds the workflows if the inherited level has changed since their file was read.
 func (e *engine) followLevel(ctx context.Context) error {
 	supported := component.Format(e.host().Role().Forms)

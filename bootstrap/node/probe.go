@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -64,7 +63,7 @@ func (r *runner) Probe() management.Probe {
 
 // checkStarted keeps the meaning that the probes have below level 0.5: an active node has opened all its workflows and on-errors.
 func (e *engine) checkStarted(a *adapter.Adapter) error {
-	if a == nil || e.Config().Compatibility.Level.AtLeast(compatibility.V05) {
+	if a == nil || !e.Config().Compatibility.Legacy().ReadyNeedsAllWorkflows {
 		return nil
 	}
 	for path := range e.unopened.Range {

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
@@ -75,7 +74,7 @@ func (r *releases) checkRenamesAtStart(digest string) error {
 	err := spec.CheckRenames(last.Config, r.running.Config)
 	switch {
 	case err == nil:
-	case r.running.Config.Compatibility.Level.AtLeast(compatibility.V05):
+	case !r.running.Config.Compatibility.Legacy().AcceptsRenames:
 		return fmt.Errorf("%w; start with the old ids, and change them with reload --force when the folder has no such files", err)
 	default:
 		r.setup.warnings = append(r.setup.warnings, err.Error()+"; keep the ids, or move those files away")
@@ -93,7 +92,7 @@ func (r *releases) checkRenames(next *release.Loaded, force bool) error {
 
 // failsDryRun reports whether a refusal because of messages is an error of a dry run. Older levels keep their exit code 0.
 func (r *releases) failsDryRun(next *release.Loaded) bool {
-	return r.running.Config.Compatibility.Level.AtLeast(compatibility.V05) || next.Config.Compatibility.Level.AtLeast(compatibility.V05)
+	return !r.running.Config.Compatibility.Legacy().DryRunIgnoresRefusal || !next.Config.Compatibility.Legacy().DryRunIgnoresRefusal
 }
 
 // applyLevel gives a release the inherited compatibility level. invalid is the error that came with it.

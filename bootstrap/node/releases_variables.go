@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 )
@@ -47,7 +46,7 @@ func (r *releases) beforeReload(force bool) (*release.Loaded, error) {
 // noteReload follows the commit of a reload, which has cleared replaced. earlier is what it had, and before the version that ran.
 func (r *releases) noteReload(earlier []reloaded, before reloaded, back bool) error {
 	switch now := r.version(); {
-	case r.running.Config.Compatibility.Level.AtLeast(compatibility.V04), back && len(earlier) == 0:
+	case !r.running.Config.Compatibility.Legacy().RollbackRestoresVariables, back && len(earlier) == 0:
 	case back:
 		err := r.noteOldVariables(now)
 		state := *r.state.Load()

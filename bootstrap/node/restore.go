@@ -11,14 +11,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/backup"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/bootstrap/health"
-	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -109,7 +107,7 @@ func (o *RestoreOptions) chooseRelease(s *setup, m *backup.Manifest) (isCopy boo
 	// Older levels keep their exit code. The level is unknown while the node lacks the variables of the release.
 	strict := component.Format(m.Format) > component.FormatKeys
 	if loaded, err := saved.Load(path, s.cfg.Properties()); err == nil {
-		strict = loaded.Config.Compatibility.Level.AtLeast(compatibility.V05)
+		strict = !loaded.Config.Compatibility.Legacy().RestoreAssumesBackupRelease
 	}
 	_, err = os.Stat(path)
 	hasFiles, differs := !errors.Is(err, fs.ErrNotExist) && !scaffold.IsExample(path), own == nil || own.Config.Digest != saved.Digest()
@@ -140,7 +138,7 @@ func (o *RestoreOptions) useOwnFiles(s *setup, m *backup.Manifest) (isCopy bool,
 	return isCopy, errors.Join(err, os.RemoveAll(filepath.Join(s.cfg.DataDir, release.Folder)))
 }
 
-func (r *runner) clusterV05() bool { return control.ClusterV05(r.setup.cfg, r.engine.Config()) }
+func (r *runner) wideTerms() bool { return !r.engine.legacy().NarrowTerms }
 
 // watchSuperseded reports, until ctx ends, that a later generation has replaced that of this node.
 func (r *runner) watchSuperseded(ctx context.Context) {

@@ -399,7 +399,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 			}
 		},
 		Answer: r.commands.ServeNode, Log: r.log, Clock: boottime.Now, Now: time.Now, History: r.history(), Restorer: r.restore,
-		Lineage: host.LineageOptions{Record: r.lineage, WideTerms: r.clusterV05, Save: func(record lineage.Record) error { return record.Save(cfg.DataDir) }},
+		Lineage: host.LineageOptions{Record: r.lineage, WideTerms: r.wideTerms, Save: func(record lineage.Record) error { return record.Save(cfg.DataDir) }},
 	}
 	if id := opt.Workload.ID; id != "" {
 		opt.Election.Hook, opt.Workload.Hook = profiler.Apart(r.weaver.Lifecycle(profiler.KindAdapter, id, "adapter"))

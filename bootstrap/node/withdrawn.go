@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -17,7 +16,7 @@ func (e *engine) RolledBack() bool { return e.setup.releases.state.Load().Curren
 // follow it.
 func (e *engine) publishWithdrawal() {
 	own, published := e.setup.releases.state.Load().Current, fitness.Withdrawal{}
-	if own.Back && !own.Deployed && e.Config().Compatibility.Level.AtLeast(compatibility.V05) {
+	if own.Back && !own.Deployed && !e.Config().Compatibility.Legacy().LeadsWithWithdrawnRelease {
 		published = fitness.Withdraw(own.Replaces, own.Serial)
 	}
 	e.host().PublishWithdrawal(published)

@@ -291,7 +291,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/config/..."},
-		ours:     []string{"bootstrap/config/...", "profiler", "internal/property", "internal/textfile"},
+		ours:     []string{"bootstrap/config/...", "bootstrap/adapter/compatibility", "profiler", "internal/property", "internal/textfile"},
 		third:    []string{"github.com/magiconair/properties", "github.com/google/uuid", "gopkg.in/yaml.v3", "github.com/agnivade/levenshtein"},
 		why:      "reading the configuration starts nothing and needs nobody",
 	},

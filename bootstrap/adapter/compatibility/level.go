@@ -1,5 +1,6 @@
 // Package compatibility gives an adapter file the defaults of the release that it was written for. table.go lists every default that
 // depends on the level. They are written into the parsed file as if the user had set them, so components see options, never the level.
+// What no option can express is a field of Legacy; behaviours.go lists those.
 package compatibility
 
 import (
@@ -48,7 +49,7 @@ func (l Level) DefaultOf(kind Kind, name, option string) (string, bool) {
 	return "", false
 }
 
-// AtLeast reports whether l is other or a later level.
+// AtLeast reports whether l is other or a later level. The empty level is below all others. Other packages use Legacy instead.
 func (l Level) AtLeast(other Level) bool {
 	return slices.Index(Levels(), string(l)) >= slices.Index(Levels(), string(other))
 }

@@ -17,10 +17,10 @@ func (r *reader) accepted(v values, path string) (risks ports.Risk) {
 }
 
 // spreadChoices gives each component the error rule and the accepted risks of its workflow. An on-error gets the risks of all its workflows.
-func (c *Config) spreadChoices(level compatibility.Level) {
-	standard := ports.ErrorsByStep
-	if level.AtLeast(compatibility.V05) {
-		standard = ports.ErrorsStrict
+func (c *Config) spreadChoices(legacy compatibility.Legacy) {
+	standard := ports.ErrorsStrict
+	if legacy.ErrorsByStep {
+		standard = ports.ErrorsByStep
 	}
 	for _, channel := range c.Channels {
 		for i := range channel.Workflows {
@@ -29,8 +29,7 @@ func (c *Config) spreadChoices(level compatibility.Level) {
 			if nearest := cmp.Or(w.OnError, channel.OnError, c.OnError); nearest != nil && nearest.Pass {
 				rule = cmp.Or(w.Consumer.Errors, ports.ErrorsPass)
 			}
-			current := level.AtLeast(compatibility.V05)
-			w.ReadsAhead, w.SkipsAccepted, w.RetriesOriginals = current, current, current
+			w.Legacy = legacy
 			set(&w.Consumer, rule)
 			set(&w.Producer, rule)
 			for k := range w.Services {

@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 )
@@ -165,11 +166,9 @@ type WorkflowConfig struct {
 	Pool int
 	// Window is how many messages may be committed in groups at a time: 1 commits each message alone, and 0 leaves it to the engine.
 	Window int
-	// ReadsAhead is set from level 0.5 on. Messages may then be received in groups even if the producer gets them one at a time.
-	// So is SkipsAccepted: a later attempt then leaves out what a receiver has accepted.
-	// With RetriesOriginals, failed parts and interrupted messages are retried from their originals too.
-	ReadsAhead, SkipsAccepted, RetriesOriginals bool
-	OnTakeover                                  Takeover
+	// Legacy has the old behaviours of the file's level.
+	Legacy     compatibility.Legacy
+	OnTakeover Takeover
 	// MaxTakeovers is how many masters may crash while they have a message, without recording progress of it, before the message is put
 	// on trial. 0 is any number.
 	MaxTakeovers int

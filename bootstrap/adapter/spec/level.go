@@ -24,6 +24,9 @@ type Compatibility struct {
 	added map[string][]string
 }
 
+// Legacy returns the old behaviours of the level.
+func (c *Compatibility) Legacy() compatibility.Legacy { return c.Level.Legacy() }
+
 // ImportMark is in the first comment of a file that import has written.
 const ImportMark = "by bootstrap import."
 
@@ -36,7 +39,7 @@ func (r *reader) readLevel(adapter values) {
 	if c := &r.compatibility; !c.Declared {
 		c.Level, c.Declared = cmp.Or(declared, c.Level), declared != ""
 	}
-	r.compatibility.Imported = declared.AtLeast(compatibility.V04) && strings.Contains(r.texts[0], ImportMark)
+	r.compatibility.Imported = !declared.Legacy().UnmergedImports && strings.Contains(r.texts[0], ImportMark)
 }
 
 func (c *Compatibility) apply(place string, kind compatibility.Kind, node *yaml.Node) {
@@ -84,7 +87,7 @@ func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
 // NewestLevelNotes returns a line for each workflow that the newest level would change. imported is that of LevelNotes, and calculates
 // reports whether a configuration has Bloblang that calculates or counts.
 func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string, calculates func(*yaml.Node) bool) (notes []string) {
-	if c.Compatibility.Level == compatibility.Newest || c.GeneratedFrom != "" { // an adapter.xml cannot set a level
+	if c.GeneratedFrom != "" { // an adapter.xml cannot set a level
 		return nil
 	}
 	newest, _ := loadSources(c.File, c.Sources, Compatibility{Level: compatibility.Newest, Declared: true}, nil) // what it refuses has a warning now
@@ -100,7 +103,7 @@ func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string, calculates f
 		if settings := without(before[w.ID], after[w.ID]); settings != "" {
 			changes = append(changes, "no longer set "+settings)
 		}
-		if !c.Compatibility.Level.AtLeast(compatibility.V05) && slices.ContainsFunc(c.nodesOf(w), calculates) {
+		if c.Compatibility.Legacy().InexactValues && slices.ContainsFunc(c.nodesOf(w), calculates) {
 			changes = append(changes, "calculate in decimals and count characters in mappings")
 		}
 		if len(changes) > 0 {

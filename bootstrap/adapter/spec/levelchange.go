@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 // ChangesFrom describes the defaults that a change of the level removes and adds, which a diff of the files does not show.
@@ -23,9 +21,9 @@ func (c *Compatibility) ChangesFrom(old Compatibility) (lines []string) {
 	list("no longer sets", old.added, c.added)
 	list("sets", c.added, old.added)
 	slices.Sort(lines)
-	if exact := c.Level.AtLeast(compatibility.V05); exact != old.Level.AtLeast(compatibility.V05) {
+	if inexact := c.Legacy().InexactValues; inexact != old.Legacy().InexactValues {
 		units := "binary floats, and counts bytes"
-		if exact {
+		if !inexact {
 			units = "decimals, and counts characters"
 		}
 		lines = append(lines, fmt.Sprintf("mappings: level %q calculates with %s", c.Level, units))

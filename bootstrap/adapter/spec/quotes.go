@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 var (
@@ -71,7 +69,7 @@ func (q *quotedVariables) find(option string, n *yaml.Node) {
 func (r *reader) reportQuotes() {
 	const problem = "its file has the value in quotes, which become part of it; remove them, or put a backslash before each to keep them"
 	for _, use := range r.quoted.uses {
-		if r.compatibility.Level.AtLeast(compatibility.V05) {
+		if !r.compatibility.Legacy().QuotedVariablesOnlyWarn {
 			r.fault(use.at, "variable "+use.name, problem)
 		} else {
 			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: variable %s: %s", r.file, use.at.Line, use.name, problem))

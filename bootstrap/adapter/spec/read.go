@@ -58,7 +58,7 @@ func (r *reader) config(root *yaml.Node) *Config {
 	for i, n := range r.items(node, v, path, "channels", "channels") {
 		cfg.Channels = append(cfg.Channels, r.channel(n, cfg.ID, i, names))
 	}
-	cfg.spreadChoices(r.compatibility.Level)
+	cfg.spreadChoices(r.compatibility.Legacy())
 	return cfg
 }
 

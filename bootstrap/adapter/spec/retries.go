@@ -17,7 +17,7 @@ var httpClients = []string{"http", "http_client"}
 // retryInOnePlace lets either the workflow or its HTTP clients repeat a request, so that their retries do not multiply. The table of
 // defaults cannot set retry, because a workflow that has it gives up in the end.
 func (c *Compatibility) retryInOnePlace(place string, w *WorkflowConfig) {
-	if !c.Level.AtLeast(compatibility.V05) || w.Retry.Max == 0 {
+	if c.Legacy().RetriesMultiply || w.Retry.Max == 0 {
 		return
 	}
 	for _, s := range w.Services {

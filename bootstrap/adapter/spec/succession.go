@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"gopkg.in/yaml.v3"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 // Succession is a workflow, and the one that reads its source in another version of the adapter file. The path of a consumer is in the ids
@@ -21,7 +19,7 @@ type Succession struct {
 
 // GuardsRenames reports whether a rename that can repeat messages is refused. Below level 0.5 it is the way to read kept files again.
 func GuardsRenames(before, after *Config) bool {
-	return before.Compatibility.Level.AtLeast(compatibility.V05) || after.Compatibility.Level.AtLeast(compatibility.V05)
+	return !before.Compatibility.Legacy().AcceptsRenames || !after.Compatibility.Legacy().AcceptsRenames
 }
 
 // sourceOptions identify what a consumer reads.

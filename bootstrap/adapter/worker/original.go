@@ -15,7 +15,7 @@ import (
 // carried returns the original that goes into the snapshot of a flow.Save, or nil.
 func (t *task) carried(r flow.Save) []byte {
 	c, original := &t.content, t.content.original.encoded
-	wanted := t.loop.Workflow.Config.RetriesOriginals && r.Share
+	wanted := !t.loop.Workflow.Config.Legacy.RetriesAtFailedStep && r.Share
 	if !wanted || c.forOnError != nil && !bytes.Equal(c.forOnError, original) {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (c *content) addUncaught(name ports.PartName, u flow.Uncaught, given ...por
 // beforeUncaught returns the message before its first uncaught error, unless a producer that takes such errors has failed for another reason.
 func (t *task) beforeUncaught(r *flow.Store) (batches []ports.Batch, step string) {
 	w, c := t.loop.Workflow, &t.content
-	rewinds := w.Config.RetriesOriginals && r.Failed.ErrorStep != w.Policy.Producer
+	rewinds := !w.Config.Legacy.RetriesAtFailedStep && r.Failed.ErrorStep != w.Policy.Producer
 	for name, u := range c.envelope.Uncaught {
 		rewinds = rewinds || name != allParts && strings.Contains(r.Reason, u.Reason)
 	}

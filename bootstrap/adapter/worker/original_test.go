@@ -26,7 +26,7 @@ func TestOriginalCarriesNoDeletedCredential(t *testing.T) {
 		{"order " + metaCredentials, "", false},
 	} {
 		task := &task{loop: &Loop{}}
-		task.loop.Workflow = &Workflow{Config: &spec.WorkflowConfig{RetriesOriginals: true}}
+		task.loop.Workflow = &Workflow{Config: &spec.WorkflowConfig{}}
 		task.content.original.encoded = []byte(c.original)
 		task.content.batches = []ports.Batch{&metaBatch{meta: map[string]string{metaCredentials: c.marks}}}
 		if got := task.carried(flow.Save{Share: true}); (got != nil) != c.carried {

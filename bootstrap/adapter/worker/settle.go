@@ -41,7 +41,7 @@ func (t *task) store(r *flow.Store) flow.Event {
 		}
 		return failed(fmt.Errorf("the failed-message store could not take it: %w", err))
 	}
-	share := l.Workflow.Config.RetriesOriginals || r.Share && step == "" || len(c.envelope.Uncaught) > 0
+	share := !l.Workflow.Config.Legacy.RetriesAtFailedStep || r.Share && step == "" || len(c.envelope.Uncaught) > 0
 	if c.unstored = nil; share && step != c.step && !l.term.Unmirrored {
 		t.mirrorRetryPoint(&f)
 	}

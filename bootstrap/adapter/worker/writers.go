@@ -85,7 +85,7 @@ func (t *task) skipsAccepted() bool {
 // recordsParts reports whether the message has a ports.PartWrites.
 func (t *task) recordsParts() bool {
 	w := t.loop.Workflow
-	return w.Config.SkipsAccepted && !w.Policy.AllNodes && t.content.format >= component.FormatKeys
+	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && t.content.format >= component.FormatKeys
 }
 
 // notedWrites returns what the notes of the message record of its table.

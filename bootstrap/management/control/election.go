@@ -27,10 +27,13 @@ type electionHandler struct {
 	cfg *config.Config
 }
 
-// ClusterV05 reports whether restores, recoveries and removals follow the rules of 0.5.0. Either the properties or the adapter file may
-// state that level. file is nil on a witness, and on a node that runs only a program.
-func ClusterV05(cfg *config.Config, file *spec.Config) bool {
-	return cfg.ClusterV05 || file != nil && file.Compatibility.Level.AtLeast(compatibility.V05)
+// Legacy returns the old behaviours of a node, which depend on its properties and on its adapter file. file is nil on a witness, and on a
+// node that runs only a program.
+func Legacy(cfg *config.Config, file *spec.Config) compatibility.Legacy {
+	if file == nil {
+		return compatibility.LegacyOf("", cfg.ClusterLevel)
+	}
+	return compatibility.LegacyOf(file.Compatibility.Level, cfg.ClusterLevel)
 }
 
 // Handover implements management.Source.
@@ -171,7 +174,7 @@ func (s *electionHandler) ChangeMembers(ctx context.Context, request *controlv1.
 		return nil, status.Errorf(codes.FailedPrecondition, "only the master can change the voters, and that is %s; ask there", role.MasterID)
 	}
 	defer s.audit(ctx, change(request.Who, membersCommand(request)))(&err)
-	keep := !ClusterV05(s.cfg, s.engine.Config())
+	keep := Legacy(s.cfg, s.engine.Config()).RemovalKeepsStandby
 	voters, err := failover.ChangeMembers(ctx, contract.MembersChange{Remove: request.Remove, Add: request.Add, KeepStandby: keep})
 	if err != nil {
 		return nil, grpcError(err)

@@ -92,7 +92,7 @@ func (s *keysHandler) offerKeys(ctx context.Context, offer *controlv1.ExchangeKe
 		case err == nil:
 			node.Answered, node.Fingerprints, node.Obstacle = true, answer.GetFingerprints(), answer.GetObstacle()
 		case status.Code(err) == codes.Unimplemented:
-			node.Obstacle = "it runs without cluster.compatibility=0.5, so restart it too"
+			node.Obstacle = "it runs without cluster.compatibility, so restart it too"
 		case wait.Sleep(ctx, keyring.FollowInterval):
 			continue
 		default:

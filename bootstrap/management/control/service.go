@@ -98,7 +98,7 @@ func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.
 	s.historyHandler = &historyHandler{router: r, patience: cfg.FailoverPatience()}
 	s.failedHandler = &failedHandler{r, s.historyHandler, s.offerHandler}
 	s.inflightHandler = &inflightHandler{r, s.historyHandler}
-	s.keysHandler = &keysHandler{router: r, keyFile: cfg.FailoverKeyFile, live: cfg.ClusterV05, distributes: cfg.Deploy && !cfg.NATSMirror}
+	s.keysHandler = &keysHandler{router: r, keyFile: cfg.FailoverKeyFile, live: !Legacy(cfg, nil).RotationNeedsRestart, distributes: cfg.Deploy && !cfg.NATSMirror}
 	s.profileHandler = &profileHandler{r, activity.New(rand.Uint64())}
 	s.workflowHandler = &workflowHandler{router: r, stopTimeout: cfg.StopTimeout}
 	s.deployHandler = &deployHandler{router: r, store: release.Store{DataDir: cfg.DataDir}, stopTimeout: cfg.StopTimeout, workflows: s.workflowHandler}

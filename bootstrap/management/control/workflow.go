@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -154,7 +153,7 @@ func (s *workflowHandler) recordShare(_ context.Context, request *controlv1.Repo
 	orders.ClusterIdentity, orders.FormatVersion = identity, uint32(format)
 	// A node with another release must not run a workflow that the master has removed, or runs alone. After a rollback it runs none. At
 	// level 0.5 it also starts none, because its release may have been withdrawn earlier.
-	differs, strict := request.Share.AdapterDigest != orders.AdapterDigest, cfg.Compatibility.Level.AtLeast(compatibility.V05)
+	differs, strict := request.Share.AdapterDigest != orders.AdapterDigest, !cfg.Compatibility.Legacy().OtherReleaseStartsWorkflows
 	for _, w := range request.GetShare().GetWorkflows() {
 		waits := differs && (s.engine.RolledBack() || strict && w.State != adapter.StateStarted.String())
 		if (waits || !slices.Contains(shared, w.Id)) && !slices.Contains(orders.Stopped, w.Id) {

@@ -257,7 +257,7 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	made, err := components.New(components.Options{
 		File: file, Level: level, Resources: resources, Logger: options.Logger, Secrets: p.secrets, PrivateValues: p.private, Registry: options.Registry,
 	})
-	s := &steps{made: made, specs: specs, effects: effects{blocked: !options.Live && level.AtLeast(compatibility.V04), places: map[string]string{}}}
+	s := &steps{made: made, specs: specs, effects: effects{blocked: !options.Live && !level.Legacy().TestsRunLive, places: map[string]string{}}}
 	for _, spec := range specs {
 		if err != nil {
 			break

@@ -9,7 +9,7 @@ import (
 )
 
 // ExactValues reports whether the compatibility level asks for exact values in mappings.
-func ExactValues() bool { return compatibility.MethodsAtLeast(compatibility.V05) }
+func ExactValues() bool { return !compatibility.MethodLegacy().InexactValues }
 
 // These are global because Bloblang gives a method nothing but its arguments.
 var (

@@ -1,0 +1,120 @@
+package compatibility
+
+// scope is the subject of a behaviour, and determines which level ends it.
+type scope uint8
+
+const (
+	// ofWorkflow and ofAdapter end with the level of the adapter file.
+	ofWorkflow scope = iota
+	ofAdapter
+	// ofCluster ends with the level of the adapter file or with cluster.compatibility, whichever is higher.
+	ofCluster
+	// ofProperty ends with cluster.compatibility.
+	ofProperty
+)
+
+// behaviour is a row for a field of Legacy.
+type behaviour struct {
+	// ends is the first level that does not have the behaviour.
+	ends  Level
+	scope scope
+	field func(*Legacy) *bool
+	// concerns, if not nil, limits the workflows or nodes for which the check lists the change.
+	concerns func(Facts) bool
+	// change describes what happens from that level on. docs/reference/compatibility.md has the same sentence.
+	change string
+}
+
+func (b behaviour) appliesAt(file, cluster Level) bool {
+	switch b.scope {
+	case ofProperty:
+		return !cluster.AtLeast(b.ends)
+	case ofCluster:
+		return !file.AtLeast(b.ends) && !cluster.AtLeast(b.ends)
+	default:
+		return !file.AtLeast(b.ends)
+	}
+}
+
+// behaviours has one row for each field of Legacy. The level of a released row never changes.
+var behaviours = []behaviour{
+	{V04, ofWorkflow, func(l *Legacy) *bool { return &l.NumberedSteps }, uses("switch", "fallback", "all", "broker", "produce", "processors", "try", "catch", "for_each"),
+		"Nested services and the members of `all` have names instead of numbers, also in metrics"},
+	{V04, ofWorkflow, func(l *Legacy) *bool { return &l.FailedCheckIsFalse }, uses("switch"),
+		"If a check of the producer `switch` fails, the message fails instead of going to the next case"},
+	{V04, ofWorkflow, func(l *Legacy) *bool { return &l.TracesNeedAgent }, uses("http", "http_client", "http_server", "amqp", "kafka", "jetstream"),
+		"Receivers get the sender's trace context even without the agent `trace`"},
+	{V04, ofWorkflow, func(l *Legacy) *bool { return &l.UnevaluatedOnlyWarns }, mentions("${!"),
+		"An interpolation in an option that does not evaluate it is an error instead of a warning"},
+	{V04, ofAdapter, func(l *Legacy) *bool { return &l.FormerKeys }, func(f Facts) bool { return f.FormerKeys },
+		"New messages get the current keys instead of those of 0.3.0, permanently"},
+	{V04, ofAdapter, func(l *Legacy) *bool { return &l.TestsRunLive }, nil,
+		"`bootstrap test` runs a service with effects only with `--live`"},
+	{V04, ofAdapter, func(l *Legacy) *bool { return &l.UnmergedImports }, func(f Facts) bool { return f.Imported },
+		"In an imported file, a message that 0.3.0 has left in flight is held if `import` may have merged its steps"},
+	{V04, ofAdapter, func(l *Legacy) *bool { return &l.RollbackRestoresVariables }, func(f Facts) bool { return f.Variables },
+		"`reload --previous` does not restore the files of `variables`"},
+
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.ErrorsByStep }, func(f Facts) bool { return f.Processes && !f.PassesErrors },
+		"An error that nothing catches fails the message, instead of reaching later processors and outputs"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.InputResourcesPassErrors }, uses("input_resources"),
+		"After an error in an input resource, its other processors are skipped"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.InexactValues }, func(f Facts) bool { return f.Calculates },
+		"Mappings calculate in decimals, count characters instead of bytes, and read \"0010\" as 10 instead of 8"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.UncheckedOrigins }, uses("xml", "csv", "records"),
+		"A mapping fails if it counts a single XML element as a list, or reads a column that a CSV row lacks"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.NoReadAhead }, func(f Facts) bool { return !f.SetsWindow },
+		"Up to 1,024 messages are received ahead, even if the producer takes one at a time"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.RewritesAccepted }, func(f Facts) bool { return !f.AllNodes },
+		"A retry leaves out the parts that a receiver has accepted, instead of writing them again"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.RetriesAtFailedStep }, func(f Facts) bool { return f.Processes },
+		"The retry of a failed part or an interrupted message begins before its last mappings, instead of at the failed step"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.RetriesMultiply }, uses("http", "http_client"),
+		"Either the workflow or its HTTP client repeats a request, instead of both"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.UnprobedWebsockets }, uses("websocket"),
+		"A quiet websocket server gets a new connection every 15 s, and health reports a frozen one"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.SlowRestarts }, func(f Facts) bool { return !f.SetsRestart },
+		"Without `restart`, the delay between restarts is at most 5 s instead of a minute"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.NoIgnoredKeyWarning }, uses("http_server"),
+		"The check warns of an `http_server` that ignores the `Idempotency-Key`"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.NoSplitLookupWarning }, uses("sql"),
+		"The check warns of a lookup that misses the rows of earlier parts of its message"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.RivalsOnlyWarn }, uses("sql", "kafka", "jetstream", "amqp"),
+		"Two consumers of the same rows, Kafka group, durable or subscription are an error instead of a warning"},
+	{V05, ofWorkflow, func(l *Legacy) *bool { return &l.OtherReleaseStartsWorkflows }, func(f Facts) bool { return f.AllNodes },
+		"A node with another release than the master starts no workflow with `nodes: all`"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.RisksOnlyWarn }, nil,
+		"A component that can lose or duplicate messages unnoticed is an error instead of a warning, unless its workflow has `accept`"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.PrivateValuesInErrors }, func(f Facts) bool { return f.Variables },
+		"The values of private files are hidden in the error of a service, also in `error()` and in replies"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.QuotedVariablesOnlyWarn }, func(f Facts) bool { return f.Variables },
+		"A variable whose file has its value in quotes is an error instead of a warning"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.MissingNetworkOnlyWarns }, func(f Facts) bool { return f.Election },
+		"`-configcheck` fails on a machine that has no network for the election"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.StartsInOrder }, func(f Facts) bool { return f.Plugins },
+		"Agents get the start events as the workflows start instead of in the order of the file, and a veto does not end the whole start"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.FailedStartExits }, func(f Facts) bool { return !f.Election },
+		"A node without an election keeps running if a workflow cannot start, instead of exiting with 1"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.ReadyNeedsAllWorkflows }, nil,
+		"`/primary`, `/readyz` and `/sharing` succeed even while a workflow has not started"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.AcceptsRenames }, uses("after", "records"),
+		"A rename that would deliver files again needs `--force`"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.AnyFailedStartUndoesReload }, nil,
+		"A workflow that cannot start undoes a reload or deployment only if the change can be the cause"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.DryRunIgnoresRefusal }, nil,
+		"A dry run fails if messages in flight would prevent the change"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.LeadsWithWithdrawnRelease }, func(f Facts) bool { return f.Election },
+		"A node does not lead with a release that another node has rolled back"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.RestoreAssumesBackupRelease }, nil,
+		"`restore` needs `--release` if the node's files or `cluster.name` differ from the backup"},
+	{V05, ofAdapter, func(l *Legacy) *bool { return &l.RestoreMarksOnlyForPeriod }, nil,
+		"After a restore, messages are marked until the backlog is read, and not only for `--mark-for`"},
+	{V05, ofCluster, func(l *Legacy) *bool { return &l.NarrowTerms }, func(f Facts) bool { return f.Election },
+		"After `restore` and `members recover`, term numbers have 15 digits, which stops the nodes from before"},
+	{V05, ofCluster, func(l *Legacy) *bool { return &l.RemovalKeepsStandby }, func(f Facts) bool { return f.Quorum },
+		"`members remove` removes a running node, instead of only taking its vote"},
+	{V05, ofCluster, func(l *Legacy) *bool { return &l.WaitingIsHealthy }, func(f Facts) bool { return f.WaitsForStandby },
+		"Health is degraded while `cachesync.alone=wait` needs every standby"},
+	{V05, ofProperty, func(l *Legacy) *bool { return &l.RotationNeedsRestart }, func(f Facts) bool { return f.Keyed },
+		"The cluster key is replaced without a restart"},
+}

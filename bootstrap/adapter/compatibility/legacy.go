@@ -1,0 +1,125 @@
+package compatibility
+
+// Legacy has a field for each behaviour of an earlier release that no option expresses. Its zero value is the newest level. The table in
+// behaviours.go determines which levels have a field set. Code outside this package tests these fields, and never compares levels.
+type Legacy struct {
+	// Messages.
+
+	// FormerKeys lets a cluster that was upgraded from 0.3.0 or earlier keep the keys of that release, and makes producers look for them.
+	FormerKeys bool
+	// NumberedSteps gives nested steps their positions as paths, instead of their names.
+	NumberedSteps bool
+	// FailedCheckIsFalse logs a check of a switch that fails, and continues with the next case.
+	FailedCheckIsFalse bool
+	// TracesNeedAgent withholds the trace context from receivers unless an agent exports spans.
+	TracesNeedAgent bool
+	// ErrorsByStep lets a part that a processor has failed continue to the end of its step.
+	ErrorsByStep bool
+	// InputResourcesPassErrors lets a part that has failed in an input resource continue through the other processors of that resource.
+	InputResourcesPassErrors bool
+	// NoReadAhead receives messages in groups only if the producer takes them in groups, and never runs a lookup ahead.
+	NoReadAhead bool
+	// RewritesAccepted does not record the parts that a receiver has accepted, so a later attempt writes them again, marked.
+	RewritesAccepted bool
+	// RetriesAtFailedStep continues failed parts and interrupted messages at their step, instead of retrying them from their originals.
+	RetriesAtFailedStep bool
+	// RetriesMultiply lets both a workflow and its HTTP clients repeat a request.
+	RetriesMultiply bool
+	// InexactValues gives mappings the results of Benthos: binary floats, and lengths in bytes.
+	InexactValues bool
+	// UncheckedOrigins omits the checks that a mapping gets for input from XML or CSV.
+	UncheckedOrigins bool
+	// PrivateValuesInErrors hides only credentials in the error of a part, and not the other values of private files.
+	PrivateValuesInErrors bool
+	// UnprobedWebsockets opens no additional connections to detect a frozen websocket server.
+	UnprobedWebsockets bool
+
+	// Checks of a configuration.
+
+	// UnevaluatedOnlyWarns accepts ${! } in an option of a built-in service that does not evaluate it.
+	UnevaluatedOnlyWarns bool
+	// QuotedVariablesOnlyWarn accepts a variable whose file has its value in quotes.
+	QuotedVariablesOnlyWarn bool
+	// RisksOnlyWarn accepts components that can lose or duplicate messages unnoticed, without the setting accept.
+	RisksOnlyWarn bool
+	// RivalsOnlyWarn accepts two consumers of the same rows, group, durable or subscription.
+	RivalsOnlyWarn bool
+	// NoIgnoredKeyWarning takes the name http_server as the choice to ignore the Idempotency-Key, and does not warn of it.
+	NoIgnoredKeyWarning bool
+	// NoSplitLookupWarning does not warn of a lookup that misses the rows of earlier parts of its message.
+	NoSplitLookupWarning bool
+	// MissingNetworkOnlyWarns lets -configcheck succeed on a machine that has no network for the election.
+	MissingNetworkOnlyWarns bool
+	// TestsRunLive lets bootstrap test run services with effects without --live.
+	TestsRunLive bool
+
+	// Starts and restarts.
+
+	// SlowRestarts lets a workflow without the setting restart wait up to a minute between restarts.
+	SlowRestarts bool
+	// StartsInOrder starts the workflows in the order of the file if an agent watches them.
+	StartsInOrder bool
+	// FailedStartExits stops a node without an election if a workflow cannot start.
+	FailedStartExits bool
+	// ReadyNeedsAllWorkflows fails the probes until the node has opened all its workflows and on-errors.
+	ReadyNeedsAllWorkflows bool
+
+	// Reloads, deployments and restores.
+
+	// UnmergedImports assumes that import has not merged steps, so the positions that 0.3.0 has recorded for a message are trusted.
+	UnmergedImports bool
+	// RollbackRestoresVariables makes reload --previous restore the files of variables too.
+	RollbackRestoresVariables bool
+	// AcceptsRenames accepts a new id for a workflow or its consumer, even if kept files are then delivered again.
+	AcceptsRenames bool
+	// AnyFailedStartUndoesReload undoes a reload for a changed workflow that cannot start, even if the change is not the cause.
+	AnyFailedStartUndoesReload bool
+	// DryRunIgnoresRefusal lets a dry run succeed although messages in flight would prevent the change.
+	DryRunIgnoresRefusal bool
+	// OtherReleaseStartsWorkflows lets a node start workflows with nodes: all while its release differs from that of the master.
+	OtherReleaseStartsWorkflows bool
+	// LeadsWithWithdrawnRelease does not publish a rollback, so another node may lead with the release that was rolled back.
+	LeadsWithWithdrawnRelease bool
+	// RestoreAssumesBackupRelease lets restore use the release of the backup without --release, even if the node's files differ.
+	RestoreAssumesBackupRelease bool
+	// RestoreMarksOnlyForPeriod marks messages after a restore only for --mark-for, even if the backlog takes longer.
+	RestoreMarksOnlyForPeriod bool
+
+	// The cluster. These fields also depend on cluster.compatibility, so they must be read from the result of LegacyOf.
+
+	// NarrowTerms skips terms at a restore or a recovery, instead of beginning a generation, whose terms need 64 bits.
+	NarrowTerms bool
+	// RemovalKeepsStandby makes members remove take only the vote of a running node.
+	RemovalKeepsStandby bool
+	// WaitingIsHealthy does not degrade health while cachesync.alone=wait needs every standby.
+	WaitingIsHealthy bool
+	// RotationNeedsRestart reads the key file only at the start, and exchanges no keys with other nodes.
+	RotationNeedsRestart bool
+}
+
+// LegacyOf returns the old behaviours of a node. file is the level of its adapter file, or empty if it has none. cluster is the value of
+// cluster.compatibility, or empty if that is not set.
+func LegacyOf(file, cluster Level) Legacy {
+	var legacy Legacy
+	for _, b := range behaviours {
+		*b.field(&legacy) = b.appliesAt(file, cluster)
+	}
+	return legacy
+}
+
+// Legacy returns the old behaviours of an adapter file at this level. The empty level has those of Base.
+func (l Level) Legacy() Legacy {
+	if legacy, known := legacyByLevel[l]; known {
+		return legacy
+	}
+	return legacyByLevel[Base]
+}
+
+// legacyByLevel saves the walk through the table, because some callers ask for each message.
+var legacyByLevel = func() map[Level]Legacy {
+	all := map[Level]Legacy{}
+	for _, level := range Levels() {
+		all[Level(level)] = LegacyOf(Level(level), "")
+	}
+	return all
+}()
