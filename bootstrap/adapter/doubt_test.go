@@ -143,3 +143,32 @@ func TestDoubtSurvivesARestartWithoutAMirror(t *testing.T) {
 		stop(t, a)
 	})
 }
+
+func TestDefiniteRefusalIsNoDoubt(t *testing.T) {
+	text := workflowText("on-error: store")
+	for name, inDoubt := range map[string]bool{"first attempt": false, "after an earlier master's attempt": true} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				first, produce := entry("m", cluster.EntryReceived, "", "first"), produceFirst
+				if inDoubt {
+					first.State, first.PossibleDuplicate, produce = cluster.EntryProducing, true, produceFirst+" possible-duplicate=true"
+				}
+				w.failed = newFailedStore(w)
+				w.plan(produce, errContent, errContent)
+				a := w.start(t, text, first)
+				for range 2 {
+					expectArrival(t, a, inDoubt)
+					stop(t, a)
+					w.failed = newFailedStore(w) // the next master has only the mirror
+					a = w.start(t, text, slices.Collect(maps.Values(w.entries))...)
+					expectArrival(t, a, inDoubt)
+					_, _ = a.RetryFailed(oneSecond(t), "m") // the calls show the result
+				}
+				if calls := slices.DeleteFunc(w.calls(), func(call string) bool { return call != produce }); len(calls) != 3 {
+					t.Error(w.calls())
+				}
+				stop(t, a)
+			})
+		})
+	}
+}

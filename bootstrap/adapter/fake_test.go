@@ -178,6 +178,7 @@ type changer interface {
 	Release(ctx context.Context, id string) error
 	Hold(ctx context.Context, id, reason string) error
 	Resume(ctx context.Context, id string) error
+	Unmark(id string) error
 }
 
 // singly is a mirror that fails a commit of several messages. So the trace does not depend on whether the next message was ready in time.
@@ -210,6 +211,9 @@ func apply(ctx context.Context, m changer, receive func(context.Context, ports.E
 		r.Err = m.Release(ctx, op.MessageID)
 	case cluster.OpHeld:
 		r.Err = m.Hold(ctx, op.MessageID, op.Reason)
+		if r.Err == nil && op.Step == cluster.NotDelivered {
+			r.Err = m.Unmark(op.MessageID)
+		}
 	case cluster.OpResumed:
 		r.Err = m.Resume(ctx, op.MessageID)
 	}
@@ -295,6 +299,10 @@ func (m mirror) Release(_ context.Context, id string) error {
 
 func (m mirror) Hold(_ context.Context, id, reason string) error {
 	return m.change(id, m.call("mirror held %s", id), func(e *ports.Entry) { e.State, e.Reason = cluster.EntryHeld, reason })
+}
+
+func (m mirror) Unmark(id string) error {
+	return m.change(id, nil, func(e *ports.Entry) { e.PossibleDuplicate = false })
 }
 
 // load writes text to a file and reads it as an adapter file.

@@ -42,6 +42,7 @@ type targets struct {
 var (
 	errDown    = errors.New("down")
 	errRefused = component.Content(errors.New("refused"))
+	errFull    = ports.Rejected(errors.New("full"))
 )
 
 func newTargets(failures map[string]error) *targets {
@@ -122,7 +123,7 @@ func (r *targets) produce(t *testing.T, to ports.Producer, b ports.Batch) string
 	if slices.Sort(r.calls); err != nil {
 		r.calls = append(r.calls, string(component.ClassOf(err)))
 	}
-	if ports.IsPartlyDelivered(err) {
+	if ports.IsInconclusive(err) {
 		r.calls = append(r.calls, "partly")
 	}
 	return strings.Join(r.calls, " ")
@@ -138,24 +139,30 @@ func TestRouting(t *testing.T) {
 		// retry is the next attempt, in which all receivers work.
 		first, retry string
 	}{
-		"by content":         {byContent, "1 2 3", nil, "a:1 b:2 b:3", ""},
-		"one branch is down": {byContent, "1 2", failures{"a": errDown}, "a:1 b:2 temporary", "a:1?"},
-		"fenced":             {byContent, "1 2", failures{"b": component.ErrFenced}, "a:1 b:2 fenced", "b:2?"},
-		"failed check":       {byContent, "x 1", nil, "a:1 content", "content"},
-		"no match":           {"switch: {strict_mode: true, cases: [{check: this == 1, output: A}]}", "1 2", nil, "a:1 content", "content"},
-		"dropped":            {"switch: {cases: [{check: this == 1, output: A}]}", "2", nil, "", ""},
-		"changing check":     {"switch: {cases: [{check: counter() == 1, output: A}, {output: B}]}", "1", failures{"a": errDown}, "a:1 temporary", "a:1?"},
-		"refused by one":     {both, "1", failures{"b": errRefused}, "a:1 b:1 content partly", "b:1"},
-		"refused and down":   {both, "1", failures{"a": errDown, "b": errRefused}, "a:1 b:1 temporary", "a:1? b:1"},
-		"after a refusal":    {"fallback: [A, B]", "1 2", failures{"a:1": errRefused}, "a:1 a:2 b:1", ""},
-		"after a doubt":      {"fallback: [A, B]", "1", failures{"a": errDown}, "a:1 b:1?", ""},
-		"without connection": {"fallback: [{to: {name: offline}}, B]", "1", nil, "b:1?", ""},
-		"fenced primary":     {"fallback: [A, B]", "1", failures{"a": component.ErrFenced}, "a:1 fenced", "a:1?"},
-		"second may have it": {"fallback: [A, B]", "1", failures{"a": errRefused, "b": errDown}, "a:1 b:1 temporary", "b:1?"},
-		"first may have it":  {"fallback: [A, B]", "1", failures{"a": errDown, "b": errRefused}, "a:1 b:1? content partly", "a:1?"},
-		"all in switch":      {"switch: {cases: [{output: {all: [A, {all: [B, C]}]}}]}", "1", failures{"c": errDown}, "a:1 b:1 c:1 temporary", "c:1?"},
-		"switch in all":      {"all: [{" + both + "}, C]", "1", failures{"b": errDown}, "a:1 b:1 temporary", "b:1? c:1"},
-		"all in fallback":    {"fallback: [{all: [A, B]}, C]", "1", failures{"b": errRefused}, "a:1 b:1 c:1?", ""},
+		"by content":            {byContent, "1 2 3", nil, "a:1 b:2 b:3", ""},
+		"one branch is down":    {byContent, "1 2", failures{"a": errDown}, "a:1 b:2 temporary", "a:1?"},
+		"fenced":                {byContent, "1 2", failures{"b": component.ErrFenced}, "a:1 b:2 fenced", "b:2?"},
+		"failed check":          {byContent, "x 1", nil, "a:1 content", "content"},
+		"no match":              {"switch: {strict_mode: true, cases: [{check: this == 1, output: A}]}", "1 2", nil, "a:1 content", "content"},
+		"dropped":               {"switch: {cases: [{check: this == 1, output: A}]}", "2", nil, "", ""},
+		"changing check":        {"switch: {cases: [{check: counter() == 1, output: A}, {output: B}]}", "1", failures{"a": errDown}, "a:1 temporary", "a:1?"},
+		"refused by one":        {both, "1", failures{"b": errRefused}, "a:1 b:1 content partly", "b:1"},
+		"refused and down":      {both, "1", failures{"a": errDown, "b": errRefused}, "a:1 b:1 temporary", "a:1? b:1"},
+		"after a refusal":       {"fallback: [A, B]", "1 2", failures{"a:1": errRefused}, "a:1 a:2 b:1", ""},
+		"after a rejection":     {"fallback: [A, B]", "1", failures{"a": errFull}, "a:1 b:1", ""},
+		"both reject":           {"fallback: [A, B]", "1", failures{"a": errFull, "b": errFull}, "a:1 b:1 temporary", "a:1"},
+		"doubt and rejection":   {"fallback: [A, B]", "1", failures{"a": errDown, "b": errFull}, "a:1 b:1? temporary partly", "a:1?"},
+		"rejected by one":       {both, "1", failures{"b": errFull}, "a:1 b:1 temporary partly", "b:1"},
+		"rejected by the last":  {"all: [A, B]", "1", failures{"b": errFull}, "a:1 b:1 temporary partly", "b:1"},
+		"rejected by the first": {"all: [A, B]", "1", failures{"a": errFull}, "a:1 temporary", "a:1 b:1"},
+		"after a doubt":         {"fallback: [A, B]", "1", failures{"a": errDown}, "a:1 b:1?", ""},
+		"without connection":    {"fallback: [{to: {name: offline}}, B]", "1", nil, "b:1?", ""},
+		"fenced primary":        {"fallback: [A, B]", "1", failures{"a": component.ErrFenced}, "a:1 fenced", "a:1?"},
+		"second may have it":    {"fallback: [A, B]", "1", failures{"a": errRefused, "b": errDown}, "a:1 b:1 temporary", "b:1?"},
+		"first may have it":     {"fallback: [A, B]", "1", failures{"a": errDown, "b": errRefused}, "a:1 b:1? content partly", "a:1?"},
+		"all in switch":         {"switch: {cases: [{output: {all: [A, {all: [B, C]}]}}]}", "1", failures{"c": errDown}, "a:1 b:1 c:1 temporary", "c:1?"},
+		"switch in all":         {"all: [{" + both + "}, C]", "1", failures{"b": errDown}, "a:1 b:1 temporary", "b:1? c:1"},
+		"all in fallback":       {"fallback: [{all: [A, B]}, C]", "1", failures{"b": errRefused}, "a:1 b:1 c:1?", ""},
 		"processors": {
 			"all: [{to: {name: a}, processors: [{mapping: 'root = if this == 2 { deleted() } else { this * 10 }'}]}, B]", "1 2 x", nil,
 			"a:10 b:1 b:2 content", "content",

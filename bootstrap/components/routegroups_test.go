@@ -111,7 +111,7 @@ func deliverTen(t *testing.T, p ports.Producer, grouped bool, first *failingBran
 			if err != nil && !component.IsContent(err) {
 				err = p.Produce(t.Context(), writes[i].Batch)
 			}
-			outcomes = append(outcomes, fmt.Sprint(err, ports.IsPartlyDelivered(err)))
+			outcomes = append(outcomes, fmt.Sprint(err, ports.IsInconclusive(err)))
 		}
 		writes = writes[len(results):]
 	}

@@ -243,6 +243,7 @@ func (t *Table) change(op *cluster.Op) {
 			e.State, e.PossibleDuplicate = cluster.EntryProducing, true
 		case cluster.OpHeld:
 			e.State, e.Reason, e.Released = cluster.EntryHeld, op.Reason, false
+			e.PossibleDuplicate = e.PossibleDuplicate && op.Step != cluster.NotDelivered
 		case cluster.OpResumed:
 			e.State, e.Released = cluster.EntryReceived, true
 		}

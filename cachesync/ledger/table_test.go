@@ -90,6 +90,10 @@ func TestLifeOfAnEntry(t *testing.T) {
 		t.Errorf("stepped entry %+v", got)
 	}
 	check(w.write(cluster.Op{Kind: cluster.OpHeld, MessageID: "m", Reason: "again"}), ledger.Accept)
+	check(w.write(cluster.Op{Kind: cluster.OpHeld, MessageID: "m", Reason: "again", Step: cluster.NotDelivered}), ledger.Accept)
+	if got, _ := w.table.Entry("m"); got.PossibleDuplicate || got.Step != "s3" {
+		t.Errorf("entry that no receiver has %+v", got)
+	}
 	if got, _ := w.table.Entry("m"); got.State != cluster.EntryHeld || got.Released {
 		t.Errorf("held again %+v", got)
 	}

@@ -102,7 +102,7 @@ type Entry struct {
 	Position Position
 	// Reason explains why the message is held.
 	Reason string
-	// PossibleDuplicate is set once OpProducing has been applied, so that a replay may be a duplicate.
+	// PossibleDuplicate is set once OpProducing has been applied, so that a replay may be a duplicate. See also NotDelivered.
 	PossibleDuplicate bool
 	// Released is set if an operator has resumed the message since it was last held, so that it does not wait for its source.
 	Released bool
@@ -221,3 +221,7 @@ type HeldMessages struct {
 	Position Position
 	IDs      []string
 }
+
+// NotDelivered is the Step of an OpHeld whose writer knows that no receiver has the message, because every produce was refused. It clears
+// Entry.PossibleDuplicate. A mirror up to 0.5.0 ignores it, and so keeps the doubt.
+const NotDelivered = "(not delivered)"

@@ -21,6 +21,8 @@ type failures struct {
 	suspect bool
 	// stored says that this attempt has put the message into the store.
 	stored bool
+	// refused says that the last produce has ended in a definite refusal of all its parts.
+	refused bool
 }
 
 // attemptsBeforeStore is how often an owned message goes through a failing service before it is stored. With the pauses between them the
@@ -138,7 +140,7 @@ func (m *Message) holdFailed(f *Failure, reason failedReason) {
 		})
 		return
 	}
-	m.await(HoldFailed{Reason: reason.String()}, func(e Event) {
+	m.await(HoldFailed{Reason: reason.String(), NotDelivered: m.hasNeedlessMark()}, func(e Event) {
 		m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: reason.Attempts})
 		m.count(PartStored, m.parts)
 		if !m.policy.Source.Shared {

@@ -110,6 +110,8 @@ type (
 	HoldFailed struct {
 		insert
 		Reason string
+		// NotDelivered takes back the record of a produce, because no receiver has the message.
+		NotDelivered bool
 	}
 	// RecordDoubt gives the state ports.Expirable to what remains of a failed message if its retry is interrupted.
 	RecordDoubt struct{ commit }

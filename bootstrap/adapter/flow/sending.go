@@ -158,6 +158,7 @@ func (s *sending) sent(e Event, try int) {
 	s.close(Close{Span: SpanTrial})
 	s.attempted, s.onlyResponded = e.Attempted, e.OnlyResponded && s.cursor.isWhole() && len(s.payload.sizes) == 1
 	s.merge(ports.Writes{Here: e.Attempted})
+	s.failures.refused = false
 	s.cursor.alone = e.Err != nil && !component.IsContent(e.Err)
 	switch {
 	case e.interrupted():
@@ -234,11 +235,13 @@ func (s *sending) sortParts(f *Failure, try int) {
 
 // sendFailed repeats the batch as long as that may help.
 func (s *sending) sendFailed(f *Failure, try int) {
-	// A receiver certainly has nothing only if it has refused the content of every part. An on-error may have got other parts than these.
+	// A receiver certainly has nothing only if it has definitely refused every part. An on-error may have got other parts than these.
 	reasons := s.cursor.reasons(f.Err)
 	if s.onError.Original || s.onError.HasServices ||
 		slices.ContainsFunc(reasons, func(reason error) bool { return ports.StateAfter(reason) != ports.NotSent }) {
 		s.doubt()
+	} else {
+		s.failures.refused = true
 	}
 	usedUp := try >= s.policy.Retry.Max
 	switch {

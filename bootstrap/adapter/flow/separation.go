@@ -54,7 +54,7 @@ func newSeparation(parent *Message, number int, f *Failure) *separation {
 	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.origin.waitsForOnError()}
 	s.origin.separation, s.origin.owned, s.parts, s.payload.sizes = s, true, 1, []int{1}
 	s.at, s.keys, s.writes.Services = parent.at, parent.keys, parent.writes.Services
-	if parent.writes.Whole == ports.MaybeSent || ports.IsPartlyDelivered(f.Err) {
+	if parent.writes.Whole == ports.MaybeSent || ports.IsInconclusive(f.Err) {
 		s.expose(ports.MaybeSent)
 	}
 	s.startWith(func() {

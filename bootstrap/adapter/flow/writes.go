@@ -29,17 +29,24 @@ func (m *Message) reach(toOnError bool) ports.WriteState {
 	return ports.MaybeSent
 }
 
-// lastingWrites returns the table for the next attempt. A message that is kept for an operator counts as sent even if a producer has refused
-// its content: the producer may have several receivers, and the mirror cannot take its record of the produce back.
+// lastingWrites returns the table for the next attempt. A message that is kept for an operator after a recorded produce counts as sent,
+// unless every produce was definitely refused.
 func (m *Message) lastingWrites(kept bool) ports.Writes {
 	w := m.writes
-	if kept && m.entry.stage == stageProducing && w.Here {
+	refused := m.failures.refused && w.Whole == ports.NotSent
+	if kept && m.entry.stage == stageProducing && w.Here && !refused {
 		w.Whole = ports.MaybeSent
 	}
 	if m.at.route.text != m.policy.Route.text { // the next attempt may count other services
 		w.Services = ports.AllServices
 	}
 	return w
+}
+
+// hasNeedlessMark reports whether the mirror has recorded a produce although no receiver has anything of the message.
+func (m *Message) hasNeedlessMark() bool {
+	w := m.lastingWrites(true)
+	return m.entry.stage == stageProducing && w.Whole == ports.NotSent && !w.Unanswered && len(m.children.known) == 0
 }
 
 // A produce to a receiver that removes duplicates is not recorded, and a prompt repeat needs no mark. But an edit changes the key, and

@@ -67,15 +67,6 @@ func Recover(what string, err *error) {
 	}
 }
 
-// IsPartlyDelivered reports whether, despite a content error, some receivers of a producer have accepted the part.
-func IsPartlyDelivered(err error) bool {
-	partly, is := errors.AsType[interface {
-		error
-		PartlyDelivered() bool
-	}](err)
-	return is && partly.PartlyDelivered()
-}
-
 // ErrGateShut is returned by Gate.Check, and by whatever was cancelled because the gate was shut.
 var ErrGateShut = fmt.Errorf("the gate is shut: %w", component.ErrNotLeading)
 

@@ -2,6 +2,7 @@ package ports
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -17,7 +18,7 @@ type WriteState uint8
 
 // The states, in rising order. Their values are stored.
 const (
-	// NotSent: it does not. That includes a refusal of the content.
+	// NotSent: it does not. That includes a definite refusal.
 	NotSent WriteState = iota
 	// InDoubt: it may, under the key that a repeat would have.
 	InDoubt
@@ -29,15 +30,51 @@ const (
 	Accepted
 )
 
-// StateAfter returns the state that follows from the result of a write for one part.
+// StateAfter returns the state that follows from the result of a write for one part. It is the one rule for the engine and the routers:
+// only a definite refusal leaves no doubt. That is a content failure or a Rejected one, unless it is Inconclusive.
 func StateAfter(reason error) WriteState {
 	switch {
 	case reason == nil:
 		return Accepted
-	case component.IsContent(reason) && !IsPartlyDelivered(reason):
+	case IsInconclusive(reason):
+		return InDoubt
+	case component.IsContent(reason), isRejected(reason):
 		return NotSent
 	}
 	return InDoubt
+}
+
+// Rejected marks a temporary failure with which the receiver has answered that it has not taken the write, such as a missing permission
+// or a full queue.
+func Rejected(failure error) error { return &rejectedError{failure} }
+
+type rejectedError struct{ error }
+
+func (e *rejectedError) Unwrap() error { return e.error }
+
+func isRejected(err error) bool {
+	_, rejected := errors.AsType[*rejectedError](err)
+	_, several := errors.AsType[*component.PartErrors](err) // the other parts may have arrived
+	return rejected && !several
+}
+
+// Inconclusive marks a refusal in spite of which a receiver may have the part: another receiver has accepted it, or an earlier attempt
+// of the same call is in doubt. It returns any other result as it is.
+func Inconclusive(result error) error {
+	if StateAfter(result) != NotSent {
+		return result
+	}
+	return &inconclusiveError{result}
+}
+
+type inconclusiveError struct{ error }
+
+func (e *inconclusiveError) Unwrap() error { return e.error }
+
+// IsInconclusive reports whether a failure has the mark of Inconclusive.
+func IsInconclusive(err error) bool {
+	_, is := errors.AsType[*inconclusiveError](err)
+	return is
 }
 
 // Marks decides whether the next write gets the mark possible-duplicate. recognises says that its receiver removes duplicates.

@@ -102,7 +102,20 @@ func (c checker) checkFailure(f *ports.Failed) {
 	if corrected && bad && f.Failed.After(at.time) && f.Term == c.master.Term() && !c.excuses(noRecord, c.since(at.incident, f.MessageID, forgotten)) {
 		c.violate("correction: %s was refused after its correction", f.MessageID)
 	}
+	if bad && f.PossibleDuplicate && c.wasOnlyRefused(f.MessageID) {
+		c.violate("doubt: %s is stored as a possible duplicate, although every write was refused", f.MessageID)
+	}
 	c.note(failed, f.MessageID)
+}
+
+// wasOnlyRefused reports whether the engine can know that no receiver has anything of a message with one order.
+func (c checker) wasOnlyRefused(id string) bool {
+	single := slices.ContainsFunc(c.Messages, func(m part) bool { return m.Name == id && len(m.Lines) == 0 })
+	routed := slices.ContainsFunc(c.deployments, func(release int) bool { return c.Releases[release].Producer != nil })
+	arrived := slices.ContainsFunc(c.writes, func(w *write) bool { return !w.isService && messageOf(w.order) == id })
+	unknown := c.since(0, id, interrupted, unanswered, startedOver, forgotten, restored)
+	diverted := strings.Contains(c.Settings["on-error"], "producer")
+	return single && !diverted && !routed && !arrived && !unknown && c.Source != broker
 }
 
 // checkResponse is called when a sender gets a response. The mirror must have committed what that response is the result of.

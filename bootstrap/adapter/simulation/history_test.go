@@ -92,6 +92,8 @@ const (
 	interrupted fate = iota
 	// failed: it was refused, or given up on.
 	failed
+	// unanswered: the producer or the on-error has failed without a refusal.
+	unanswered
 	stored
 	held
 	edited

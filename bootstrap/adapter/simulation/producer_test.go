@@ -74,6 +74,9 @@ func (p *producer) ProduceGroup(ctx context.Context, g ports.Group) []error {
 	}
 	defer w.call(p.master, "end the group of %s", first)()
 	if p.master.isDead() || ctx.Err() != nil || w.fails("commit", first) {
+		for _, member := range g.Writes {
+			w.note(unanswered, member.Batch.Meta(ports.MetaMessageID))
+		}
 		return slices.Repeat([]error{errAway}, len(g.Writes))
 	}
 	w.largestGroup = max(w.largestGroup, len(g.Writes))
@@ -128,8 +131,14 @@ func (p *producer) gather(ctx context.Context, b ports.Batch) ([]*write, error) 
 }
 
 // send delivers a batch. It may fail before anything has arrived or, with losesAnswers, after the arrival of all or some parts.
-func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (accepted []*write, _ error) {
+func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (accepted []*write, result error) {
 	w, id, parts, format := p.master.world, b.Meta(ports.MetaMessageID), partsOf(b), ports.CallOf(ctx).Format()
+	defer func() {
+		if result != nil && !component.IsContent(result) {
+			defer w.lock()()
+			w.note(unanswered, id)
+		}
+	}()
 	unlock := w.call(p.master, "%s %v as %s", p.step, names(parts...), id)
 	if p.master.crashOnPoison(p.step, parts[0]); p.master.isDead() || ctx.Err() != nil || w.fails("connect", id) {
 		unlock()

@@ -61,7 +61,7 @@ func (t *task) amendOutcome(ctx context.Context, request flow.Request) flow.Even
 		}
 	case flow.HoldFailed:
 		var mirrored bool
-		if mirrored, err = writer.HoldFailed(ctx, t.id, r.Reason); err == nil && !mirrored {
+		if mirrored, err = writer.HoldFailed(ctx, t.id, r); err == nil && !mirrored {
 			return flow.Event{Result: flow.Refused, Err: ports.ErrRefused}
 		}
 	case flow.RecordDoubt:

@@ -108,8 +108,12 @@ func (w Writer) Hold(ctx context.Context, id, reason string) error {
 
 // HoldFailed holds a message that the store has, so that no master replays it. If the mirror refuses, or keeps nothing, the entry is
 // released, and mirrored is false.
-func (w Writer) HoldFailed(ctx context.Context, id, reason string) (mirrored bool, err error) {
-	if r, err := w.Try(ctx, ports.Held(id, reason)); err != nil || r.Err == nil {
+func (w Writer) HoldFailed(ctx context.Context, id string, hold flow.HoldFailed) (mirrored bool, err error) {
+	op := ports.Held(id, hold.Reason)
+	if hold.NotDelivered {
+		op.Step = cluster.NotDelivered
+	}
+	if r, err := w.Try(ctx, op); err != nil || r.Err == nil {
 		return err == nil, err
 	}
 	return false, w.Release(ctx, id)
@@ -141,7 +145,7 @@ func (w Writer) InsertFailed(ctx context.Context, e ports.Entry) (done, mirrored
 		return false, false, err
 	}
 	if done, err = w.Insert(ctx, e, false); err == nil && !done {
-		mirrored, err = w.HoldFailed(ctx, e.MessageID, e.Reason)
+		mirrored, err = w.HoldFailed(ctx, e.MessageID, flow.HoldFailed{Reason: e.Reason})
 	}
 	if err == nil || errors.Is(err, ports.ErrRefused) {
 		err = cmp.Or(w.Release(ctx, mark.MessageID), err)

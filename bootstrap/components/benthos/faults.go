@@ -13,6 +13,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -132,7 +133,7 @@ func asBatchError(err error) error {
 			return whole
 		}
 	}
-	return message.PartlyDelivered(component.Content(whole))
+	return ports.Inconclusive(component.Content(whole))
 }
 
 // Catches reports whether a processor or an output, or a component inside of it, looks at the failures that parts carry.

@@ -285,8 +285,12 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	for i := range indexes {
 		indexes[i] = i
 	}
+	inDoubt := false
 	for try := 0; ; try++ {
 		err := g.Producer.Produce(ctx, rest)
+		if inDoubt {
+			err = inconclusiveParts(err)
+		}
 		if parts, named := errors.AsType[*component.PartErrors](err); named {
 			messages, before := message.Placed(rest.Messages()), indexes
 			var again service.MessageBatch
@@ -296,12 +300,17 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 					failed[before[i]] = reason
 				} else if reason != nil {
 					again, indexes, err = append(again, part), append(indexes, before[i]), reason
+					inDoubt = inDoubt || ports.StateAfter(reason) != ports.NotSent
 				}
 			}
 			rest = message.NewBatch(again)
+			if inDoubt { // err stands for all parts that are left
+				err = ports.Inconclusive(err)
+			}
 		}
 		if err != nil && ctx.Err() == nil {
 			state := ports.StateAfter(err)
+			inDoubt = state != ports.NotSent
 			if err = workflow.Repeat(ctx, err, try); err == nil {
 				if state.Marks(g.Idempotent()) {
 					rest.SetMeta(ports.MetaPossibleDuplicate, "true")
@@ -320,6 +329,18 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 		}
 		return &component.PartErrors{Failed: failed}
 	}
+}
+
+// inconclusiveParts applies ports.Inconclusive to the failure of each part.
+func inconclusiveParts(result error) error {
+	parts, named := errors.AsType[*component.PartErrors](result)
+	if !named {
+		return ports.Inconclusive(result)
+	}
+	for i, reason := range parts.Failed {
+		parts.Failed[i] = ports.Inconclusive(reason)
+	}
+	return result
 }
 
 // errorOfMessage picks the failures of one message out of those of its batch. places are the indexes of its parts there.

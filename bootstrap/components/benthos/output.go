@@ -157,8 +157,8 @@ func (p *Producer) classify(err error, parts service.MessageBatch, part int) err
 	if errors.Is(err, parts[part].GetError()) { // reject_errored returns the failure of a service, which no further write removes
 		err = component.Content(err)
 	}
-	if err = p.traits.reach.classify(err); p.traits.spreads && component.IsContent(err) {
-		return message.PartlyDelivered(err)
+	if err = p.traits.reach.classify(err); p.traits.spreads {
+		return ports.Inconclusive(err)
 	}
 	return err
 }

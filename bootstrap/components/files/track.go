@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -97,7 +98,8 @@ func (t track) report(last upload, reason string) error {
 			return err
 		}
 	}
-	return component.Content(fmt.Errorf("%s. The partner may have the file, so it is not sent again: ask the partner, and then drop or retry the message", last.Reported))
+	return ports.Inconclusive(component.Content(fmt.Errorf(
+		"%s. The partner may have the file, so it is not sent again: ask the partner, and then drop or retry the message", last.Reported)))
 }
 
 // isOverruled reports whether an operator has retried the message after that failure.

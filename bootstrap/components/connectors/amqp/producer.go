@@ -12,6 +12,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -301,13 +302,13 @@ func (p *producer) send(ctx context.Context, run []outgoing) (results []error, e
 		receipts = append(receipts, receipt)
 	}
 	for i := range receipts {
-		results = append(results, p.confirm(ctx, stoppable, conn, run[i], &receipts[i]))
+		results = append(results, p.confirm(ctx, stoppable, conn, run[i], &receipts[i], len(run) == 1))
 	}
 	return results, err
 }
 
-// confirm waits for the outcome of a part.
-func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o outgoing, receipt *amqp.SendReceipt) (err error) {
+// confirm waits for the outcome of a part. alone says that no other part was transferred with it.
+func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o outgoing, receipt *amqp.SendReceipt, alone bool) (err error) {
 	if o.hasDuplicateID(conn) {
 		err = notSent(stoppable, conn.awaitOutcome(stoppable, receipt))
 	} else {
@@ -315,6 +316,9 @@ func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o o
 	}
 	if errors.Is(err, errRejected) && conn.product == rabbitMQ && strings.HasPrefix(*o.message.Properties.To, "/exchanges/") {
 		return p.exchangeError(err)
+	}
+	if errors.Is(err, errRejected) && alone { // in a run, the failure also stands for later parts, which may have arrived
+		return ports.Rejected(err)
 	}
 	if err == nil {
 		o.part.Answer = fmt.Sprintf("%s, message id %s", o.to, o.message.Properties.MessageID)

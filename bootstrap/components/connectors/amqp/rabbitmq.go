@@ -9,6 +9,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -105,7 +106,7 @@ func (p *producer) adaptToRabbitMQ(message *amqp.Message) {
 // exchangeError explains a rejection by an exchange, which has nevertheless passed the message to its other queues.
 func (p *producer) exchangeError(err error) error {
 	if p.failRejected {
-		return component.Content(fmt.Errorf("%w; it is not retried, because the other queues of the exchange have it already", err))
+		return ports.Inconclusive(component.Content(fmt.Errorf("%w; it is not retried, because the other queues of the exchange have it already", err)))
 	}
 	return fmt.Errorf("%w; each retry gives the other queues of the exchange a marked copy, unless you set if-exchange-rejects: fail", err)
 }

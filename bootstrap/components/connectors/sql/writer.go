@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -203,11 +204,20 @@ func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted 
 			return unwritten[0].blame(err, numbered)
 		})
 	})
-	if w.atomicity.mayCommit && unwritten != nil && sqlState(err) != "" {
+	if unwritten == nil || sqlState(err) == "" {
+		return err
+	}
+	// The keys were new, so no earlier attempt has committed these parts.
+	keyed := !slices.ContainsFunc(parts, func(p *part) bool { return p.key == "" })
+	if keyed && !w.atomicity.mayCommit {
+		return ports.Rejected(err)
+	}
+	if w.atomicity.mayCommit {
 		// The statement may have committed the keys before it failed, and the next attempt would take them as proof.
 		if failure := w.fencedTransaction(ctx, l, admitted, func() error { return w.done.remove(ctx, l, unwritten) }); failure != nil {
 			w.Logger.Warn("if the failed statement has ended its transaction, a retry will skip it", "component", w.Path, "error", failure)
 		}
+		return ports.Inconclusive(err)
 	}
 	return err
 }

@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/rollcall"
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -61,8 +62,8 @@ func Results(parts []Part, err error) []error {
 	results := slices.Repeat([]error{err}, len(parts))
 	for i, part := range parts {
 		if err == nil && part.Outcome == InDoubt {
-			results[i] = component.Content(fmt.Errorf("an append to %s was interrupted, and that file has since been removed or emptied. "+
-				"The recipient may have the message, so it is not written again: ask the recipient, and then drop or retry it", part.File))
+			results[i] = ports.Inconclusive(component.Content(fmt.Errorf("an append to %s was interrupted, and that file has since been removed or emptied. "+
+				"The recipient may have the message, so it is not written again: ask the recipient, and then drop or retry it", part.File)))
 		}
 	}
 	return results

@@ -124,10 +124,10 @@ func (a apart) record(p *groupPart, member int, result error) error {
 	switch unsent := errors.Is(result, component.ErrNotSent); {
 	case result == nil, unsent && member > 0:
 		return errUnfinished
-	case !unsent && !component.IsContent(result) && !a.members[member].Idempotent():
+	case !unsent && ports.StateAfter(result) != ports.NotSent && !a.members[member].Idempotent():
 		p.raise(member+1, ports.MaybeSent)
 	}
-	return withReceipts(result, a.receipt(p))
+	return weighRefusal(result, []*groupPart{p}, []*component.Receipt{a.receipt(p)})
 }
 
 // produceSome returns the results of the messages that the member has attempted, which are at least one.

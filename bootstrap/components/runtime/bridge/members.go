@@ -249,11 +249,11 @@ func (g *group) Produce(ctx context.Context, batch ports.Batch) error {
 	}
 	parts, named := errors.AsType[*component.PartErrors](err)
 	if !named {
-		return withReceipts(err, receipts...)
+		return weighRefusal(err, kept, receipts)
 	}
-	for i := range receipts {
+	for i := range kept {
 		if reason := parts.Failed[i]; reason != nil {
-			parts.Failed[i] = withReceipts(reason, receipts[i])
+			parts.Failed[i] = weighRefusal(reason, kept[i:i+1], receipts[i:i+1])
 		}
 	}
 	return err
@@ -270,10 +270,13 @@ func (g *group) ProduceGroup(ctx context.Context, messages ports.Group) []error 
 	})
 }
 
-// withReceipts marks the refusal of parts that a member has accepted.
-func withReceipts(err error, receipts ...*component.Receipt) error {
-	if component.IsContent(err) && slices.ContainsFunc(receipts, func(receipt *component.Receipt) bool { return receipt.Accepted > 0 }) {
-		return message.PartlyDelivered(err)
+// weighRefusal marks the refusal of parts that a member may have. A content failure is the result of a part itself, but a temporary one
+// also stands for the other parts of the call.
+func weighRefusal(err error, parts []*groupPart, receipts []*component.Receipt) error {
+	accepted := slices.ContainsFunc(receipts, func(receipt *component.Receipt) bool { return receipt.Accepted > 0 })
+	inDoubt := slices.ContainsFunc(parts, func(p *groupPart) bool { return p.Furthest() > ports.NotSent })
+	if accepted || inDoubt && !component.IsContent(err) {
+		return ports.Inconclusive(err)
 	}
 	return err
 }

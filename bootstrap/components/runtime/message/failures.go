@@ -21,16 +21,6 @@ func (e *ExternalError) Error() string { return e.Err.Error() }
 // Unwrap gives Err.
 func (e *ExternalError) Unwrap() error { return e.Err }
 
-// PartlyDelivered marks the refusal of a part that another receiver may have.
-func PartlyDelivered(refusal error) error { return &partlyDeliveredError{refusal} }
-
-type partlyDeliveredError struct{ error }
-
-func (e *partlyDeliveredError) Unwrap() error { return e.error }
-
-// PartlyDelivered makes the engine mark an operator's retry as a possible duplicate.
-func (*partlyDeliveredError) PartlyDelivered() bool { return true }
-
 var errUnreadable = errors.New("the consumer cannot read the message")
 
 // MarkUnreadable fails a part that an input or a scanner has received but cannot read. The part should have the bytes that were received.

@@ -180,7 +180,7 @@ func (all Receipts) TakeRefusals() map[int]error {
 	for i, r := range all {
 		r.mu.Lock()
 		for _, refusal := range r.refusals {
-			refusals[i] = PartlyDelivered(refusal) // other outputs, or earlier writes, may have delivered it
+			refusals[i] = ports.Inconclusive(refusal) // other outputs, or earlier writes, may have delivered it
 		}
 		clear(r.refusals)
 		r.mu.Unlock()

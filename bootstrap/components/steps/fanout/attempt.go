@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -43,15 +44,15 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 		if named {
 			reason = failures.Failed[at]
 		}
+		if errors.Is(reason, component.ErrNotSent) || ports.StateAfter(reason) == ports.NotSent {
+			receipt.Exposed = before[at]
+		}
 		switch {
 		case reason == nil:
 			receipt.Accepted = index + 1
 		case component.IsContent(reason):
-			receipt.Exposed, a.failed[i] = before[at], reason
+			a.failed[i] = reason
 		default:
-			if errors.Is(reason, component.ErrNotSent) {
-				receipt.Exposed = before[at]
-			}
 			stuck = cmp.Or(stuck, reason)
 		}
 	}

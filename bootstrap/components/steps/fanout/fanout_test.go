@@ -140,10 +140,7 @@ func TestRefusedPartGoesNoFurther(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range []bool{false, true} {
-		_, partly := errors.AsType[interface {
-			error
-			PartlyDelivered() bool
-		}](parts.Failed[i])
+		partly := ports.IsInconclusive(parts.Failed[i])
 		if partly != want || !component.IsContent(parts.Failed[i]) {
 			t.Errorf("part %d: partly delivered %t, %v", i, partly, parts.Failed[i])
 		}

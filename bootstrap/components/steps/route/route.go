@@ -122,10 +122,10 @@ func (a *attempt) end() error {
 		switch p := a.progress[i]; {
 		case endsWork(reason):
 			return reason
-		case !component.IsContent(reason):
+		case !component.IsContent(reason) && ports.StateAfter(reason) != ports.NotSent:
 		case p.isExposed():
-			a.failed[i] = message.PartlyDelivered(reason)
-			if p.isRefused() { // a case with continue has it, which must not bind the corrected content to the other case
+			a.failed[i] = ports.Inconclusive(reason)
+			if component.IsContent(reason) && p.isRefused() { // a case with continue has it, which must not bind the corrected content to the other case
 				a.choices.setByKey(i, choice{})
 			}
 		default:

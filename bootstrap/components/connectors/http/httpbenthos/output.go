@@ -79,7 +79,11 @@ func (o *output) WriteBatch(ctx context.Context, messages service.MessageBatch) 
 func (o *output) request(ctx context.Context, messages service.MessageBatch, keys []string, name string) error {
 	defer o.outage.Note(time.Now())
 	repeated := message.IsRepeat(o.writer, name, messages[0])
-	return native.External(o.instance.Write(ctx, messages, func(part *component.Message) {
+	err := o.instance.Write(ctx, messages, func(part *component.Message) {
 		part.Key, part.PossibleDuplicate = keys[part.Origin], part.PossibleDuplicate || repeated
-	}))
+	})
+	if repeated || !component.IsContent(err) { // Benthos may report one temporary failure for a batch of which other parts have arrived
+		err = ports.Inconclusive(err)
+	}
+	return native.External(err)
 }

@@ -2,7 +2,7 @@
 // "http_client".
 //
 // A message counts as delivered when the receiver answers 2xx, and not before. All requests for it carry the same Idempotency-Key,
-// and every one after the first carries Possible-Duplicate: true, so that a receiver can tell a repeat from a new message.
+// and every one after a request that may have arrived carries Possible-Duplicate: true, so that a receiver can tell a repeat from a new message.
 package httpclient
 
 import (
@@ -12,11 +12,14 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -78,8 +81,12 @@ type delivery struct {
 // send sends a message until the receiver has it, or repeating is over.
 func (c *Client) send(ctx context.Context, messages []*component.Message, d delivery) (*answer, error) {
 	pauses := wait.Backoff{First: c.retryPeriod, Longest: c.maxPause}
+	inDoubt := false
 	for attempt := 0; ; attempt++ {
 		got, err := c.attempt(ctx, messages, d)
+		if inDoubt {
+			err = ports.Inconclusive(err)
+		}
 		err = c.shared.hide(err)
 		if err == nil || component.IsContent(err) || errors.Is(err, component.ErrNotSent) {
 			return got, err
@@ -87,7 +94,8 @@ func (c *Client) send(ctx context.Context, messages []*component.Message, d deli
 		if attempt >= c.retries || ctx.Err() != nil {
 			return nil, err
 		}
-		d.repeated = true
+		inDoubt = ports.StateAfter(err) != ports.NotSent
+		d.repeated = d.repeated || inDoubt
 		pause := max(pauses.Next(), pauseAfter(err))
 		component.HostFrom(ctx).Retrying(err, pause)
 		c.log.Debug("the request failed, trying again", "error", err, "pause", pause)
@@ -162,6 +170,8 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 	if c.dumpLevel != "" {
 		c.dump(ctx, "request", place, request.Header, body)
 	}
+	var sent atomic.Int32 // net/http repeats a request after a redirect, and if a reused connection ends without an answer
+	request = request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{WroteHeaders: func() { sent.Add(1) }}))
 	response, err := c.http.Do(request) //nolint:bodyclose // read closes it, or passes it on
 	if err != nil {
 		if inner, is := errors.AsType[*url.Error](err); is {
@@ -182,6 +192,11 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 		c.tokens.doubted.Store(nil)
 	}
 	if err != nil {
+		if sent.Load() <= 1 && c.isDefiniteRefusal(response.StatusCode) {
+			err = ports.Rejected(err)
+		} else {
+			err = ports.Inconclusive(err)
+		}
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
 	got.address = address

@@ -132,7 +132,7 @@ func newTestSender(t *testing.T, options string) *sender {
 	return openSender(t, ProducerDefinition(), &Shared{}, options)
 }
 
-// Only 2xx is delivery, and only what can succeed is repeated. Whatever is repeated is marked, under the same key.
+// Only 2xx is delivery, and only what can succeed is repeated. A repeat has the same key, and is marked unless the receiver has refused it.
 func TestDelivery(t *testing.T) {
 	moved := [2]string{"Location", "http://there/moved?token=HIDDEN"}
 	tests := map[string]struct {
@@ -171,9 +171,9 @@ func TestDelivery(t *testing.T) {
 				if len(test.receiver.seen) != test.requests {
 					t.Errorf("%d requests, want %d", len(test.receiver.seen), test.requests)
 				}
-				redirected := strings.Contains(name, "moved with") || strings.Contains(name, "circles")
+				unmarked := strings.Contains(name, "moved with") || strings.Contains(name, "circles") || strings.HasPrefix(name, "content")
 				for i, got := range test.receiver.seen {
-					if got.method != http.MethodPost || got.body != "order 1" || got.key != "m1" || (got.duplicate == "true") != (i > 0 && !redirected) {
+					if got.method != http.MethodPost || got.body != "order 1" || got.key != "m1" || (got.duplicate == "true") != (i > 0 && !unmarked) {
 						t.Errorf("request %d: %+v", i+1, got)
 					}
 				}

@@ -95,6 +95,13 @@ func (c *Client) isSuccess(status int) bool {
 	return c.anyStatus || status >= 200 && status <= 299 || slices.Contains(c.successfulOn, status) || c.redirectIsAnswer && status >= 300 && status <= 399
 }
 
+// isDefiniteRefusal reports whether a status means that the receiver has done nothing with the request. A timeout may come from a proxy
+// that has passed it on, and a conflict often means that the receiver has the message already.
+func (c *Client) isDefiniteRefusal(status int) bool {
+	clientError := status >= 400 && status <= 499
+	return clientError && !c.isSuccess(status) && status != http.StatusRequestTimeout && status != http.StatusConflict
+}
+
 // statusError is an answer that is no success.
 type statusError struct {
 	status int

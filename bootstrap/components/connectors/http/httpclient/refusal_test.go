@@ -1,0 +1,53 @@
+package httpclient
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+func TestOnlyADefiniteRefusalLeavesNoDoubt(t *testing.T) {
+	const dropsConnection = 0
+	for name, test := range map[string]struct {
+		options  string
+		statuses []int
+		want     ports.WriteState
+	}{
+		"content":                  {"", []int{422}, ports.NotSent},
+		"login":                    {"", []int{401, 401}, ports.NotSent},
+		"limit, then content":      {"", []int{429, 422}, ports.NotSent},
+		"dropped by option":        {"drop_on: [404]", []int{404}, ports.NotSent},
+		"conflict":                 {"drop_on: [409]", []int{409}, ports.InDoubt},
+		"server error by option":   {"drop_on: [504]", []int{504}, ports.InDoubt},
+		"server error, then login": {"", []int{503, 401}, ports.InDoubt},
+		"no answer, then content":  {"", []int{dropsConnection, 422}, ports.InDoubt},
+		"repeat of the transport":  {"", []int{429, dropsConnection, 422}, ports.InDoubt},
+		"redirect":                 {"", []int{307, 422}, ports.InDoubt},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var requests atomic.Int32
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				n := min(int(requests.Add(1)), len(test.statuses))
+				if test.statuses[n-1] == dropsConnection {
+					panic(http.ErrAbortHandler)
+				}
+				onlyLimited := !slices.ContainsFunc(test.statuses[:n-1], func(status int) bool { return status < 400 || status > 499 })
+				if onlyLimited && r.Header.Get(headerDuplicate) != "" {
+					t.Errorf("request %d is marked", n)
+				}
+				w.Header().Set("Location", "/"+strconv.Itoa(n))
+				w.WriteHeader(test.statuses[n-1])
+			}))
+			defer server.Close()
+			options := "url: " + server.URL + "\nretries: 2\nretry_period: 1ms\n" + test.options
+			if err := newTestSender(t, options).deliver(t, "m1", "order"); ports.StateAfter(err) != test.want {
+				t.Errorf("%v gives the state %d, want %d", err, ports.StateAfter(err), test.want)
+			}
+		})
+	}
+}
