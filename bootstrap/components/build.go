@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/sender"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/uncaught"
 	"github.com/understudy-ha/understudy/bootstrap/components/steps/route"
 	"github.com/understudy-ha/understudy/profiler"
@@ -60,6 +61,9 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 	}
 	if identity != nil {
 		consumer = benthos.NewIdentified(consumer, identity, s.Spec, b.common.Logger)
+	}
+	if b.traits(s).Forgets {
+		consumer = &sender.Consumer{Consumer: consumer, Rule: b.senderRule(s)}
 	}
 	if b.secrets.Any() {
 		consumer = &redactingConsumer{consumer, b.secrets}

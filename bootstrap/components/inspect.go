@@ -43,6 +43,9 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 			f.analyzer.files.namesInNode(reader, found.Names)
 		}
 	}
+	if spec.Kind != profiler.KindConsumer && f.getsAllMetadata(s, configurations) {
+		found.Names[ports.SomeMetadata], found.Names[ports.AnyMetadata] = true, true
+	}
 	for step := range s.All {
 		if step.Kind == profiler.KindProducer {
 			found.Layout = ports.DigestOf(found.Layout, step.Name, step.Receiver, writerOf(step).Key).String()[:8]
@@ -146,6 +149,7 @@ func (f *fileDigests) namesInNode(node *yaml.Node, names map[string]bool) {
 
 // namesInText is namesInNode for a text of Bloblang and the files that it imports.
 func (f *fileDigests) namesInText(text string, names map[string]bool, depth int) {
+	noteReads(text, names)
 	for _, match := range metadataName.FindAllStringSubmatch(text, -1) {
 		names[strings.ToLower(match[1]+match[2]+match[3])] = true
 	}

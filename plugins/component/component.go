@@ -63,6 +63,9 @@ type Delivery struct {
 
 	// The following are optional, and used only for a compiled-in consumer; see [ReadAhead].
 
+	// Login identifies a waiting sender by what the consumer has verified and the metadata lacks, such as a client certificate. The reply
+	// to a message is repeated only for a delivery with the same Login. The node stores a digest of it.
+	Login string
 	// Defer may be called in place of Settle with a nil failure. It records the acknowledgement, and must not block. Flush then sends
 	// all that the consumer has recorded, so the node calls it for only one delivery of a group. An acknowledgement that fails must not
 	// keep the others from being sent. Set both or neither; see [Deferred].

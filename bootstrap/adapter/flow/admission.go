@@ -33,6 +33,10 @@ var (
 type Arrival struct {
 	ID, Digest string
 	Parts      int
+	// Sender is empty unless the delivery is a request, and all nodes can read the tag. Identified is set unless ports.Sender.Anonymous is,
+	// or the delivery is no request.
+	Sender     SenderTag
+	Identified bool
 	// Fault is Delivery.Fault.
 	Fault error
 	// Open says that the delivery has to be settled.
@@ -49,7 +53,8 @@ type admission struct{ *Message }
 
 func newAdmission(p *Policy, a Arrival, splits Splits) admission {
 	m := newMessage(p, a.ID, splits)
-	m.origin.open, m.origin.owned, m.entry.receipt, m.payload.fault = a.Open, p.Source.Transient, Receipt(a.Digest), a.Fault
+	m.origin.open, m.origin.owned, m.entry.receipt, m.payload.fault = a.Open, p.Source.Transient, Receipt(a.Digest).WithSender(a.Sender), a.Fault
+	m.origin.anonymous = !a.Identified
 	return admission{m}
 }
 
@@ -109,11 +114,17 @@ func (a admission) recognize(parts int, known *Known) {
 		a.giveBack(Outcome{Kind: Returned, Err: errOtherWorkflow})
 		return
 	}
+	first := Receipt(known.Record.Receipt)
+	if a.matchSender(first) == senderOther {
+		a.rejectOtherSender()
+		return
+	}
+	a.noteSender(first)
 	a.count(PartRepeated, parts)
 	if known.Status == InStore && !known.Elsewhere {
 		a.note(NoteAlreadyStored, nil)
 		if a.policy.Source.Sender == SenderWantsResult {
-			a.repeatResult(Receipt(known.Record.Receipt))
+			a.repeatResult(first)
 			a.origin.senderError = cmp.Or(a.origin.senderError, a.storedFailure())
 		}
 		a.acknowledge(Outcome{Kind: Repeated})
@@ -219,8 +230,12 @@ func (a admission) answerRepeat() {
 		case Differ(a.entry.receipt.Digest(), e.Receipt.Digest()):
 			a.origin.senderError = component.ErrIDReused
 			a.note(NoteReused, nil)
+		case a.matchSender(e.Receipt) == senderOther:
+			a.rejectOtherSender()
+			return
 		default:
 			fate = PartRepeated
+			a.noteSender(e.Receipt)
 			a.repeatResult(e.Receipt)
 			a.note(NoteRepeat, nil)
 		}

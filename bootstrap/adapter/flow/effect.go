@@ -157,6 +157,10 @@ const (
 	NoteAlreadyHeld
 	NoteOtherWorkflow
 	NoteReused
+	// NoteOtherSender: a delivery is refused because its id belongs to another sender. NoteOtherLogin: it counts as a repeat, although its
+	// login differs from that of the first delivery.
+	NoteOtherSender
+	NoteOtherLogin
 	// NoteResumed: the message continues from a record. NoteTakenUp follows when that has been read. Step, Duplicate.
 	NoteResumed
 	NoteTakenUp

@@ -46,6 +46,8 @@ type origin struct {
 	owned bool
 	// senderError is what the sender gets in place of its answer when an on-error or the store has the message.
 	senderError error
+	// anonymous says that the workflow treats the sender of the delivery like any other; see ports.Sender.
+	anonymous bool
 	// responded says that a service which has finished has made the response that waits to be sent.
 	responded bool
 	// reply is what a repeat gets, or nil. replySent says that the sender may have it, so that no failure replaces it.

@@ -15,6 +15,8 @@ import (
 // Receipt is what the mirror keeps with the id of a message that has a Delivery.Digest. By it the engine distinguishes a repeat from other
 // content under the same id, and gives a repeat the result of the first delivery. It is the digest; after a failure or a reply, a line
 // break and one of the results below follow. A message without a receipt, such as one that version 0.2.0 has finished, matches any digest.
+//
+// The receipt of a request also has its SenderTag: inside a reply, and otherwise in a last line.
 type Receipt string
 
 const (
@@ -26,6 +28,8 @@ const (
 	// replyDetail precedes the whole of a reply above maxShortReply bytes, after its short form. It is ledger.ReceiptDetail.
 	replyDetail   = "\ndetail:"
 	maxShortReply = 200
+	// senderLine precedes a SenderTag. Without a result it follows an empty resultReply, which version 0.5.0 takes for a plain success.
+	senderLine = "\nsender:"
 )
 
 var errFailedBefore = errors.New("the message is a repeat of one that has failed")
@@ -40,6 +44,35 @@ func newReceipt(digest string, failure error) Receipt {
 	return Receipt(digest + "\n" + resultFailed)
 }
 
+// WithSender adds a tag, which may be empty, to a receipt without a reply.
+func (r Receipt) WithSender(sender SenderTag) Receipt {
+	if sender == "" || r == "" {
+		return r
+	}
+	if string(r) == r.Digest() {
+		r += "\n" + resultReply
+	}
+	return r + senderLine + Receipt(sender)
+}
+
+// cutSender is the inverse of WithSender, except that an empty resultReply stays.
+func (r Receipt) cutSender() (Receipt, SenderTag) {
+	i := strings.LastIndex(string(r), senderLine)
+	if i < 0 {
+		return r, ""
+	}
+	return r[:i], SenderTag(r[i+len(senderLine):])
+}
+
+// Sender returns the tag of the first delivery.
+func (r Receipt) Sender() SenderTag {
+	if made := r.reply(); made != nil {
+		return made.Sender
+	}
+	_, sender := r.cutSender()
+	return sender
+}
+
 // Digest returns the Delivery.Digest of the message.
 func (r Receipt) Digest() string {
 	digest, _, _ := strings.Cut(string(r), "\n")
@@ -48,7 +81,8 @@ func (r Receipt) Digest() string {
 
 // failure returns what the sender of the first delivery was given; nil for success.
 func (r Receipt) failure() error {
-	_, result, failed := strings.Cut(string(r), "\n")
+	bare, _ := r.cutSender()
+	_, result, failed := strings.Cut(string(bare), "\n")
 	if reason, refused := strings.CutPrefix(result, resultRefused); refused {
 		return &component.ExplainedError{Err: &component.ContentError{Err: errFailedBefore}, Reason: reason}
 	}
@@ -82,15 +116,16 @@ func (r Receipt) KeepsContent() bool {
 // result returns the receipt of the message with a reply, which may be nil.
 func (m *Message) result(made *reply) Receipt {
 	if made == nil || m.facts.Format < component.FormatReplies {
-		return newReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError))
+		return newReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError)).WithSender(m.entry.receipt.Sender())
 	}
 	return m.entry.receipt.withReply(*made)
 }
 
 func (r Receipt) withReply(made reply) Receipt {
+	made.Sender = r.Sender()
 	text, _ := json.Marshal(made) // it has only strings and numbers
 	detail := ""
-	if len(text) > maxShortReply {
+	if len(text) > maxShortReply+len(made.Sender) {
 		detail = replyDetail + string(text)
 		made.omit()
 		text, _ = json.Marshal(made)

@@ -35,6 +35,8 @@ type reply struct {
 	After string `json:"after,omitempty"`
 	// Only is the occurrence that may read the reply, if digests do not ensure that. Otherwise anybody who guessed the id could.
 	Only string `json:"only,omitempty"`
+	// Sender is the only sender that may read the reply.
+	Sender SenderTag `json:"sender,omitempty"`
 }
 
 // newReply returns nil if no repeat can get the response.
@@ -58,17 +60,6 @@ func (m *Message) newReply(made *component.Response) *reply {
 }
 
 func (r *reply) omit() { r.Headers, r.Content = map[string]string{headerOmitted: "true"}, nil }
-
-// repeatResult gives the sender of a repeat the result of the first delivery.
-func (m *Message) repeatResult(first Receipt) {
-	m.origin.senderError = first.failure()
-	if r := first.reply(); r != nil {
-		if r.Only != "" && r.Only != m.keys.scope.Occurrence {
-			r.omit()
-		}
-		m.origin.reply = r
-	}
-}
 
 // resumeReply restores the reply that a finished service of a record has made.
 func (m *Message) resumeReply(r *Record) {

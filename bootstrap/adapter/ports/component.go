@@ -21,6 +21,8 @@ type Delivery struct {
 	// Amendable is set if the id is the workflow's choice, so that the sender has not promised the same content for it. A delivery with a
 	// known id and another Digest then becomes a failed message.
 	Amendable bool
+	// Sender, if not nil, identifies the sender of a request with a Digest.
+	Sender func(Reading) Sender
 	// Reply, if not nil, returns what sync_response has made for the sender, or nil. It may be called once, after the last step.
 	Reply func(ctx context.Context) *component.Response
 	// Redelivered is set if the source may have delivered the message before, and the mirror cannot know. It marks the message as a possible duplicate.

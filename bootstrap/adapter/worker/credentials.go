@@ -20,11 +20,13 @@ type Credentials struct {
 	readOnError map[string]bool
 	// readBy has the names that each step reads, by its id.
 	readBy map[string]map[string]bool
+	// reading decides which values of a request identify its sender.
+	reading ports.Reading
 }
 
 // Inspect returns the Credentials and the flow.Policy.Public of a workflow with a sender. A step is public if it and every step before it
 // are self-contained, so that its errors contain nothing but what the sender has sent.
-func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports.Spec) (c Credentials, public map[string]bool) {
+func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports.Spec, replies bool) (c Credentials, public map[string]bool) {
 	c.readOnError, public = map[string]bool{}, map[string]bool{}
 	c.readBy = map[string]map[string]bool{}
 	for _, step := range append(onErrors, cfg.Consumer) {
@@ -44,6 +46,7 @@ func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports
 			maps.Copy(names, found.Names)
 		}
 	}
+	c.reading = ports.NewReading(c.readFrom[0], replies)
 	return c, public
 }
 

@@ -42,6 +42,11 @@ func (t *task) log(n *flow.Note) {
 		line(log.Info, "a message was delivered that another workflow has begun with, and is returned to its source")
 	case flow.NoteReused:
 		line(log.Warn, "a message is refused because its id belongs to a message with different content")
+	case flow.NoteOtherSender:
+		line(log.Warn, "a request is refused because its id belongs to a message of another sender; "+
+			"if several senders can choose the same id, add the sender to message-id")
+	case flow.NoteOtherLogin:
+		line(log.Warn, otherLoginText)
 	case flow.NoteTakenUp:
 		line(log.Info, "a message in flight is resumed", "step", n.Step, "possible-duplicate", n.Duplicate)
 	case flow.NoteRetried:

@@ -24,6 +24,7 @@ type task struct {
 	record   *flow.Record
 	retry    *Retry
 	digest   string
+	sender   sender
 	// cameFrom is the id of the message that this one came from, for log lines.
 	cameFrom string
 	// retryID is ports.Call.RetryID.
@@ -92,7 +93,7 @@ func (l *Loop) newTask(id string) *task {
 func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 	t := l.newTask(d.MessageID)
 	t.delivery, t.digest, t.source.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
-	t.memory = d.Memory
+	t.memory, t.sender = d.Memory, l.senderOf(d)
 	if d.Amendable {
 		t.source.settle = l.failingAmendments(d)
 	}
@@ -105,7 +106,7 @@ func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 func (l *Loop) replayTask(r Replay) *task {
 	t := l.newTask(r.Record.MessageID)
 	t.claim, t.record, t.digest = r.Claim, &r.Record, flow.Receipt(r.Record.Receipt).Digest()
-	t.original = r.Original
+	t.original, t.sender.tag = r.Original, flow.Receipt(r.Record.Receipt).Sender()
 	return t
 }
 
@@ -169,6 +170,7 @@ func (t *task) size() (bytes int64) {
 
 func (t *task) arrival() flow.Arrival {
 	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.source.settle != nil, Redelivered: t.delivery.Redelivered}
+	a.Sender, a.Identified = t.sender.tag, t.sender.identified
 	if t.delivery.Batch != nil {
 		b := t.delivery.Batch
 		a.Parts = b.Parts()

@@ -245,6 +245,11 @@ func (r *trail) recordEffect(t *task, effect flow.Effect) {
 		switch e.Kind {
 		case flow.NoteReused:
 			r.reused = true
+		case flow.NoteOtherSender:
+			r.reused = true
+			r.Add(ports.Event{Kind: ports.EventNote, Detail: ports.ErrOtherSender.Error()})
+		case flow.NoteOtherLogin:
+			r.Add(ports.Event{Kind: ports.EventNote, Detail: otherLoginText})
 		case flow.NoteTakenUp:
 			if t.original == "" {
 				r.Add(ports.Event{Kind: ports.EventResumed, Step: e.Step, Duplicate: e.Duplicate})

@@ -80,7 +80,7 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		parts = c.addReplies(delivery, parts, from)
 	}
 	if c.in.Spec.Capabilities.SenderWaits {
-		message.Request{ID: from.ID, Digest: from.Digest, Reply: delivery.Reply}.AttachTo(parts)
+		message.Request{ID: from.ID, Digest: from.Digest, Login: from.Login, Metadata: from.Parts[0].Metadata, Reply: delivery.Reply}.AttachTo(parts)
 	}
 	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
 		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))

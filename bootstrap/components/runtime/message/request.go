@@ -13,6 +13,9 @@ import (
 // too. It is kept in the contexts of the parts, where it passes through the inputs of Benthos.
 type Request struct {
 	ID, Digest string
+	// Login is component.Delivery.Login, and Metadata that of the first part as the consumer has made it.
+	Login    string
+	Metadata map[string]any
 	// Reply is ports.Delivery.Reply.
 	Reply func(context.Context) *component.Response
 }

@@ -140,7 +140,8 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 		return nil, fmt.Errorf("receive: %w", err)
 	}
 	return &component.Delivery{
-		ID: x.identity.key, Digest: x.identity.digest, Parts: x.messages, Reservation: x.memory, Reply: x.reply, Respond: x.respond,
+		ID: x.identity.key, Digest: x.identity.digest, Login: x.login,
+		Parts: x.messages, Reservation: x.memory, Reply: x.reply, Respond: x.respond,
 		Settle: func(_ context.Context, failure error) error {
 			x.settle(failure)
 			return nil

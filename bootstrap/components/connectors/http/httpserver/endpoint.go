@@ -35,6 +35,8 @@ type Endpoint struct {
 type exchange struct {
 	messages []*component.Message
 	identity identity
+	// login is component.Delivery.Login.
+	login string
 	// memory is reserved for the messages, and belongs to the node once a worker has them. It may be nil.
 	memory component.Reservation
 	// reply and respond are those of the Delivery. What they store may be read after the exchange is settled.
@@ -112,6 +114,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		e.askForLogin(w)
 		return
 	}
+	login := e.loginOf(request)
 	e.forgetLogin(request)
 	if !e.mayPass(w, request) {
 		return
@@ -121,7 +124,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		comeAgain(w, sayNoMemory)
 		return
 	}
-	x := &exchange{memory: memory, settled: make(chan error, 1)}
+	x := &exchange{login: login, memory: memory, settled: make(chan error, 1)}
 	x.reply = func(ctx context.Context, parts []*component.Message) { x.response = e.render(ctx, parts) }
 	x.respond = func(_ context.Context, made component.Response) { x.response = responseOf(made) }
 	if !e.read(w, request, x) || !e.offer(w, request, x) { //nolint:contextcheck // a sender that goes ends its body

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -18,6 +19,7 @@ const (
 	sayUnknown  = "the message is in work, and its end is not known yet: it may still come to its end; if you send it again, then under the same id"
 	sayBroken   = "the message did not arrive whole: nothing was done with it"
 	sayReused   = "this Idempotency-Key was used for a different request: nothing was done with this one; send it with a new key"
+	sayForeign  = "this id was used with other credentials: nothing was done with this request; if it repeats one of yours, that one has arrived, otherwise send it with a new id"
 	sayRefused  = "the message was refused because of its content"
 	sayFailed   = "the message could not be processed"
 )
@@ -37,6 +39,9 @@ func (e *Endpoint) fail(w http.ResponseWriter, request identity, failure error) 
 		return
 	case errors.Is(failure, component.ErrIDReused):
 		http.Error(w, sayReused, http.StatusUnprocessableEntity)
+		return
+	case errors.Is(failure, ports.ErrOtherSender):
+		http.Error(w, sayForeign, http.StatusUnprocessableEntity)
 		return
 	case component.IsContent(failure):
 		status, text = http.StatusUnprocessableEntity, sayRefused

@@ -19,6 +19,18 @@ type identity struct {
 	digest string
 }
 
+// loginOf describes the client certificate of an admitted request, and which of the endpoint's logins it has used.
+func (c *endpointConfig) loginOf(request *http.Request) (login string) {
+	if c.bearer != "" && c.username+c.password != "" {
+		login, _ = authorization(request)
+	}
+	if state := request.TLS; state != nil && len(state.PeerCertificates) > 0 { // the names outlast a renewal
+		own := state.PeerCertificates[0]
+		login += fmt.Sprintf(" %q %q %q %q %q %q", own.Issuer, own.Subject, own.DNSNames, own.EmailAddresses, own.IPAddresses, own.URIs)
+	}
+	return login
+}
+
 // identify returns the identity of a request. The digest covers what a repeat must not change: the verb, the path, the query, and the
 // content and the names of each part. It leaves out what a client may choose again: headers, credentials, the order of parameters, the
 // compression and the multipart boundary. Nodes of different versions compare digests, so the calculation must never change.

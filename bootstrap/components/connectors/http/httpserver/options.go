@@ -25,6 +25,9 @@ const (
 // KeyOption is the option by which the builder of a consumer keeps or drops the ids of its deliveries.
 const KeyOption = "idempotency_key"
 
+// SenderOption is the option from which the builder of a consumer reads the metadata that identifies a sender.
+const SenderOption = "sender"
+
 // endpointConfig is what an Endpoint is made from.
 type endpointConfig struct {
 	path, wsPath                                  string
@@ -63,6 +66,7 @@ func consumerOptions(asHTTP bool) []component.Option {
 			Doc: "Which values of a repeated parameter or header become metadata. With `all`, neither a parameter nor a cookie replaces a header.",
 		},
 		{Name: KeyOption, Type: component.TypeBool, Default: strconv.FormatBool(asHTTP), Doc: "Use the Idempotency-Key as the message id, unless the workflow has a `message-id`."},
+		{Name: SenderOption, Type: component.TypeStrings, Doc: "The metadata that identifies the sender of a repeat. By default the credentials, and all that the workflow reads."},
 		{Name: "timeout", Type: component.TypeDuration, Default: defaultTimeout, Doc: "The longest time that a sender waits for the response."},
 		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a message."},
 		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
@@ -135,9 +139,8 @@ func (c *endpointConfig) admits(request *http.Request) bool {
 	if !c.hasLogin() {
 		return true
 	}
-	scheme, credentials, _ := strings.Cut(strings.ReplaceAll(request.Header.Get("Authorization"), "\t", " "), " ")
-	credentials = strings.TrimSpace(credentials)
-	switch strings.ToLower(scheme) { // RFC 9110, 11.1 and 11.4: a scheme has no case, and any number of spaces may follow it
+	scheme, credentials := authorization(request)
+	switch scheme {
 	case "bearer":
 		return c.bearer != "" && same(credentials, c.bearer)
 	case "basic":
@@ -145,6 +148,12 @@ func (c *endpointConfig) admits(request *http.Request) bool {
 		return err == nil && c.username+c.password != "" && same(string(decoded), c.username+":"+c.password)
 	}
 	return false
+}
+
+// authorization returns the parts of that header. A scheme has no case, and any number of spaces may follow it (RFC 9110, 11.1 and 11.4).
+func authorization(request *http.Request) (scheme, credentials string) {
+	scheme, credentials, _ = strings.Cut(strings.ReplaceAll(request.Header.Get("Authorization"), "\t", " "), " ")
+	return strings.ToLower(scheme), strings.TrimSpace(credentials)
 }
 
 // askForLogin answers a request that the endpoint does not admit, with a challenge for each scheme that it accepts.

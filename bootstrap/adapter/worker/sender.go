@@ -1,0 +1,32 @@
+package worker
+
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// otherLoginText describes flow.NoteOtherLogin in the log and the history.
+const otherLoginText = "a request is skipped as a repeat, and gets no kept reply, because it has the id of an earlier one but other credentials; " +
+	"if several senders can choose the same id, add the sender to message-id"
+
+// sender has the fields of flow.Arrival that identify the sender of a request.
+type sender struct {
+	tag        flow.SenderTag
+	identified bool
+}
+
+func (l *Loop) senderOf(d *ports.Delivery) sender {
+	if d.Sender == nil || d.Digest == "" {
+		return sender{}
+	}
+	from := d.Sender(l.Workflow.Credentials.reading)
+	found := sender{identified: !from.Anonymous}
+	if l.term.Understood() >= component.FormatReplies { // an older node takes a receipt with a tag for a failure
+		found.tag = flow.NewSenderTag(from, l.term.Cluster(), d.MessageID)
+	}
+	return found
+}
+
+// firstReceipt returns the receipt with which the mirror receives the message.
+func (t *task) firstReceipt() flow.Receipt { return flow.Receipt(t.digest).WithSender(t.sender.tag) }

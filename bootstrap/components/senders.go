@@ -1,0 +1,76 @@
+package components
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/sender"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// senderRule returns how the senders of a consumer are identified.
+func (a *analyzer) senderRule(s *steptree.Step) sender.Rule {
+	rule := sender.Rule{Names: map[string]bool{}, ContentMayDiffer: s.Repeats == ports.RepeatsMayDiffer}
+	for key, value := range document.Within(s.Node) {
+		if key.Value != "processors" {
+			continue
+		}
+		for _, configuration := range a.runtime.WithResources(&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{key, value}}) {
+			a.files.namesInNode(configuration, rule.Names)
+		}
+	}
+	for _, options := range a.optionsOf(aliases[profiler.KindConsumer], s.Node) {
+		stated := document.Value(options, httpserver.SenderOption)
+		if stated != nil {
+			rule.Stated = append(append([]string{}, rule.Stated...), strings.Fields(strings.ToLower(scalarsOf(stated)))...)
+		}
+	}
+	return rule
+}
+
+var (
+	// namedRead matches the ways to read one value of the metadata by a fixed name.
+	namedRead = regexp.MustCompile(`\b(?:root_)?meta(?:data)?\(\s*"[\w.$-]+"\s*\)|@(?:\w+|"[\w.$-]+")`)
+	// otherRead matches any other access, such as meta(), @ or meta("X-" + this.name).
+	otherRead = regexp.MustCompile(`\b(?:root_)?meta(?:data)?\(|@`)
+)
+
+// noteReads sets ports.SomeMetadata and ports.AnyMetadata for a text of Bloblang.
+func noteReads(text string, names map[string]bool) {
+	if otherRead.MatchString(text) {
+		names[ports.SomeMetadata] = true
+	}
+	if otherRead.MatchString(namedRead.ReplaceAllString(text, "")) {
+		names[ports.AnyMetadata] = true
+	}
+}
+
+// getsAllMetadata reports whether a service or a producer may decide by metadata that its configuration does not name: in a script, in the
+// code of a user, or on a server to which it forwards a selection.
+func (f *Factory) getsAllMetadata(s *steptree.Step, configurations []*yaml.Node) bool {
+	for step := range s.All {
+		if step.Definition != nil && f.isCustom(step.Definition.Spec) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(configurations, func(node *yaml.Node) bool {
+		return len(benthos.OptionsOf("javascript", node)) > 0 || len(benthos.OptionsOf("metadata", node)) > 0
+	})
+}
+
+func (f *Factory) isCustom(spec component.Spec) bool {
+	_, found := component.Default.Lookup(spec.Kind, spec.Name)
+	if !found && f.options.Registry != nil {
+		_, found = f.options.Registry.Lookup(spec.Kind, spec.Name)
+	}
+	return found
+}
