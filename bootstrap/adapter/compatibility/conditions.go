@@ -30,6 +30,11 @@ func contains(option, text string) func(*yaml.Node) bool {
 // claimsFiles accepts a consumer of files that certainly does not keep them.
 func claimsFiles(options *yaml.Node) bool { return !is("after", "keep")(options) }
 
+// keepsRecords accepts a consumer that may read the records of files that it keeps.
+func keepsRecords(options *yaml.Node) bool {
+	return !claimsFiles(options) && valueOf(options, "records") != nil
+}
+
 // steppedDays matches a schedule whose day or weekday begins with * and has more than that.
 var steppedDays = regexp.MustCompile(`\*\S+(?:\s+\S+\s+[^*?\s]\S*)?\s*$`)
 

@@ -82,6 +82,8 @@ var later = []Default{
 	{V05, Service, "jolt", "numbers", "decimal", nil},
 	{V04, Service, "jolt", "numbers", "jolt", nil},
 	{V04, Service, "unarchive", "utf8_only", "true", mayContain("format", "lines")},
+	{V06, Consumer, "fs sftp ftp s3", "if-grown", "ask", keepsRecords},
+	{V05, Consumer, "fs sftp ftp s3", "if-grown", "continue", keepsRecords},
 
 	// Content is neither invented nor dropped.
 	{V05, Service, "csv", "short-rows", "fail", nil},

@@ -67,6 +67,8 @@ type Handling struct {
 	Batch   int
 	// LastLine is the option last-line.
 	LastLine string
+	// Rereads is set if a kept file that has grown is delivered from its first record.
+	Rereads bool
 	// StateDir is a folder that the node creates for itself, or "".
 	StateDir string
 	// Values is the set that the Memory belongs to. It may be nil.
@@ -153,6 +155,9 @@ func ConsumerOptions(poll string) []component.Option {
 		{Name: "last-line", Type: component.TypeString, Default: lastLineAuto, Choices: []string{lastLineAuto, lastLineFail, "deliver"},
 			Doc: "For a last line or row [without a line break](files.md#files-that-change). `auto` fails it once a kept file has grown. " +
 				"`fail` at compatibility level 0.5 for kept files without `marker` or `temporary`, except on S3."},
+		{Name: "if-grown", Type: component.TypeString, Default: grownReread, Choices: []string{grownContinue, grownReread, grownAsk},
+			Doc: "Whether a kept file that [has grown](files.md#files-that-change) delivers only its new records, or all. " +
+				"`ask` refuses the adapter file until you choose. `ask` at compatibility level 0.6 for `after: keep` with `records`."},
 		{Name: "batch", Type: component.TypeInt, Default: "1", Min: "1", Max: "10000", Doc: "How many records become the parts of one message."},
 		{Name: "charset", Type: component.TypeString, Doc: "Convert the content from this [encoding](charset.md) to UTF-8. Without it, content stays byte for byte."},
 		{Name: "charset-fallback", Type: component.TypeString, Doc: "The fallback [encoding](charset.md) for `charset: auto`."},
@@ -201,6 +206,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	}
 	config.readAfter(options)
 	config.Records, config.LastLine = records.Read(options, config.Charset, config.MaxSize), options.String("last-line")
+	config.readIfGrown(options)
 	config.StreamLarger = env.MayStream && !options.Has("max-size") && !options.Has("stream") && config.Records == nil && config.Charset == nil
 	switch {
 	case config.Records == nil && options.Has("batch"):
@@ -247,6 +253,27 @@ func (h *Handling) readAfter(options *component.Config) {
 		if options.Has(name) {
 			options.Errorf(name, "is for an archive; set archive to its folder")
 		}
+	}
+}
+
+// The values of the option if-grown.
+const (
+	grownContinue = "continue"
+	grownReread   = "reread"
+	grownAsk      = "ask"
+)
+
+// readIfGrown needs Keep and Records. A variable may stand for either, so the value that a level has added is no error without them.
+func (h *Handling) readIfGrown(options *component.Config) {
+	choice, keepsRecords := options.String("if-grown"), h.Keep && h.Records != nil
+	h.Rereads = keepsRecords && choice == grownReread
+	mayBeAdded := choice != grownReread && options.Has("records")
+	switch {
+	case keepsRecords && choice == grownAsk:
+		options.Errorf("if-grown", "choose what a kept file delivers when records are added at its end: if-grown: continue delivers only the "+
+			"new records, as for a log or a day's payments; if-grown: reread delivers all records again, as for a price list that replaces the last one")
+	case !keepsRecords && options.Has("if-grown") && !mayBeAdded:
+		options.Errorf("if-grown", "is for after: keep with records")
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // A file that has grown, and still begins with the records that were read from it, is continued: its records keep their ids, and those
-// that are done are left out. After any other change all its records are new messages, and possible duplicates.
+// that are done are left out. After any other change, and with Handling.Rereads, all its records are new messages, and possible duplicates.
 
 // lineage connects the versions of a file.
 type lineage struct {
@@ -86,12 +86,12 @@ const (
 )
 
 // changeFrom compares records, because the bytes of a total row or a closing tag move.
-func (f *recordFile) changeFrom(ctx context.Context, earlier reading, format records.Format) (change, error) {
-	if !f.lineage.certain || f.part.Stream.Size <= earlier.Size {
+func (f *recordFile) changeFrom(ctx context.Context, earlier reading, handling *Handling) (change, error) {
+	if handling.Rereads || !f.lineage.certain || f.part.Stream.Size <= earlier.Size {
 		return changeOther, nil
 	}
 	open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
-	reader := format.Open(open, records.Position{}, slog.New(slog.DiscardHandler))
+	reader := handling.Records.Open(open, records.Position{}, slog.New(slog.DiscardHandler))
 	defer reader.Close()
 	var sum, beforeLast uint64
 	for range earlier.Read {

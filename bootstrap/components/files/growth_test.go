@@ -40,8 +40,12 @@ func TestKeptFileChanges(t *testing.T) {
 		"records: lines, last-line: deliver": {"a\n", "a", "a\nb", "b"},
 		"records: csv, last-line: fail":      {"k,v\na,1\nb,2", `{"k":"a","v":"1"} {"k":"b","v":"2"}!`, "k,v\na,1\nb,20\n", `{"k":"b","v":"20"}*`},
 		"records: xml, element: o":           {"<l><o>1</o></l>", xml.Header + "<o>1</o>", "<l><o>1</o><o>2</o></l>", xml.Header + "<o>2</o>"},
+		"records: lines, if-grown: reread":   {"a\nb\n", "a b", "a\nb\nc", "a* b* c*", "a\nb\nc\nd", "a* b* c* d*"},
 		"":                                   {"a", "a", "ab", "ab*"},
 	} {
+		if strings.HasPrefix(options, "records") && !strings.Contains(options, "if-grown") {
+			options += ", if-grown: continue"
+		}
 		for _, takeovers := range []bool{false, true} {
 			onEach(t, func(t *testing.T, s *server) {
 				ctx, ids := component.WithHost(t.Context(), &mirror{}), map[string]bool{}

@@ -160,7 +160,7 @@ func (r *Records) locate(ctx context.Context, f *recordFile) error {
 	case known && earlier.Version == version:
 		now = earlier
 	case known:
-		changed, err := f.changeFrom(ctx, earlier, r.handling.Records)
+		changed, err := f.changeFrom(ctx, earlier, r.handling)
 		if err != nil {
 			return err
 		}
