@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Measure returns the counters and gauges from which the health of a node's workflows is judged. The node has the adapter of a master, and
@@ -46,37 +47,77 @@ func (a *Adapter) measureAll() []health.Workflow {
 		all[i] = a.measure(u, now)
 		byID[all[i].ID] = &all[i]
 	}
-	count := func(workflow, step string, received time.Time) {
-		w := byID[workflow]
-		if w == nil {
-			return
-		}
-		if w.InFlight++; !received.IsZero() {
-			w.Oldest = max(w.Oldest, now.Sub(received))
-		}
-		if i := slices.IndexFunc(w.Steps, func(s health.Step) bool { return s.ID == step }); i > 0 {
-			w.Steps[i].Waiting++
-		}
-	}
 	r.Table.Each(func(_ string, w *inflight.Waiting, owner inflight.Owner) {
-		if owner != nil {
-			p := owner.Progress()
-			count(p.Workflow, p.At, p.Received)
-		} else if w != nil && w.Status != flow.OnHold && w.Status != flow.InStore {
-			count(w.WorkflowID, "", w.Received)
+		var p inflight.Progress
+		switch {
+		case owner != nil:
+			p = owner.Progress()
+		case w != nil && w.Status != flow.OnHold && w.Status != flow.InStore:
+			p = inflight.Progress{Workflow: w.WorkflowID, Received: w.Received}
+		}
+		if workflow := byID[p.Workflow]; workflow != nil {
+			countMessage(workflow, &p, now)
 		}
 	})
 	return all
 }
 
+// countMessage adds a message in flight.
+func countMessage(w *health.Workflow, p *inflight.Progress, now time.Time) {
+	w.InFlight++
+	if i := slices.IndexFunc(w.Steps, func(s health.Step) bool { return s.ID == p.At }); i > 0 {
+		w.Steps[i].Waiting++
+	}
+	switch load, age := &w.Load, ageAt(now, cmp.Or(p.Due, p.Received)); {
+	case p.Due.After(now):
+		load.Planned++
+	case p.At != "" || p.Reason != "":
+		load.Active, load.ActiveAge = load.Active+1, max(load.ActiveAge, age)
+	default:
+		load.QueuedAge = max(load.QueuedAge, age)
+	}
+}
+
+// countBacklog adds the messages at the source.
+func countBacklog(w *health.Workflow, b component.Backlog, now time.Time) {
+	w.Backlog, w.Steps[0].Waiting = &b.Messages, b.Messages
+	if b.Messages <= 0 {
+		return
+	}
+	idle := now.Before(b.PlannedUntil)
+	if idle || b.PlannedUntil.IsZero() {
+		w.PlannedBacklog = min(max(b.Planned, 0), b.Messages)
+	}
+	w.Load.SourceStuck = idle && w.PlannedBacklog < b.Messages
+	switch {
+	case !b.Since.IsZero():
+		w.Load.Overdue = ageAt(now, b.Since)
+	case w.PlannedBacklog < b.Messages:
+		w.Load.QueuedAge = ageAt(now, b.Oldest)
+	}
+}
+
+// ageAt returns 0 for a time that is zero or in the future.
+func ageAt(now, t time.Time) time.Duration {
+	if t.IsZero() {
+		return 0
+	}
+	return max(0, now.Sub(t))
+}
+
 // measure returns everything about a workflow except the messages in the table.
 func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	s, built := a.statusOf(u), u.shown.Load()
-	progress := s.Account.Produced + s.Account.Filtered + s.Account.OnError + s.Account.Stored + s.Account.Dropped
+	// The filtered parts of a message that has not ended are left out: they are filtered again at each redelivery.
+	progress := s.Account.Produced + s.Filtered + s.Account.OnError + s.Account.Stored + s.Account.Dropped
 	w := health.Workflow{
-		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress + s.Account.Repeated, Progressed: progress > 0,
+		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress, Progressed: progress > 0,
 		InFlight: u.stats.Queued(), Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
 		RemovedUnread: u.stats.LossAfter(now.Add(-health.LossWindow)),
+		Load: health.Load{
+			Repeated: s.Account.Repeated, Returned: s.Returned, Restarts: s.Restarts, Waits: s.PlannedWaits,
+			Throttled: u.limiter != nil && u.limiter.TokensAt(now) < 0,
+		},
 	}
 	addStep := func(kind string, spec ports.Spec) *health.Step {
 		done, errors, lastError := u.stats.Step(spec.ID).Counts()
@@ -92,14 +133,14 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 		addStep("service", service.Spec)
 	}
 	addStep("producer", built.Config.Producer).Done = s.Produced
+	if built.Policy.Source.Redelivers { // any other sender has been refused for good
+		w.Load.Returned += s.Refused
+	}
 	if built.node.State() == StateInitialised { // a consumer that is opening may not answer
 		return w
 	}
 	if backlog, known := built.Consumer.Backlog(); known {
-		w.Backlog, w.Steps[0].Waiting = &backlog.Messages, backlog.Messages
-		if backlog.Messages > 0 && !backlog.Oldest.IsZero() {
-			w.Oldest = max(0, now.Sub(backlog.Oldest))
-		}
+		countBacklog(&w, backlog, now)
 	}
 	return w
 }

@@ -35,7 +35,7 @@ func healthy() Observations {
 
 func orders(o *Observations) *Workflow { return &o.Own.Workflows[0] }
 
-func stall(w *Workflow) {
+func stalls(w *Workflow) {
 	w.Stalled, w.InFlight, w.Backlog, w.Oldest = 65*time.Second, 1, new(int64(49)), 65*time.Second
 	w.Steps[2].Waiting, w.Steps[2].ErrorsPerSecond, w.Steps[2].Cause = 1, 0.1, "connection refused"
 }
@@ -108,17 +108,23 @@ func TestJudge(t *testing.T) {
 			o.Others[0].Problems = []Reason{{Code: "connection-test", Level: Degraded, Workflow: "orders", Step: "out", Text: "refused", Remedy: "Check."}}
 		}, "degraded connection-test/orders/out/b", "refused"},
 
-		{"stalled", func(o *Observations) { stall(orders(o)) }, "failing stalled/orders",
+		{"stalled", func(o *Observations) { stalls(orders(o)) }, "failing stalled/orders",
 			"workflow orders has made no progress for 1m5s with 50 messages waiting at step out: connection refused"},
-		{"not yet stalled", func(o *Observations) { stall(orders(o)); orders(o).Stalled = 59 * time.Second }, "ok", ""},
-		{"stall is off", func(o *Observations) { stall(orders(o)); o.Limits = map[string]Limits{"orders": {}} }, "ok", ""},
+		{"not yet stalled", func(o *Observations) { stalls(orders(o)); orders(o).Stalled = 59 * time.Second }, "ok", ""},
+		{"stall is off", func(o *Observations) { stalls(orders(o)); o.Limits = map[string]Limits{"orders": {}} }, "ok", ""},
 		{"a stall hides its consequences", func(o *Observations) {
-			stall(orders(o))
+			stalls(orders(o))
 			orders(o).Oldest, orders(o).Steps[2].Disconnected = time.Hour, time.Hour
 			expectHourly(o, noon.Add(-2*time.Hour))
 		}, "failing stalled/orders", ""},
 		{"old message", func(o *Observations) { orders(o).Oldest = 2 * time.Hour }, "degraded old-message/orders", "waited for 2h (max-age is 15m)"},
 		{"backlog", func(o *Observations) { orders(o).Backlog = new(int64(10_001)) }, "degraded backlog/orders", "10001 messages"},
+		{"planned backlog", func(o *Observations) { orders(o).Backlog, orders(o).PlannedBacklog = new(int64(10_001)), 1 }, "ok", ""},
+		{"stalled between two restarts", func(o *Observations) {
+			stalls(orders(o))
+			orders(o).State, orders(o).WasDown = Restarting, true
+		}, "failing stalled/orders workflow-stopped/orders", ""},
+		{"a restart is no recovery", func(o *Observations) { orders(o).Stalled, orders(o).WasDown = 20*time.Second, true }, "failing stalled/orders", "for 20s"},
 		{"backlog unknown", func(o *Observations) { orders(o).Backlog = nil }, "ok", ""},
 		{"failed and held", func(o *Observations) { orders(o).Failed, orders(o).Held = 2, 1 }, "degraded failed-messages/orders", "3 messages"},
 		{"removed unread", func(o *Observations) { orders(o).RemovedUnread = true }, "degraded removed-unread/orders", "its source removed"},
@@ -132,19 +138,23 @@ func TestJudge(t *testing.T) {
 		{"silent", func(o *Observations) { expectHourly(o, noon.Add(-61*time.Minute)) }, "failing silence/orders", "by Mon 2026-03-02 11:59:00 UTC"},
 		{"never a message", func(o *Observations) { expectHourly(o, time.Time{}) }, "failing silence/orders", "none has arrived"},
 		{"silence just ended", func(o *Observations) { expectHourly(o, time.Time{}); orders(o).LastMessage = noon }, "ok", ""},
-		{"the worst comes first", func(o *Observations) { o.Own.View.Paused = true; stall(orders(o)) }, "failing stalled/orders paused", ""},
+		{"the worst comes first", func(o *Observations) { o.Own.View.Paused = true; stalls(orders(o)) }, "failing stalled/orders paused", ""},
 
 		{"all nodes stalled", func(o *Observations) {
 			onAllNodes(o)
-			stall(orders(o))
-			stall(&o.Others[0].Workflows[0])
-			stall(&o.Others[1].Workflows[0])
+			stalls(orders(o))
+			stalls(&o.Others[0].Workflows[0])
+			stalls(&o.Others[1].Workflows[0])
 		}, "failing stalled/orders", "52 messages"},
-		{"one of all nodes stalled", func(o *Observations) { onAllNodes(o); stall(&o.Others[0].Workflows[0]) }, "degraded stalled/orders", "no progress on b"},
+		{"one of all nodes stalled", func(o *Observations) { onAllNodes(o); stalls(&o.Others[0].Workflows[0]) }, "degraded stalled/orders", "no progress on b"},
 		{"one of all nodes has no share of the backlog", func(o *Observations) {
 			onAllNodes(o)
 			orders(o).Stalled, orders(o).Backlog = time.Hour, new(int64(5))
 		}, "ok", ""},
+		{"one of all nodes returns its messages", func(o *Observations) {
+			onAllNodes(o)
+			orders(o).Stalled, orders(o).AttemptsFail = time.Hour, true
+		}, "degraded stalled/orders", "no progress on a"},
 		{"one of all nodes gave up", func(o *Observations) { onAllNodes(o); orders(o).State = GivenUp }, "degraded workflow-stopped/orders", "on a"},
 		{"one of all nodes disconnected", func(o *Observations) {
 			onAllNodes(o)
@@ -209,7 +219,7 @@ func TestCleared(t *testing.T) {
 		{"the workflow was removed", stalled, func(o *Observations) { o.Own.Workflows = nil }, true},
 		{"the workload has not started", stalled, func(o *Observations) { o.Own.Workflows, o.Own.View.Obstacle = nil, "it is promoted" }, false},
 		{"no master", stalled, func(o *Observations) { o.Own.View.Master = "" }, false},
-		{"hidden by a stall", Reason{Code: Backlog, Workflow: "orders"}, func(o *Observations) { stall(orders(o)) }, false},
+		{"hidden by a stall", Reason{Code: Backlog, Workflow: "orders"}, func(o *Observations) { stalls(orders(o)) }, false},
 		{"the new master is not yet connected", Reason{Code: Disconnected, Workflow: "orders"}, func(o *Observations) { orders(o).Steps[0].Disconnected = 1 }, false},
 		{"failures before the takeover", Reason{Code: RecentFailures, Workflow: "orders"}, tookOver, false},
 		{"space was freed", disk, func(*Observations) {}, true},

@@ -92,18 +92,23 @@ const (
 type Workflow struct {
 	ID, Channel string
 	State       State
-	// Observed is how long the node has been responsible for the workflow. Finished counts the message parts that have left it in that time,
-	// except those that went back to their source. Progressed is set if one of them was not a repeat.
+	// Observed is how long the node has been responsible for the workflow. Finished counts the parts that it has delivered in that time, and
+	// what it has filtered, stored, dropped or passed to an on-error. Progressed is set if that is not 0.
 	Observed   time.Duration
 	Finished   uint64
 	Progressed bool
-	// Stalled is the time without progress while messages wait.
-	Stalled time.Duration
+	// Stalled is how long work has been due without progress. AttemptsFail and WasDown are Failed and WasDown of stall.Clock.
+	Stalled               time.Duration
+	AttemptsFail, WasDown bool
 	// InFlight excludes held and failed messages. Backlog is nil if the consumer does not report one.
 	InFlight int64
 	Backlog  *int64
-	// Oldest is the age of the oldest message in flight or at the source.
+	// PlannedBacklog is the part of the Backlog that is in a planned wait, or behind one.
+	PlannedBacklog int64
+	// Oldest is the longest time for which a message in flight or at the source has been due.
 	Oldest time.Duration
+	// Load is what the node derives Stalled and Oldest from.
+	Load Load `json:"-"`
 	// Failed messages are in the failed-message store, and Held ones wait for an operator.
 	Failed, Held int64
 	// DivertedTotal counts the messages that went to an on-error producer or back to their source, and Diverted those of them within
@@ -116,6 +121,22 @@ type Workflow struct {
 	LastMessage time.Time
 	// Steps are the consumer, the services and the producer.
 	Steps []Step
+}
+
+// Load describes the work of a workflow on this node. A message in flight is Planned, Active, or otherwise queued.
+type Load struct {
+	// Planned messages are in a planned wait. Active ones are with a step, and the oldest of them has been due for ActiveAge.
+	Planned, Active int64
+	ActiveAge       time.Duration
+	// QueuedAge is the age of the oldest message that is queued, or due at the source. Overdue replaces the latter if the consumer states it.
+	QueuedAge, Overdue time.Duration
+	// Throttled is set while the consumer waits for the throttle.
+	Throttled bool
+	// SourceStuck is set if the consumer is idle, although its source has messages that are due.
+	SourceStuck bool
+	// These count the duplicates that were dropped, the messages that failed back to a source that may deliver them again, the restarts,
+	// and the planned waits.
+	Repeated, Returned, Restarts, Waits uint64
 }
 
 // FailureWindow is how long a failed message that is not stored counts as a reason.

@@ -3,6 +3,8 @@ package health
 import (
 	"cmp"
 	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/health/stall"
 )
 
 // Total is a workflow on all nodes that run it. Counts and rates are sums. The backlog is the highest one, because the nodes share their
@@ -12,6 +14,8 @@ type Total struct {
 	// Nodes are the nodes that run it, and each has their measurements in the same order.
 	Nodes []string
 	each  []Workflow
+	// Stalling is set while work is due without progress, but not yet for long enough to be a reason.
+	Stalling bool
 }
 
 func totals(reports []Report) (all []Total) {
@@ -37,12 +41,16 @@ func totals(reports []Report) (all []Total) {
 
 func (t *Total) add(w *Workflow) {
 	switch {
-	case w.State != Running:
-	case t.State != Running:
-		t.State, t.Stalled = Running, w.Stalled
+	case !w.showsProgress():
+	case !t.showsProgress():
+		t.Stalled, t.WasDown = w.Stalled, w.WasDown
 	default:
-		t.Stalled = min(t.Stalled, w.Stalled)
+		t.Stalled, t.WasDown = min(t.Stalled, w.Stalled), t.WasDown && w.WasDown
 	}
+	if w.State == Running {
+		t.State = Running
+	}
+	t.AttemptsFail, t.PlannedBacklog = t.AttemptsFail || w.AttemptsFail, max(t.PlannedBacklog, w.PlannedBacklog)
 	t.Observed, t.Progressed = min(t.Observed, w.Observed), t.Progressed || w.Progressed
 	t.Oldest, t.RemovedUnread = max(t.Oldest, w.Oldest), t.RemovedUnread || w.RemovedUnread
 	t.InFlight, t.Failed, t.Held, t.Diverted = t.InFlight+w.InFlight, t.Failed+w.Failed, t.Held+w.Held, t.Diverted+w.Diverted
@@ -58,6 +66,9 @@ func (t *Total) add(w *Workflow) {
 		}
 	}
 }
+
+// showsProgress reports whether Stalled is evidence. It is not on a node that is stopped, or that went down without work.
+func (w *Workflow) showsProgress() bool { return w.State == Running || w.Stalled > 0 }
 
 // consumerKind is the Kind of the first step.
 const consumerKind = "consumer"
@@ -83,10 +94,19 @@ func (t *Total) where(condition func(*Workflow) bool) (nodes []string) {
 	return nodes
 }
 
-// waiting returns the number of messages in flight and at the source.
-func (w *Workflow) waiting() int64 {
+// waiting returns the number of messages that are in flight, or due at the source.
+func (w *Workflow) waiting() int64 { return w.InFlight + w.DueBacklog() }
+
+// DueBacklog returns the number of messages that are due at the source, as far as that is measured.
+func (w *Workflow) DueBacklog() int64 {
 	if w.Backlog == nil {
-		return w.InFlight
+		return 0
 	}
-	return w.InFlight + *w.Backlog
+	return max(0, *w.Backlog-w.PlannedBacklog)
+}
+
+// isStalled is stall.Clock.Alarm.
+func (w *Workflow) isStalled(limits Limits) bool {
+	clock := stall.Clock{Stalled: w.Stalled, WasDown: w.WasDown}
+	return clock.Alarm(limits.StalledAfter)
 }

@@ -15,12 +15,11 @@ const disconnectedAfter = 10 * time.Second
 // out, so that one fault is one reason.
 func (o *Observations) workflow(t *Total) []Reason {
 	limits := o.limits(t.ID)
-	reasons := slices.Concat(failures(t), stopped(t))
-	if t.State == Running {
-		stall := o.stalled(t, limits)
-		if reasons = append(reasons, stall...); len(stall) == 0 {
-			reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), o.silence(t, limits.Expect))
-		}
+	stalled := o.stalled(t, limits)
+	reasons := slices.Concat(failures(t), stopped(t), stalled)
+	if t.State == Running && len(stalled) == 0 {
+		reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), o.silence(t, limits.Expect))
+		t.Stalling = limits.StalledAfter > 0 && (t.Stalled > 0 || t.AttemptsFail)
 	}
 	for i := range reasons {
 		reasons[i].Workflow, reasons[i].Text = t.ID, "workflow "+t.ID+" "+reasons[i].Text
@@ -79,20 +78,20 @@ func stopped(t *Total) []Reason {
 }
 
 func (o *Observations) stalled(t *Total, limits Limits) []Reason {
-	if limits.StalledAfter == 0 {
-		return nil
-	}
 	r := Reason{
 		Code: Stalled, Level: Failing, Since: o.since(t.Stalled),
-		Text: fmt.Sprintf("has made no progress for %s with %s waiting", age(t.Stalled), messages(t.waiting())),
+		Text: "has made no progress for " + age(t.Stalled),
 		Remedy: "`bootstrap inflight list` shows what the messages wait for. They continue automatically when that is corrected. " +
 			"If one message blocks the others, `bootstrap inflight fail ID` moves it to the failed messages.",
 	}
-	if t.Stalled < limits.StalledAfter {
-		// A node without a message in flight is not stalled: the source may have assigned the backlog to other nodes.
-		nodes := t.where(func(w *Workflow) bool {
-			return w.State == Running && w.InFlight > 0 && w.Stalled >= limits.StalledAfter
-		})
+	if n := t.waiting(); n > 0 {
+		r.Text += " with " + messages(n) + " waiting"
+	} else {
+		r.Remedy = "`bootstrap status` shows the last error. Correct its cause; the workflow then continues automatically."
+	}
+	if !t.isStalled(limits) {
+		// A node that has no work of its own is not stalled: the source may have assigned the backlog to other nodes.
+		nodes := t.where(func(w *Workflow) bool { return (w.InFlight > 0 || w.AttemptsFail) && w.isStalled(limits) })
 		if len(nodes) == 0 {
 			return nil
 		}
@@ -148,10 +147,10 @@ func (o *Observations) delays(t *Total, limits Limits) (reasons []Reason) {
 				"If none is, the workflow is slower than its source: raise its pool.",
 		})
 	}
-	if limits.MaxBacklog > 0 && t.Backlog != nil && *t.Backlog > limits.MaxBacklog {
+	if limits.MaxBacklog > 0 && t.DueBacklog() > limits.MaxBacklog {
 		reasons = append(reasons, Reason{
 			Code: Backlog, Level: Degraded,
-			Text:   fmt.Sprintf("has %s waiting at its source (max-backlog is %d)", messages(*t.Backlog), limits.MaxBacklog),
+			Text:   fmt.Sprintf("has %s waiting at its source (max-backlog is %d)", messages(t.DueBacklog()), limits.MaxBacklog),
 			Remedy: "If the backlog does not shrink, find the slowest step, and raise the workflow's pool or window.",
 		})
 	}

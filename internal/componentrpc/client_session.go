@@ -155,6 +155,8 @@ func (s *clientSession) askHost(ctx context.Context, host component.Host, call *
 		}
 	case *componentv1.Call_Retrying:
 		host.Retrying(decodeFailure(method.Retrying.GetFailure()), time.Duration(method.Retrying.GetPauseNanos()))
+	case *componentv1.Call_PlanWaitNanos:
+		component.PlanWait(component.WithHost(ctx, host), time.Duration(method.PlanWaitNanos))
 	case *componentv1.Call_Render:
 		answer.Texts, err = render(host, method.Render)
 	case *componentv1.Call_AddReply:

@@ -77,7 +77,7 @@ func (c consumerProxy) Backlog() (component.Backlog, bool) {
 	if backlog == nil || c.usableSession() == nil {
 		return component.Backlog{}, false
 	}
-	return component.Backlog{Messages: backlog.GetMessages(), Oldest: decodeTime(backlog.GetOldest())}, true
+	return decodeBacklog(backlog), true
 }
 
 type rescannerProxy struct{ consumerProxy }

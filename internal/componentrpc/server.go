@@ -104,10 +104,7 @@ func (i *instance) status(rescanned bool) *componentv1.Status {
 	}
 	if backlogger, is := i.Component.(component.Backlogger); is {
 		if backlog, measured := backlogger.Backlog(); measured {
-			status.Backlog = &componentv1.Backlog{Messages: backlog.Messages}
-			if !backlog.Oldest.IsZero() {
-				status.Backlog.Oldest = encodeTime(backlog.Oldest)
-			}
+			status.Backlog = encodeBacklog(backlog)
 		}
 	}
 	return status

@@ -85,6 +85,11 @@ func (h *remoteHost) Retrying(failure error, pause time.Duration) {
 	_, _ = h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_Retrying{Retrying: retrying}})
 }
 
+// PlanWait implements component.WaitPlanner. It ignores a failure: an older node does not have the call.
+func (h *remoteHost) PlanWait(length time.Duration) {
+	_, _ = h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_PlanWaitNanos{PlanWaitNanos: int64(length)}})
+}
+
 func (h *remoteHost) Render(template string, parts []*component.Message, n int) (texts []string, err error) {
 	render := &componentv1.Render{Template: []byte(template), Count: int64(n)}
 	for _, part := range parts {

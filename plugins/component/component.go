@@ -153,6 +153,19 @@ type Backlog struct {
 	Messages int64
 	// Oldest is when the oldest of them arrived in the source, or zero if that is unknown.
 	Oldest time.Time
+
+	// The remaining fields are for a consumer that leaves messages in its source on purpose. Without them all messages are due.
+
+	// Planned is how many of the Messages are not due yet: they are too young, still being written, scheduled for later, or wait for the
+	// next poll. They count neither as a stall nor against max-backlog. Do not include a message that has failed.
+	Planned int64
+	// PlannedUntil is when a consumer that is idle will look at its source again. Before that time, the messages that are not Planned are
+	// stuck, and count even while those in flight are in a planned wait. From that time on all messages are due, so a consumer that
+	// hangs is reported. Leave it zero while the consumer delivers.
+	PlannedUntil time.Time
+	// Since, if not zero, replaces Oldest as the time from which max-age counts. It is the earliest time at which a message became due,
+	// or should have: a wait for something that never comes is then reported too. It may be in the future.
+	Since time.Time
 }
 
 // Rescanner is a consumer that detects when it has delivered everything that was in the source at Open. A new master then stops

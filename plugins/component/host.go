@@ -124,6 +124,25 @@ func ReportLoss(host Host) {
 	}
 }
 
+// WaitPlanner is implemented by the Host of a step, in the node's process and in a plugin. See [PlanWait].
+type WaitPlanner interface {
+	PlanWait(length time.Duration)
+}
+
+// PlanWait states that the message in Process or Produce waits on purpose, for at most so long from now. Until then neither it nor the
+// messages behind it count as a stall, and its age for max-age begins afterwards. PlanWait itself does not wait.
+//
+//   - Call it before a delay that the user has configured: for a batch to fill, a rate limit, or a time of day.
+//   - If the wait ends early and the step goes on to work, call it with 0. A return from Process or Produce ends the wait too.
+//   - A later call replaces the earlier one. If the step is still busy after the stated time, the message is due.
+//   - A pause after a failure is not planned; see [Host.Retrying]. PlanWait has no effect once the step has failed for this message.
+//   - A consumer states its waits in its [Backlog] instead. In any other call, and on a node before version 0.6.0, PlanWait does nothing.
+func PlanWait(ctx context.Context, length time.Duration) {
+	if planner, is := HostFrom(ctx).(WaitPlanner); is {
+		planner.PlanWait(length)
+	}
+}
+
 // Verifier is implemented by the Host of a step that runs in the node's process. It serves a receiver that knows a part by a name made
 // of Message.ID, not by its Key. Another cluster, a reused id or an edit can lead to the same name.
 type Verifier interface {

@@ -312,8 +312,8 @@ var importRules = []importRule{
 		why:   "the commands reach the node through interfaces of their own",
 	},
 	{
-		packages: []string{"bootstrap/health", "bootstrap/health/notify"},
-		ours:     []string{"bootstrap/health"},
+		packages: []string{"bootstrap/health", "bootstrap/health/notify", "bootstrap/health/stall"},
+		ours:     []string{"bootstrap/health", "bootstrap/health/stall"},
 		std:      noIO,
 		why:      "a core is pure: observations and the time in, a verdict or notifications out",
 	},
@@ -325,7 +325,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/health/monitor"},
-		ours:     []string{"internal/diskspace", "bootstrap/health", "bootstrap/health/notify", "proto/gen/...", "internal/durable"},
+		ours:     []string{"internal/diskspace", "bootstrap/health", "bootstrap/health/notify", "bootstrap/health/stall", "proto/gen/...", "internal/durable"},
 		third:    []string{"golang.org/x/sys/..."},
 		why:      "the monitor observes its node through an interface of its own",
 	},

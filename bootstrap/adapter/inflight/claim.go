@@ -42,6 +42,8 @@ type Progress struct {
 	// Reason is why the message makes no progress; empty if nothing hinders it.
 	Reason   string
 	Received time.Time
+	// Due is when its last planned wait ends or has ended; zero if it has had none.
+	Due time.Time
 }
 
 // TryClaim claims an id. If that is claimed already, it returns nil and a channel that is closed when the id is free.

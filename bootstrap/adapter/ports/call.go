@@ -61,6 +61,8 @@ type Call struct {
 	RetryID string
 	// Retrying reports that the step repeats a failed attempt itself. Operators see the failure and the pause in the status of the message.
 	Retrying func(failure error, pause time.Duration)
+	// PlanWait is component.PlanWait.
+	PlanWait func(length time.Duration)
 	// Answer records a receiver's answer in the history.
 	Answer func(Answer)
 	// Respond gives the engine a response for the sender. The engine decides whether and when it is sent.
@@ -77,7 +79,7 @@ func CallOf(ctx context.Context) Call {
 	var alone component.Standalone
 	return Call{
 		Leads: alone.Leads, Format: alone.Format, History: noHistory{}, Stopping: alone.Stopping(), Gathering: NoGathering{},
-		Retrying: alone.Retrying, Answer: func(Answer) {}, Respond: alone.Respond, ReportLoss: func() {},
+		Retrying: alone.Retrying, Answer: func(Answer) {}, Respond: alone.Respond, ReportLoss: func() {}, PlanWait: func(time.Duration) {},
 	}
 }
 

@@ -18,12 +18,9 @@ const (
 	maxHealthLimit = 400 * 24 * time.Hour
 )
 
-// health reads the limits of a workflow's health. A throttle extends the default time without progress.
-func (r *reader) health(v values, path string, throttle Throttle) health.Limits {
+// health reads the limits of a workflow's health.
+func (r *reader) health(v values, path string) health.Limits {
 	limits := health.DefaultLimits()
-	if throttle.Count > 0 {
-		limits.StalledAfter += (throttle.Per / time.Duration(throttle.Count)).Truncate(time.Second)
-	}
 	path += ".health"
 	own := r.mapping(v["health"], path, "stalled-after", "max-age", "max-backlog", "expect")
 	limits.StalledAfter = r.healthLimit(own, path, "stalled-after", limits.StalledAfter)

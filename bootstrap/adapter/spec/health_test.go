@@ -13,7 +13,7 @@ func TestHealthSettings(t *testing.T) {
 	t.Parallel()
 	for settings, want := range map[string]string{
 		"pool: 1":                       "1m0s 15m0s 10000 <nil>",
-		"throttle: {count: 2, per: 1h}": "31m0s 15m0s 10000 <nil>",
+		"throttle: {count: 2, per: 1h}": "1m0s 15m0s 10000 <nil>",
 		"health: {stalled-after: off, max-age: 48h, max-backlog: off}":                    "0s 48h0m0s 0 <nil>",
 		"health: {expect: {every: 1h}}":                                                   "&{1h0m0s false 0 0 [] UTC}",
 		"health: {expect: {every: off}}":                                                  "10000 <nil>",

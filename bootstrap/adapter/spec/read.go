@@ -95,7 +95,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 		Retry:        r.retry(v, path), Restart: r.restart(v, path), Throttle: r.throttle(v, path),
 		Metrics: r.metrics(v, path),
 	}
-	w.Health = r.health(v, path, w.Throttle)
+	w.Health = r.health(v, path)
 	r.unique(ids.workflows, w.ID, v["id"], n, path, "workflow")
 	w.OnTakeover = Takeover(r.choice(v, path, "on-takeover", takeoverWords...))
 	w.Acknowledge = Acknowledge(r.choice(v, path, "acknowledge", acknowledgeWords...))

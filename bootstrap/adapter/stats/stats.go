@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Workflow is what a workflow has counted through all its restarts. It is safe for concurrent use.
@@ -22,6 +23,7 @@ type Workflow struct {
 	Idle    Idle
 
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
+	returned, refused, plannedWaits                                               atomic.Uint64
 
 	working     atomic.Int64
 	parts       [flow.Fates]atomic.Uint64
@@ -49,6 +51,10 @@ type Counts struct {
 	Produced, Filtered, Failed, Duplicates uint64
 	// Diverted messages went to an on-error producer or back to their source after a failure.
 	Diverted uint64
+	// Of those that went back to their source, Refused have failed because of their content, and Returned for another reason.
+	Returned, Refused uint64
+	// PlannedWaits is how many planned waits have begun.
+	PlannedWaits uint64
 	// LastMessage is when the source delivered the newest message, or zero.
 	LastMessage time.Time
 	// Account says where each part of these messages is.
@@ -158,8 +164,15 @@ func (w *Workflow) Observe(n *flow.Note) {
 		w.failed.Add(1)
 	case flow.NoteRepeat:
 		w.duplicates.Add(1)
-	case flow.NoteOnError, flow.NoteReturned:
+	case flow.NoteOnError:
 		w.diverted.Add(1)
+	case flow.NoteReturned:
+		w.diverted.Add(1)
+		if component.IsContent(n.Err) {
+			w.refused.Add(1)
+		} else {
+			w.returned.Add(1)
+		}
 	case flow.NoteError:
 		w.Failure(n.Err)
 	}
@@ -179,6 +192,9 @@ func (w *Workflow) ClearFailure() { w.lastError.Store(nil) }
 
 // Restarted counts a restart.
 func (w *Workflow) Restarted() { w.restarts.Add(1) }
+
+// WaitPlanned counts a planned wait.
+func (w *Workflow) WaitPlanned() { w.plannedWaits.Add(1) }
 
 // ReportLoss records that the source has removed messages unread.
 func (w *Workflow) ReportLoss() { w.lastLoss.Store(new(time.Now())) }
@@ -209,6 +225,7 @@ func (w *Workflow) Counts() Counts {
 		Duplicates: w.duplicates.Load(), Restarts: w.restarts.Load(), InFlight: uint64(max(0, w.working.Load())), Account: w.account(),
 		Slices: w.times.list(), LastHour: w.hour.list(time.Now()), Unconnected: w.unconnected.Load(),
 		Diverted: w.diverted.Load(), LastMessage: w.LastMessage(),
+		Returned: w.returned.Load(), Refused: w.refused.Load(), PlannedWaits: w.plannedWaits.Load(),
 	}
 	if text := w.lastError.Load(); text != nil {
 		c.LastError = *text

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
 // progress is the part of a task that other goroutines may read at any time.
@@ -21,6 +22,10 @@ type progress struct {
 	since atomic.Int64
 	// retry is why the current step has not finished; nil if nothing has failed.
 	retry atomic.Pointer[pendingRetry]
+	// latest is the step that has begun last, and failed the last one that had to repeat an attempt.
+	latest, failed atomic.Pointer[string]
+	// waitEnd is when the last planned wait ends or has ended, on the clock of stats.Now; 0 if there has been none.
+	waitEnd atomic.Int64
 }
 
 // pendingRetry is the failure of the last attempt of a step, and when the next one is due.
@@ -43,6 +48,42 @@ func (p *progress) setStep(step *string) {
 	if p.retry.Load() != nil {
 		p.retry.Store(nil)
 	}
+	if step != nil {
+		p.latest.Store(step)
+	}
+	p.endWait()
+}
+
+// setRetry notes that the latest step has failed, and repeats its attempt.
+func (p *progress) setRetry(retry *pendingRetry) {
+	p.retry.Store(retry)
+	p.failed.Store(p.latest.Load())
+	p.endWait()
+}
+
+func (p *progress) endWait() {
+	if end := p.waitEnd.Load(); end != 0 {
+		p.waitEnd.CompareAndSwap(end, min(end, int64(stats.Now())))
+	}
+}
+
+// longestWait keeps the end of a planned wait from overflowing.
+const longestWait = 10 * 365 * 24 * time.Hour
+
+// planWait is ports.Call.PlanWait. A step that has failed cannot plan a wait, or each of its attempts would hide the outage.
+func (w *worker) planWait(length time.Duration) {
+	t := w.current.Load()
+	if t == nil {
+		return
+	}
+	p := &t.progress
+	failed := p.failed.Load()
+	if length <= 0 || failed != nil && failed == p.latest.Load() {
+		p.endWait()
+		return
+	}
+	p.waitEnd.Store(int64(stats.Now() + min(length, longestWait)))
+	w.loop.Workflow.Stats.WaitPlanned()
 }
 
 func (p *progress) setReceived(t time.Time) {
@@ -76,6 +117,9 @@ func (t *task) Progress() inflight.Progress {
 	p := inflight.Progress{Workflow: w.Config.ID, Producing: t.progress.producing.Load(), Received: t.progress.received()}
 	if at := t.progress.at.Load(); at != nil {
 		p.At = *at
+	}
+	if end := t.progress.waitEnd.Load(); end != 0 {
+		p.Due = time.Now().Add(time.Duration(end) - stats.Now())
 	}
 	if b := t.progress.bookmark.Load(); b != nil {
 		p.Step, p.Route = b.Step, b.Route

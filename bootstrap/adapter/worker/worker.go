@@ -56,7 +56,7 @@ func (l *Loop) withWorker(do func(*worker)) {
 func (w *worker) renew() {
 	w.ctx, w.cancel = context.WithCancel(ports.WithCall(budget.With(w.loop.ctx, w.memory), func(c *ports.Call) {
 		c.Retrying, c.Answer, c.RetriesServices = w.triesAgain, w.answer, w.loop.Workflow.Config.Retry.Services
-		c.Cluster = w.loop.term.Cluster
+		c.Cluster, c.PlanWait = w.loop.term.Cluster, w.planWait
 	}))
 }
 
@@ -64,7 +64,7 @@ func (w *worker) renew() {
 func (w *worker) triesAgain(failure error, pause time.Duration) {
 	w.recordRetry(failure)
 	if t := w.current.Load(); t != nil {
-		t.progress.retry.Store(&pendingRetry{failure: failure, next: time.Now().Add(pause)})
+		t.progress.setRetry(&pendingRetry{failure: failure, next: time.Now().Add(pause)})
 	}
 }
 

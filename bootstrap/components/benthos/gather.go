@@ -89,6 +89,26 @@ func (r *Runtime) WaitsForEver(output *yaml.Node, isBranch bool) bool {
 	})
 }
 
+// untimedWait is how long a message may wait for a batch without a period before it is overdue.
+const untimedWait = 15 * time.Minute
+
+// longestPeriod returns the longest period of the batching policies that Benthos applies inside an output, or 0.
+func (r *Runtime) longestPeriod(output *yaml.Node) (longest time.Duration) {
+	for _, node := range r.WithResources(output) {
+		for key, policy := range document.Within(node) {
+			if key.Value != "batching" {
+				continue
+			}
+			for option, value := range document.Pairs(policy) {
+				if period, err := time.ParseDuration(value.Value); err == nil && option.Value == "period" {
+					longest = max(longest, period)
+				}
+			}
+		}
+	}
+	return longest
+}
+
 // Gathers returns how many messages may have to wait in an output for their batch.
 func Gathers(output *yaml.Node) int {
 	if policy, _ := Batching(output); policy != nil {
@@ -194,6 +214,10 @@ func (g *Gatherer) add(own *gathered) (full bool) {
 	if timed && g.timer == nil && !full {
 		g.timer = time.AfterFunc(next, g.flush)
 	}
+	if !timed {
+		next = untimedWait
+	}
+	ports.CallOf(own.ctx).PlanWait(next)
 	return full || !timed && len(g.waiting) >= g.most
 }
 
@@ -221,6 +245,9 @@ func (g *Gatherer) flush() {
 	g.mu.Unlock()
 	if len(waiting) == 0 {
 		return
+	}
+	for _, w := range waiting {
+		ports.CallOf(w.ctx).PlanWait(0)
 	}
 	ctx, cancel := jointContext(waiting)
 	defer cancel()

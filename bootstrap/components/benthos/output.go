@@ -27,6 +27,8 @@ type Producer struct {
 	config  *streamConfig
 	traits  outputTraits
 	ongoing ongoing
+	// period is how long a message may wait for a batch inside the output.
+	period time.Duration
 
 	// writing counts the Produce calls in progress. leaving counts those in withdraw, because a stop has begun or the output has ended.
 	writing, leaving atomic.Int64
@@ -43,7 +45,7 @@ var _ ports.Producer = (*Producer)(nil)
 // NewProducer takes a resolved configuration that has been checked. strict applies the rule of package uncaught.
 func NewProducer(runtime *Runtime, path string, node *yaml.Node, strict bool) (*Producer, error) {
 	d, err := runtime.component(sectionOutput, path, node, strict)
-	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node, strict)}, err
+	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node, strict), period: runtime.longestPeriod(node)}, err
 }
 
 // Construct builds the outputs with idleUntilWrite in a resolved node, and returns their errors. Otherwise these would show only when the
@@ -119,6 +121,9 @@ func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch)
 	w, found := p.ongoing.take(batch)
 	var err error
 	if !found {
+		if p.period > 0 {
+			ports.CallOf(ctx).PlanWait(p.period)
+		}
 		if w, err = p.begin(ctx, output, batch); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
@@ -30,6 +31,8 @@ type Service struct {
 	ignoresCancel bool
 	merges        bool
 	reach         reach
+	// loops says that the processor may repeat its steps without end, so that their waits have no due time.
+	loops bool
 }
 
 var _ ports.Service = (*Service)(nil)
@@ -46,6 +49,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 		pure:          onlyMaps(node) || runtime.declared(component.KindService, onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
 		merges:        runtime.Merges(node), reach: runtime.processorReach(node),
+		loops: runtime.Has(node, "while") || runtime.Has(node, "retry"),
 	}, nil
 }
 
@@ -54,6 +58,9 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	own, err := message.Own(batch)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
+	}
+	if s.loops {
+		ctx = ports.WithCall(ctx, func(c *ports.Call) { c.PlanWait = func(time.Duration) {} })
 	}
 	given, classify := own.Parts(), uncaught.Classify(ctx, own.View(), s.reach.classify)
 	results, err := s.run(ctx, own)

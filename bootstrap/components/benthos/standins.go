@@ -9,6 +9,8 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // A stand-in has the label of a resource in the streams that use it, and passes each call on to the resource, see resources.go.
@@ -104,7 +106,11 @@ func (l limitStandIn) Access(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	return now.limit.Access(ctx)
+	pause, err := now.limit.Access(ctx)
+	if err == nil && pause > 0 {
+		ports.CallOf(ctx).PlanWait(pause)
+	}
+	return pause, err
 }
 
 func (limitStandIn) Close(context.Context) error { return nil }

@@ -35,6 +35,7 @@ type candidate struct {
 	stated *Entry
 	// recheck is when a file that may still be written is checked again, or zero.
 	recheck time.Time
+	hold    hold
 	// inherited is set for a file of the first listing, which an earlier master may have begun.
 	inherited bool
 	// owed is set for a file on a server that is complete, and that no master has delivered yet.

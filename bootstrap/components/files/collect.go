@@ -120,11 +120,12 @@ func portableName(name string) string {
 // deliver returns when the records are in files.
 func (c *collector) deliver(ctx context.Context, records []collected, own *ticket) error {
 	workflow, term := component.GatheringFrom(ctx), records[0].part.Term
-	timer := time.NewTimer(c.config.Every)
+	timer, due := time.NewTimer(c.config.Every), time.Now().Add(c.config.Every)
 	defer timer.Stop()
 	if err := c.add(ctx, records, own); err != nil {
 		return err
 	}
+	component.PlanWait(ctx, time.Until(due))
 	workflow.Taken()
 	select {
 	case <-own.written:
@@ -135,6 +136,7 @@ func (c *collector) deliver(ctx context.Context, records []collected, own *ticke
 	case <-workflow.Starved():
 	case <-workflow.Last():
 	}
+	component.PlanWait(ctx, 0)
 	select {
 	case <-own.written:
 		return nil

@@ -149,7 +149,8 @@ func (c *Consumer) Rescanned() <-chan struct{} {
 // Backlog implements component.Backlogger. It counts files, not records. With a schedule, files are meant to wait.
 func (c *Consumer) Backlog() (component.Backlog, bool) {
 	if now := c.opened.Load(); now != nil && c.config.Schedule == nil {
-		return now.gauge.Backlog()
+		backlog, measured := now.gauge.Backlog()
+		return now.inbox.plan.Load().apply(backlog), measured
 	}
 	return component.Backlog{}, false
 }

@@ -223,6 +223,30 @@ func TestBacklog(t *testing.T) {
 	})
 }
 
+func TestBacklogOfPlannedWaits(t *testing.T) {
+	for options, overdue := range map[string]bool{"min-age: 2h": false, "marker: .done": true} {
+		t.Run(options, func(t *testing.T) {
+			onEach(t, func(t *testing.T, s *server) {
+				s.put("in/a", "a")
+				consumer := openConsumer(t, s, options+", poll: 1m")
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				go func() { _, _ = consumer.Receive(ctx) }() // it ends with ctx
+				time.Sleep(30*time.Minute + time.Second)
+				s.put("in/b", "b") // it waits for the next poll
+				consumer.Backlog()
+				synctest.Wait()
+				b, _ := consumer.Backlog()
+				if b.Messages != 2 || b.Planned != 2 || !b.PlannedUntil.After(time.Now()) || time.Since(b.Since) > 15*time.Minute != overdue {
+					t.Errorf("at %s: %+v", time.Now(), b)
+				}
+				cancel()
+				synctest.Wait()
+			})
+		})
+	}
+}
+
 func TestStreamOfAChangedFileFails(t *testing.T) {
 	onEach(t, func(t *testing.T, s *server) {
 		consumer := openConsumer(t, s, "stream: true, max-size: 2")

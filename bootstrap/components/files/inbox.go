@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -44,6 +45,10 @@ type inbox struct {
 	logged string
 	// completed is the original name of a pending claim that its old master has completed since the last listing, or "".
 	completed string
+	// listed is when the last listing began.
+	listed time.Time
+	// plan is nil until the files of a listing have been offered, and during an outage. Any goroutine may read it.
+	plan atomic.Pointer[plan]
 }
 
 // source is the folder of an open consumer.
@@ -103,14 +108,16 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, lineage, error)
 				in.noteRescan()
 			}
 			if delivery != nil {
+				in.endIdleness()
 				in.again = in.again || !in.config.Keep
 				return delivery, in.lineageOf(c), nil
 			}
 		}
-		if in.noteRescan(); !in.again {
-			if err := in.wait(ctx); err != nil {
-				return nil, lineage{}, err
-			}
+		in.noteRescan()
+		if in.again {
+			in.publishPlan(time.Time{})
+		} else if err := in.wait(ctx); err != nil {
+			return nil, lineage{}, err
 		}
 		if _ = in.refresh(ctx); ctx.Err() != nil { // the error is logged, and the listing repeated
 			return nil, lineage{}, ctx.Err()
@@ -141,10 +148,14 @@ func (in *inbox) wait(ctx context.Context) error {
 		if !in.down {
 			until = in.files.due(until)
 		}
+		if until.Before(in.earliest) {
+			until = in.earliest
+		}
+		in.publishPlan(until)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(max(time.Until(until), time.Until(in.earliest))):
+		case <-time.After(time.Until(until)):
 			return nil
 		case <-changes:
 			return nil
@@ -156,7 +167,7 @@ func (in *inbox) wait(ctx context.Context) error {
 // refresh lists the folder, and reports the result.
 func (in *inbox) refresh(ctx context.Context) error {
 	began := time.Now()
-	in.again = false
+	in.again, in.listed = false, began
 	in.rounds.begin()
 	partial, err := in.list(ctx, began)
 	if err != nil && ctx.Err() != nil {
@@ -354,7 +365,11 @@ func (in *inbox) forgetUnlisted() (unread []string, lost bool) {
 
 // offer returns a file as a delivery, or nil if it is not its turn.
 func (in *inbox) offer(ctx context.Context, c *candidate) (*component.Delivery, error) {
+	c.hold = notHeld
 	if waits, reason := in.files.behind(c); waits {
+		if reason != "" {
+			c.hold = heldBehind
+		}
 		if reason != "" && c.reported != reason {
 			c.reported = reason
 			in.config.Logger.Warn("file waits", "path", in.path(c.name), "reason", reason)
@@ -412,6 +427,7 @@ func (in *inbox) ready(ctx context.Context, c *candidate) (bool, error) {
 		return true, nil
 	}
 	if !claimed && (in.config.tooYoung(c.seen, c.unchanged()) || c.failures == 0 && !in.rounds.isOpen()) {
+		c.hold = heldYoung
 		return false, nil
 	}
 	marked := false
@@ -422,6 +438,9 @@ func (in *inbox) ready(ctx context.Context, c *candidate) (bool, error) {
 			marker, err = in.taker.markers.Find(ctx, in.path(c.name))
 		}
 		if marker.Name == "" {
+			if err == nil {
+				c.hold = heldIncomplete
+			}
 			return false, err
 		}
 		marked = !marker.ModTime.Before(c.seen.ModTime) // an older one may be that of the previous file
@@ -434,7 +453,7 @@ func (in *inbox) ready(ctx context.Context, c *candidate) (bool, error) {
 		wait = max(wait, in.storage.Features().TimeStep-c.unchanged())
 	}
 	if wait > 0 {
-		c.recheck = c.since.Add(c.unchanged() + wait)
+		c.recheck, c.hold = c.since.Add(c.unchanged()+wait), heldIncomplete
 	}
 	return wait == 0, nil
 }

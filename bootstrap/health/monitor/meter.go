@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/stall"
 )
 
 // rateWindow is the time over which rates are averaged.
@@ -17,61 +18,156 @@ type meters map[string]*meter
 // meter has the history of one workflow on this node.
 type meter struct {
 	began time.Time
-	// moved is the last time at which a message had finished or none waited. empty is the last time at which none waited, or zero.
-	moved, empty time.Time
-	finished     uint64
+	clock stall.Clock
+	// last has the counters of the previous measurement, which was at measured.
+	last     counters
+	measured time.Time
+	// empty is the last time at which no message was due, and paced the last at which a planned wait set the pace. Both may be zero.
+	empty, paced time.Time
+	// excused is the number of returned messages at the end of the last stall. They were part of it, and are no reason afterwards.
+	excused uint64
 	// history has a sample for each interval of health.FailureWindow, the oldest first.
 	history []sample
 }
 
-type sample struct {
-	at       time.Time
-	diverted uint64
-	steps    []health.Step
+// counters only grow within a term.
+type counters struct {
+	finished, repeated, diverted, returned, receiveErrors, restarts, waits uint64
 }
 
-// measure completes the workflows, and forgets those that the node no longer runs.
-func (m meters) measure(workflows []health.Workflow, now time.Time) []health.Workflow {
+func countersOf(w *health.Workflow) counters {
+	c := counters{
+		finished: w.Finished, repeated: w.Load.Repeated, diverted: w.DivertedTotal, returned: w.Load.Returned, restarts: w.Load.Restarts,
+		waits: w.Load.Waits,
+	}
+	if len(w.Steps) > 0 {
+		c.receiveErrors = w.Steps[0].Errors
+	}
+	return c
+}
+
+type sample struct {
+	at time.Time
+	counters
+	backlog int64
+	steps   []health.Step
+}
+
+// measure completes the workflows, and forgets those that the node no longer runs. A workflow that is new on this node continues with
+// the clock that inherited returns.
+func (m meters) measure(workflows []health.Workflow, limits map[string]health.Limits, inherited func(id string) stall.Clock, now time.Time) {
 	running := map[string]bool{}
 	for i := range workflows {
 		w := &workflows[i]
 		running[w.ID] = true
-		if m[w.ID] == nil || m[w.ID].restarted(w) {
-			m[w.ID] = &meter{began: now, moved: now}
+		switch old := m[w.ID]; {
+		case old == nil:
+			m[w.ID] = &meter{began: now, measured: now, clock: inherited(w.ID)}
+		case old.isOfEarlierTerm(w):
+			m[w.ID] = &meter{began: now, measured: now, clock: old.clock.Resume(now.Sub(old.measured))}
 		}
-		m[w.ID].measure(w, now)
+		m[w.ID].measure(w, limits[w.ID].StalledAfter, now)
 	}
 	maps.DeleteFunc(m, func(id string, _ *meter) bool { return !running[id] })
-	return workflows
 }
 
-// restarted reports whether the counters have begun again, as they do in each term.
-func (m *meter) restarted(w *health.Workflow) bool {
-	return w.Finished < m.finished || w.DivertedTotal < m.history[len(m.history)-1].diverted
+// isOfEarlierTerm reports whether the counters have begun again.
+func (m *meter) isOfEarlierTerm(w *health.Workflow) bool {
+	now, last := countersOf(w), m.last
+	return now.finished < last.finished || now.diverted < last.diverted || now.restarts < last.restarts || now.waits < last.waits
 }
 
-func (m *meter) measure(w *health.Workflow, now time.Time) {
-	idle := w.InFlight == 0 && (w.Backlog == nil || *w.Backlog == 0)
-	if idle || w.Finished != m.finished || w.State != health.Running {
-		m.moved, m.finished = now, w.Finished
+func (m *meter) measure(w *health.Workflow, stalledAfter time.Duration, now time.Time) {
+	w.Observed = now.Sub(m.began)
+	work := workOf(w)
+	m.measureStall(w, work, stalledAfter, now)
+	m.measureHistory(w, now)
+	m.measureDelays(w, work, now)
+	m.last, m.measured = countersOf(w), now
+}
+
+// workOf classifies the work of a workflow. What is queued, or at the source, may have to wait for the messages in a planned wait.
+func workOf(w *health.Workflow) stall.Work {
+	waits := w.InFlight > 0 || w.DueBacklog() > 0
+	switch {
+	case w.Load.Active > 0, w.Load.SourceStuck:
+		return stall.Due
+	case w.Load.Planned > 0, w.Load.Throttled && w.InFlight == 0:
+		return stall.Planned
+	case waits:
+		return stall.Due
+	case w.Backlog == nil:
+		return stall.Unknown
 	}
-	w.Observed, w.Stalled = now.Sub(m.began), now.Sub(m.moved)
+	return stall.None
+}
+
+func (m *meter) measureStall(w *health.Workflow, work stall.Work, limit time.Duration, now time.Time) {
+	c := countersOf(w)
+	// A consumer without a connection is a reason of its own.
+	cannotReceive := c.receiveErrors > m.last.receiveErrors && w.Steps[0].Disconnected == 0
+	s := stall.Sample{
+		Elapsed: now.Sub(m.measured), Mode: stall.Down, Work: work,
+		Progress: c.finished > m.last.finished, Repeat: c.repeated > m.last.repeated,
+		Failure: c.returned > m.last.returned || cannotReceive, Restart: c.restarts > m.last.restarts,
+		WaitBegun: c.waits > m.last.waits && !w.Load.SourceStuck, DueFor: w.Load.ActiveAge,
+	}
+	switch w.State {
+	case health.Running:
+		s.Mode = stall.Running
+	case health.Stopped:
+		s.Mode = stall.Stopped
+	case health.Restarting, health.GivenUp:
+	}
+	wasStalled := m.clock.Alarm(limit)
+	m.clock.Observe(s, limit)
+	if wasStalled && s.Progress {
+		m.excused = c.returned
+	}
+	if s.Mode != stall.Stopped {
+		w.Stalled, w.AttemptsFail, w.WasDown = m.clock.Stalled, m.clock.Failed, m.clock.WasDown
+	}
+}
+
+// measureDelays sets the age of the oldest message, and the part of the backlog that is planned. Messages behind a planned wait are not
+// late, unless they keep arriving faster than the workflow may take them.
+func (m *meter) measureDelays(w *health.Workflow, work stall.Work, now time.Time) {
+	if w.Load.Planned > 0 || w.Load.Throttled || w.Load.Waits > m.last.waits {
+		m.paced = now
+	}
+	paced := now.Sub(m.paced) < rateWindow
 	// A copied file can be older than its arrival, and a retried message has its first time of arrival. Before the consumer's first
 	// measurement an idle workflow proves nothing.
-	if idle && w.Observed >= rateWindow || idle && w.Backlog != nil {
+	if work == stall.None || work == stall.Unknown && w.Observed >= rateWindow {
 		m.empty = now
 	}
-	if !m.empty.IsZero() {
-		w.Oldest = min(w.Oldest, now.Sub(m.empty))
-	}
+	sinceEmpty := now.Sub(m.empty) // it saturates for the zero time
+	w.Oldest = min(w.Load.ActiveAge, sinceEmpty)
 
-	if len(m.history) == 0 {
-		m.history = []sample{{at: now, steps: slices.Clone(w.Steps)}} // failures before the first sample count too
+	lately := m.history[m.before(now, rateWindow)].backlog
+	grows := w.DueBacklog() > lately && lately > m.history[0].backlog
+	excused := paced && !grows && !w.Load.SourceStuck && !w.AttemptsFail
+	if !excused || w.DueBacklog() == 0 {
+		w.Oldest = max(w.Oldest, w.Load.Overdue)
+	}
+	switch {
+	case !excused:
+		w.Oldest = max(w.Oldest, min(w.Load.QueuedAge, sinceEmpty))
+	case w.Backlog != nil:
+		w.PlannedBacklog = *w.Backlog
+	}
+}
+
+// measureHistory sets the recent failures and the rates.
+func (m *meter) measureHistory(w *health.Workflow, now time.Time) {
+	if len(m.history) == 0 { // failures before the first sample count too
+		m.history = []sample{{at: now, backlog: w.DueBacklog(), steps: slices.Clone(w.Steps)}}
 	} else if now.Sub(m.history[len(m.history)-1].at) >= interval/2 {
-		m.history = append(m.history, sample{at: now, diverted: w.DivertedTotal, steps: slices.Clone(w.Steps)})
+		m.history = append(m.history, sample{at: now, counters: countersOf(w), backlog: w.DueBacklog(), steps: slices.Clone(w.Steps)})
 	}
 	m.history = m.history[m.before(now, health.FailureWindow):]
-	w.Diverted = int64(w.DivertedTotal - m.history[0].diverted)
+	first := m.history[0]
+	w.Diverted = int64(w.DivertedTotal-first.diverted) - max(0, int64(m.excused)-int64(first.returned))
 
 	base := m.history[m.before(now, rateWindow)]
 	seconds := max(now.Sub(base.at), time.Second).Seconds()

@@ -88,7 +88,8 @@ type Monitor struct {
 	meters  meters
 	sampled time.Time
 	others  map[string]received
-	// arrivals and the notifier's ledger are the shared state.
+	// arrivals, stalls and the notifier's ledger are the shared state.
+	stalls   stallRecords
 	arrivals map[string]health.Arrival
 	notifier *notify.Machine
 	// failures has the last error of each channel that is down.
@@ -107,6 +108,7 @@ func New(node Node, options Options) *Monitor {
 	m := &Monitor{
 		node: node, options: options, share: make(chan struct{}, 1), save: make(chan struct{}, 1), notifier: notify.New(config),
 		meters: meters{}, others: map[string]received{}, arrivals: map[string]health.Arrival{}, failures: map[string]error{}, informed: time.Now(),
+		stalls: stallRecords{},
 	}
 	m.load()
 	return m
@@ -181,7 +183,7 @@ func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time)
 	expired := func(r health.Reason) bool { return !r.Until.IsZero() && now.After(r.Until) }
 	own.Problems = append(slices.DeleteFunc(m.options.Problems.Reasons(), expired), m.channelReasonsLocked()...)
 	if now.Sub(m.sampled) >= resample {
-		m.sampled, own.Workflows = now, m.meters.measure(m.node.Workflows(), now)
+		m.measureLocked(now)
 		m.recordArrivalsLocked(now)
 	}
 	others := m.recentLocked(now, time.Duration(status.GetPatienceNanos()))

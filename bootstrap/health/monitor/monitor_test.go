@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/notify"
+	"github.com/understudy-ha/understudy/bootstrap/health/stall"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
@@ -232,6 +233,33 @@ func TestStallOutlastsATakeover(t *testing.T) {
 	})
 }
 
+// The measure passes to the next master by the exchange alone, and by the mirror alone. Once it has ended it does not come back.
+func TestStallIsMeasuredThroughTakeovers(t *testing.T) {
+	t.Parallel()
+	for _, keyed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t, keyed, !keyed)
+			stalledAfterTakeover := func(id string) time.Duration {
+				p.locked(func() { p.master = id })
+				time.Sleep(time.Second)
+				n := p.nodes[id]
+				return time.Duration(n.monitor.Health(n.Status(t.Context())).Workflows[0].StalledNanos)
+			}
+			p.locked(func() { p.waiting = 1 })
+			time.Sleep(40 * time.Second)
+			if got := stalledAfterTakeover("b"); got < 37*time.Second || got > 41*time.Second {
+				t.Errorf("after 41 s the next master measures %s", got)
+			}
+			p.after(45*time.Second, "stalled opened by b")
+			p.deliver()
+			time.Sleep(10 * time.Second)
+			if got := stalledAfterTakeover("a"); got != 0 {
+				t.Errorf("after the recovery the next master measures %s", got)
+			}
+		})
+	}
+}
+
 func TestMastersReasonsLastUntilItsFailureIsDetected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -259,7 +287,9 @@ func TestMeter(t *testing.T) {
 	m, began := meters{}, time.Now()
 	measure := func(second int, w health.Workflow) health.Workflow {
 		w.ID, w.State = "orders", health.Running
-		return m.measure([]health.Workflow{w}, began.Add(time.Duration(second)*time.Second))[0]
+		all := []health.Workflow{w}
+		m.measure(all, nil, func(string) stall.Clock { return stall.Clock{} }, began.Add(time.Duration(second)*time.Second))
+		return all[0]
 	}
 	var got health.Workflow
 	for second := 0; second <= 200; second += 2 {
@@ -272,7 +302,7 @@ func TestMeter(t *testing.T) {
 	if got = measure(400, health.Workflow{Finished: 850, DivertedTotal: 3}); got.Stalled != 0 || got.Diverted != 0 {
 		t.Errorf("when nothing waits: %+v", got)
 	}
-	if got = measure(402, health.Workflow{Finished: 850, DivertedTotal: 3, InFlight: 1, Oldest: 1000 * time.Hour}); got.Oldest != 2*time.Second {
+	if got = measure(402, health.Workflow{Finished: 850, DivertedTotal: 3, InFlight: 1, Load: health.Load{QueuedAge: 1000 * time.Hour}}); got.Oldest != 2*time.Second {
 		t.Errorf("a file with an old date has waited for %s", got.Oldest)
 	}
 	if got = measure(500, health.Workflow{InFlight: 1}); got.Stalled != 0 || got.Observed != 0 {

@@ -17,10 +17,11 @@ import (
 // state is what must survive takeovers and restarts. Copies are merged, so their order does not matter. They travel in three ways: in the
 // exchanges, in the mirror, which also works without a key file, and in a file of each node.
 //
-// It is empty unless the node has channels or a workflow has an expectation, and an empty state is not stored.
+// It is empty unless the node has channels, or a workflow has an expectation or has stalled, and an empty state is not stored.
 type state struct {
 	Ledger   notify.Ledger             `json:"ledger,omitzero"`
 	Arrivals map[string]health.Arrival `json:"arrivals,omitempty"`
+	Stalls   stallRecords              `json:"stalls,omitempty"`
 }
 
 const (
@@ -28,11 +29,14 @@ const (
 	emptyState    = "{}"
 )
 
-func (m *Monitor) stateLocked() state { return state{Ledger: m.notifier.Ledger, Arrivals: m.arrivals} }
+func (m *Monitor) stateLocked() state {
+	return state{Ledger: m.notifier.Ledger, Arrivals: m.arrivals, Stalls: m.stalls}
+}
 
 func (m *Monitor) mergeLocked(other state) {
 	m.notifier.Ledger.Merge(other.Ledger, retention.Now(notify.Retention))
 	limits := m.node.Limits()
+	m.stalls.merge(other.Stalls, limits)
 	for workflow, arrival := range other.Arrivals {
 		if limits[workflow].Expect != nil {
 			m.arrivals[workflow] = m.arrivals[workflow].Merge(arrival)

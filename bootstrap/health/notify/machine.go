@@ -180,11 +180,13 @@ func (m *Machine) compare(in Input, informed bool) {
 	for _, r := range slices.Backward(in.Verdict.Reasons) { // the worst of a key wins
 		current[r.Key()] = r
 	}
-	changes := map[string]change{}
+	changes, outages := map[string]change{}, m.outages(&in.Verdict)
 	for key, r := range current {
-		last := m.Ledger.Incidents[key].last()
+		last, outage := m.Ledger.Incidents[key].last(), outages[r.Workflow]
 		switch {
-		case !m.duty.covers(m.config.Node, key, last), r.Level == health.OK && !in.Cleared(r):
+		case !m.duty.covers(m.config.Node, key, last):
+			continue
+		case r.Level == health.OK && (outage.continues(last.Reason) || !in.Cleared(r)):
 			continue
 		case r.Level == last.level():
 			if informed {
@@ -192,16 +194,20 @@ func (m *Machine) compare(in Input, informed bool) {
 			}
 			continue
 		}
+		opens := last.level() == health.OK
+		if opens && outage.leads(r) { // the delay runs on while the reasons of an outage alternate
+			key = "outage/" + r.Workflow
+		}
 		c, known := m.changes[key]
 		if !known || c.level != r.Level {
 			c = change{r.Level, in.Now}
 		}
 		switch {
-		case !informed || in.Now.Sub(c.since) < m.config.Delay:
+		case !informed || in.Now.Sub(c.since) < m.config.Delay, opens && outage.holdsBack(r, c.since, in.Now):
 			changes[key] = c
 		case r.Level == health.OK:
 			m.record(in.Now, Resolved, last.Reason)
-		case last.level() == health.OK:
+		case opens:
 			if r.Since.IsZero() {
 				r.Since = c.since
 			}

@@ -12,11 +12,12 @@ import (
 
 // bench runs one machine with one channel.
 type bench struct {
-	machine *Machine
-	now     time.Time
-	duty    Duty
-	down    bool
-	sent    []Notification
+	machine  *Machine
+	now      time.Time
+	duty     Duty
+	down     bool
+	stalling bool
+	sent     []Notification
 }
 
 func newBench() *bench {
@@ -26,7 +27,7 @@ func newBench() *bench {
 
 // hold keeps a verdict for some time.
 func (b *bench) hold(d time.Duration, reasons ...health.Reason) {
-	v := health.Verdict{Reasons: reasons}
+	v := health.Verdict{Reasons: reasons, Workflows: []health.Total{{Workflow: health.Workflow{ID: "orders"}, Stalling: b.stalling}}}
 	if len(reasons) > 0 {
 		v.Level = reasons[0].Level
 	}

@@ -38,7 +38,7 @@ func (s *Stalls) Observe(now time.Duration, workflows []health.Workflow) (stalle
 			p.failingUntil = now + errorMemory
 		}
 		down := w.State != health.Running || slices.ContainsFunc(w.Steps, func(step health.Step) bool { return step.Disconnected > 0 })
-		waits := w.InFlight > 0 || now < p.failingUntil || down
+		waits := w.InFlight > w.Load.Planned || now < p.failingUntil || down
 		if !known || !waits || w.State == health.Stopped || p.produced != last.produced {
 			p.at, p.failingUntil = now, 0
 		}

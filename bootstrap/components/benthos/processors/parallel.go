@@ -29,6 +29,7 @@ func Register(environment *service.Environment) error {
 		environment.RegisterBatchProcessor("decompress", service.NewConfigSpec().Field(service.NewStringField("algorithm")), newDecompress),
 		environment.RegisterBatchProcessor("unarchive", unarchiveSpec(), newUnarchive),
 		registerScanners(environment),
+		environment.RegisterBatchProcessor("sleep", sleepSpec(), newSleeping),
 		environment.RegisterBatchProcessor("log", logSpec(), newLogging))
 }
 

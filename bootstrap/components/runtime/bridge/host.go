@@ -74,6 +74,9 @@ func (h *host) Retrying(failure error, pause time.Duration) {
 	}
 }
 
+// PlanWait implements component.WaitPlanner.
+func (h *host) PlanWait(length time.Duration) { ports.CallOf(h.ctx).PlanWait(length) }
+
 func (h *host) Leads() error { return ports.CallOf(h.ctx).Leads() }
 
 func (h *host) Stopping() context.Context { return ports.CallOf(h.ctx).Stopping }

@@ -956,6 +956,7 @@ type Call struct {
 	//	*Call_Render
 	//	*Call_AddReply
 	//	*Call_Forward
+	//	*Call_PlanWaitNanos
 	Method isCall_Method `protobuf_oneof:"method"`
 	// From the plugin: the id of the node's call whose Host is meant. If that call has ended, the Host of open answers.
 	Parent uint64 `protobuf:"varint,15,opt,name=parent,proto3" json:"parent,omitempty"`
@@ -1199,6 +1200,15 @@ func (x *Call) GetForward() *Forward {
 	return nil
 }
 
+func (x *Call) GetPlanWaitNanos() int64 {
+	if x != nil {
+		if x, ok := x.Method.(*Call_PlanWaitNanos); ok {
+			return x.PlanWaitNanos
+		}
+	}
+	return 0
+}
+
 func (x *Call) GetParent() uint64 {
 	if x != nil {
 		return x.Parent
@@ -1339,6 +1349,10 @@ type Call_Forward struct {
 	Forward *Forward `protobuf:"bytes,35,opt,name=forward,proto3,oneof"` // failure
 }
 
+type Call_PlanWaitNanos struct {
+	PlanWaitNanos int64 `protobuf:"varint,36,opt,name=plan_wait_nanos,json=planWaitNanos,proto3,oneof"`
+}
+
 func (*Call_Open) isCall_Method() {}
 
 func (*Call_Close) isCall_Method() {}
@@ -1380,6 +1394,8 @@ func (*Call_Render) isCall_Method() {}
 func (*Call_AddReply) isCall_Method() {}
 
 func (*Call_Forward) isCall_Method() {}
+
+func (*Call_PlanWaitNanos) isCall_Method() {}
 
 type Member struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -2195,7 +2211,11 @@ type Backlog struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Messages int64                  `protobuf:"varint,1,opt,name=messages,proto3" json:"messages,omitempty"`
 	// Absent if it is unknown.
-	Oldest        *Time `protobuf:"bytes,2,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	Oldest *Time `protobuf:"bytes,2,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	// The fields of component.Backlog with these names. A zero time is absent.
+	Planned       int64 `protobuf:"varint,3,opt,name=planned,proto3" json:"planned,omitempty"`
+	PlannedUntil  *Time `protobuf:"bytes,4,opt,name=planned_until,json=plannedUntil,proto3" json:"planned_until,omitempty"`
+	Since         *Time `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2240,6 +2260,27 @@ func (x *Backlog) GetMessages() int64 {
 func (x *Backlog) GetOldest() *Time {
 	if x != nil {
 		return x.Oldest
+	}
+	return nil
+}
+
+func (x *Backlog) GetPlanned() int64 {
+	if x != nil {
+		return x.Planned
+	}
+	return 0
+}
+
+func (x *Backlog) GetPlannedUntil() *Time {
+	if x != nil {
+		return x.PlannedUntil
+	}
+	return nil
+}
+
+func (x *Backlog) GetSince() *Time {
+	if x != nil {
+		return x.Since
 	}
 	return nil
 }
@@ -3315,7 +3356,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x05Piece\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\"\a\n" +
-	"\x05Empty\"\x86\v\n" +
+	"\x05Empty\"\xb0\v\n" +
 	"\x04Call\x123\n" +
 	"\x04open\x18\x01 \x01(\v2\x1d.understudy.component.v1.OpenH\x00R\x04open\x126\n" +
 	"\x05close\x18\x02 \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\x05close\x12:\n" +
@@ -3340,7 +3381,8 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\bretrying\x18  \x01(\v2!.understudy.component.v1.RetryingH\x00R\bretrying\x129\n" +
 	"\x06render\x18! \x01(\v2\x1f.understudy.component.v1.RenderH\x00R\x06render\x12=\n" +
 	"\tadd_reply\x18\" \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\baddReply\x12<\n" +
-	"\aforward\x18# \x01(\v2 .understudy.component.v1.ForwardH\x00R\aforward\x12\x16\n" +
+	"\aforward\x18# \x01(\v2 .understudy.component.v1.ForwardH\x00R\aforward\x12(\n" +
+	"\x0fplan_wait_nanos\x18$ \x01(\x03H\x00R\rplanWaitNanos\x12\x16\n" +
 	"\x06parent\x18\x0f \x01(\x04R\x06parent\x12&\n" +
 	"\x0fsent_unix_nanos\x18\x10 \x01(\x03R\rsentUnixNanos\x12#\n" +
 	"\rtimeout_nanos\x18\x11 \x01(\x03R\ftimeoutNanos\x12\x1a\n" +
@@ -3403,10 +3445,13 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\fcapabilities\x18\x01 \x01(\tR\fcapabilities\x12B\n" +
 	"\vunconnected\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\vunconnected\x12\x1c\n" +
 	"\trescanned\x18\x03 \x01(\bR\trescanned\x12:\n" +
-	"\abacklog\x18\x04 \x01(\v2 .understudy.component.v1.BacklogR\abacklog\"\\\n" +
+	"\abacklog\x18\x04 \x01(\v2 .understudy.component.v1.BacklogR\abacklog\"\xef\x01\n" +
 	"\aBacklog\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x03R\bmessages\x125\n" +
-	"\x06oldest\x18\x02 \x01(\v2\x1d.understudy.component.v1.TimeR\x06oldest\"{\n" +
+	"\x06oldest\x18\x02 \x01(\v2\x1d.understudy.component.v1.TimeR\x06oldest\x12\x18\n" +
+	"\aplanned\x18\x03 \x01(\x03R\aplanned\x12B\n" +
+	"\rplanned_until\x18\x04 \x01(\v2\x1d.understudy.component.v1.TimeR\fplannedUntil\x123\n" +
+	"\x05since\x18\x05 \x01(\v2\x1d.understudy.component.v1.TimeR\x05since\"{\n" +
 	"\tLogRecord\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\x11R\x05level\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12>\n" +
@@ -3619,39 +3664,41 @@ var file_understudy_component_v1_component_proto_depIdxs = []int32{
 	38, // 44: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
 	26, // 45: understudy.component.v1.Status.backlog:type_name -> understudy.component.v1.Backlog
 	37, // 46: understudy.component.v1.Backlog.oldest:type_name -> understudy.component.v1.Time
-	36, // 47: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
-	29, // 48: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
-	38, // 49: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
-	30, // 50: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
-	36, // 51: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
-	31, // 52: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
-	39, // 53: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
-	38, // 54: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
-	15, // 55: understudy.component.v1.Part.receipt:type_name -> understudy.component.v1.Receipt
-	33, // 56: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
-	38, // 57: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
-	37, // 58: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
-	34, // 59: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
-	35, // 60: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
-	33, // 61: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
-	36, // 62: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
-	33, // 63: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
-	31, // 64: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
-	0,  // 65: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
-	40, // 66: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
-	32, // 67: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
-	38, // 68: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
-	1,  // 69: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
-	3,  // 70: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
-	9,  // 71: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
-	2,  // 72: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
-	4,  // 73: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
-	9,  // 74: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
-	72, // [72:75] is the sub-list for method output_type
-	69, // [69:72] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	37, // 47: understudy.component.v1.Backlog.planned_until:type_name -> understudy.component.v1.Time
+	37, // 48: understudy.component.v1.Backlog.since:type_name -> understudy.component.v1.Time
+	36, // 49: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
+	29, // 50: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
+	38, // 51: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
+	30, // 52: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
+	36, // 53: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
+	31, // 54: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
+	39, // 55: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
+	38, // 56: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
+	15, // 57: understudy.component.v1.Part.receipt:type_name -> understudy.component.v1.Receipt
+	33, // 58: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
+	38, // 59: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
+	37, // 60: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
+	34, // 61: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
+	35, // 62: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
+	33, // 63: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
+	36, // 64: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
+	33, // 65: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
+	31, // 66: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
+	0,  // 67: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
+	40, // 68: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
+	32, // 69: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
+	38, // 70: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
+	1,  // 71: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
+	3,  // 72: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
+	9,  // 73: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
+	2,  // 74: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
+	4,  // 75: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
+	9,  // 76: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
+	74, // [74:77] is the sub-list for method output_type
+	71, // [71:74] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_understudy_component_v1_component_proto_init() }
@@ -3690,6 +3737,7 @@ func file_understudy_component_v1_component_proto_init() {
 		(*Call_Render)(nil),
 		(*Call_AddReply)(nil),
 		(*Call_Forward)(nil),
+		(*Call_PlanWaitNanos)(nil),
 	}
 	file_understudy_component_v1_component_proto_msgTypes[29].OneofWrappers = []any{}
 	file_understudy_component_v1_component_proto_msgTypes[32].OneofWrappers = []any{

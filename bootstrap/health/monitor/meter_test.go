@@ -1,0 +1,61 @@
+package monitor
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/stall"
+)
+
+// Each situation lasts half an hour. want has the verdicts on its way.
+func TestMeterAndJudge(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		at   func(d time.Duration, w *health.Workflow)
+		want string
+	}{
+		"a batch behind a rate limit": {func(d time.Duration, w *health.Workflow) {
+			w.InFlight, w.Backlog, w.Load = 1, new(50_000-int64(d/(5*time.Minute))), health.Load{Planned: 1, QueuedAge: d}
+		}, "ok"},
+		"a source that outruns the throttle": {func(d time.Duration, w *health.Workflow) {
+			w.Backlog, w.Load.Throttled = new(20*int64(d.Seconds())), true
+		}, "ok, backlog"},
+		"a marker that never comes": {func(d time.Duration, w *health.Workflow) {
+			w.Backlog, w.PlannedBacklog, w.Load.Overdue = new(int64(1)), 1, d
+		}, "ok, old-message"},
+		"one is stuck while others wait": {func(d time.Duration, w *health.Workflow) {
+			w.InFlight, w.Load = 9, health.Load{Planned: 8, Active: 1, ActiveAge: d, Waits: uint64(d)}
+		}, "ok, stalled"},
+		"a file is stuck while others wait": {func(_ time.Duration, w *health.Workflow) {
+			w.InFlight, w.Backlog, w.Load = 1, new(int64(1)), health.Load{Planned: 1, SourceStuck: true}
+		}, "ok, stalled"},
+		"messages return for ten minutes": {func(d time.Duration, w *health.Workflow) {
+			w.DivertedTotal, w.Finished = uint64(min(d, 10*time.Minute)/(30*time.Second)), uint64(d/(10*time.Minute))
+			w.Load.Returned = w.DivertedTotal
+		}, "ok, recent-failures, stalled recent-failures, ok"},
+		"every read fails": {func(d time.Duration, w *health.Workflow) { w.Steps[0].Errors = uint64(d / (10 * time.Second)) }, "ok, stalled"},
+	} {
+		m, began := meters{}, time.Now()
+		limits := map[string]health.Limits{"orders": health.DefaultLimits()}
+		var verdicts []string
+		for d := time.Duration(0); d < 30*time.Minute; d += interval {
+			all := []health.Workflow{{ID: "orders", State: health.Running, Steps: []health.Step{{ID: "in", Kind: "consumer"}}}}
+			c.at(d, &all[0])
+			m.measure(all, limits, func(string) stall.Clock { return stall.Clock{} }, began.Add(d))
+			own := health.Report{Node: "a", Time: began.Add(d), View: health.View{Alone: true, Master: "a"}, Workflows: all}
+			var codes []string
+			for _, r := range health.Judge(health.Observations{Own: own}).Reasons {
+				codes = append(codes, r.Code)
+			}
+			verdict := cmp.Or(strings.Join(codes, " "), "ok")
+			verdicts = append(verdicts, verdict)
+		}
+		if got := strings.Join(slices.Compact(verdicts), ", "); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package notify
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+)
+
+// One outage of a workflow shows as several reasons, which may alternate. It is one incident, under the key of the reason that it had
+// when it was opened. Its other reasons, and its symptoms, are held back.
+
+const (
+	// longestBuildUp is how long a symptom is held back because it may be the beginning of an outage.
+	longestBuildUp = 5 * time.Minute
+	// aftermath is how long the symptoms of an outage may outlast it, as a backlog does.
+	aftermath = 15 * time.Minute
+)
+
+// symptoms are the codes that an outage of a workflow can cause.
+var symptoms = []string{
+	health.Stalled, health.WorkflowStopped, health.Disconnected, health.RecentFailures, health.OldMessage, health.Backlog, health.Silence,
+	"connection-test", "unfit", "polls-fail", "passed-over", "program-failed",
+}
+
+func isSymptom(r health.Reason) bool { return r.Workflow != "" && slices.Contains(symptoms, r.Code) }
+
+// isOutage reports whether a reason means that a workflow cannot work, on one node at least.
+func isOutage(r health.Reason) bool {
+	down := r.Level == health.Failing && (r.Code == health.WorkflowStopped || r.Code == health.Disconnected)
+	return r.Workflow != "" && (r.Code == health.Stalled || down)
+}
+
+// workflowOutage is what the verdict and the ledger have about one workflow.
+type workflowOutage struct {
+	// reason is the worst current reason of the outage. Its Level is OK if there is none.
+	reason health.Reason
+	// open is the level of the outage in the ledger, and resolved is when the last one ended.
+	open     health.Level
+	resolved time.Time
+	// stalling is health.Total.Stalling.
+	stalling bool
+}
+
+// outages returns the outages by the ids of their workflows.
+func (m *Machine) outages(v *health.Verdict) map[string]workflowOutage {
+	all := map[string]workflowOutage{}
+	for i := range v.Workflows {
+		all[v.Workflows[i].ID] = workflowOutage{stalling: v.Workflows[i].Stalling}
+	}
+	for _, r := range v.Reasons {
+		if o := all[r.Workflow]; isOutage(r) && r.Level > o.reason.Level {
+			o.reason = r
+			all[r.Workflow] = o
+		}
+	}
+	for _, incident := range m.Ledger.Incidents {
+		last := incident.last()
+		if last == nil || !isOutage(last.Reason) {
+			continue
+		}
+		o := all[last.Reason.Workflow]
+		o.open = max(o.open, last.level())
+		if last.Kind == Resolved && last.Time.After(o.resolved) {
+			o.resolved = last.Time
+		}
+		all[last.Reason.Workflow] = o
+	}
+	return all
+}
+
+// leads reports whether r is the reason under which the outage would be opened.
+func (o *workflowOutage) leads(r health.Reason) bool {
+	return r.Level != health.OK && o.reason.Level != health.OK && o.reason.Key() == r.Key()
+}
+
+// continues reports whether an open incident lasts under another reason.
+func (o *workflowOutage) continues(former health.Reason) bool {
+	return isSymptom(former) && o.reason.Level >= former.Level
+}
+
+// holdsBack reports whether a reason, which has lasted since some time, must not open an incident now.
+func (o *workflowOutage) holdsBack(r health.Reason, since, now time.Time) bool {
+	switch {
+	case !isSymptom(r):
+		return false
+	case o.leads(r):
+		return o.open >= r.Level
+	case o.open != health.OK, o.reason.Level != health.OK:
+		return true
+	case !since.After(o.resolved) && now.Sub(o.resolved) < aftermath:
+		return true
+	}
+	return o.stalling && r.Level == health.Degraded && now.Sub(since) < longestBuildUp
+}

@@ -1,0 +1,39 @@
+package notify
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+)
+
+func TestAnOutageIsOneIncident(t *testing.T) {
+	t.Parallel()
+	stalled, down := reason(health.Stalled, health.Failing, 0), reason(health.WorkflowStopped, health.Failing, 0)
+	failures, backlog := reason(health.RecentFailures, health.Degraded, 0), reason(health.Backlog, health.Degraded, 0)
+	for _, period := range []time.Duration{4 * time.Second, time.Minute} {
+		b := newBench()
+		b.stalling = true
+		b.hold(time.Minute, failures)
+		b.stalling = false
+		for range 10 {
+			b.hold(period, stalled, failures)
+			b.hold(period, down, failures)
+		}
+		b.want(t, "opened")
+		b.hold(10*time.Minute, backlog, failures)
+		b.want(t, "opened | resolved")
+		b.hold(10*time.Minute, backlog)
+		b.want(t, "opened | resolved | opened")
+	}
+}
+
+func TestSymptomsWithoutAnOutageAreNotified(t *testing.T) {
+	t.Parallel()
+	b, failures := newBench(), reason(health.RecentFailures, health.Degraded, 0)
+	b.stalling = true
+	b.hold(longestBuildUp+time.Minute, failures)
+	b.want(t, "opened")
+	b.hold(time.Minute, reason(health.Stalled, health.Failing, 0), failures)
+	b.want(t, "opened | opened")
+}
