@@ -27,12 +27,22 @@ func TestAdapterDigestIsRenewed(t *testing.T) {
 			m.setHost(host)
 			pass(5 * delay)
 		}
+		const lasting = 2 * time.Minute
 		said := func() int { return strings.Count(log.text.String(), "another adapter file") }
 		pass(10 * delay)
 		if n := said(); n != 0 {
 			t.Errorf("said %d times before there was a difference", n)
 		}
+		reload(a, "d")
+		reload(b, "d")
+		reload(a, "a")
+		reload(b, "a")
+		pass(lasting)
+		if n := said(); n != 0 {
+			t.Errorf("said %d times after deployments", n)
+		}
 		reload(a, "b")
+		pass(lasting)
 		if n := said(); n != 1 || !strings.Contains(log.text.String(), "it has another adapter file (bbbbbbbb, this node has aaaaaaaa)") {
 			t.Errorf("said %d times after a reload of one node:\n%s", n, log.text.String())
 		}
@@ -43,8 +53,8 @@ func TestAdapterDigestIsRenewed(t *testing.T) {
 		if n := said(); n != 1 {
 			t.Errorf("said %d times after a reload of both", n)
 		}
-		pass(time.Minute) // a warning of a kind is given once a minute
 		reload(b, "c")
+		pass(lasting)
 		if n := said(); n != 2 {
 			t.Errorf("said %d times after another difference", n)
 		}
@@ -61,7 +71,7 @@ func TestDifferencesAreTold(t *testing.T) {
 			cfg.AdapterDigest, cfg.Retries, cfg.Preempt, cfg.Unclean = strings.Repeat("b", 64), 5, true, false
 		}
 		b := joinSet(t, network, "b", &memoryStore{}, &lines{}, nil, other)
-		pass(10 * delay)
+		pass(2*time.Minute + 10*delay) // another adapter file may be a deployment until then
 		for _, told := range []string{
 			"failover.retries=5, this node 4", "failover.preempt=true, this node false", "failover.unclean=false, this node true", "another adapter file",
 		} {

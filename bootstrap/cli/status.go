@@ -391,7 +391,7 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 			fmt.Fprintf(w, "%s/%s in parts: %s\n", f.Channel, f.Id, text)
 		}
 		if u := f.Unconnected; u != nil {
-			fmt.Fprintf(w, "%s/%s WAITS: its %s has no connection since %s: %s\n", f.Channel, f.Id, u.Step, since(u.SinceUnixNano), u.Error)
+			fmt.Fprintf(w, "%s/%s WAITS: its %s has been unable to work since %s: %s\n", f.Channel, f.Id, u.Step, since(u.SinceUnixNano), u.Error)
 		}
 		if f.EndedUnixNano != 0 {
 			fmt.Fprintf(w, "%s/%s has ENDED at %s: its consumer has no more input; bootstrap workflow stop and start restart it\n",

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -12,9 +11,13 @@ const forgetAfter = 24 * time.Hour
 
 const moreStandbys = "Start another standby, lower cachesync.min.insync, or set cachesync.alone=go-on."
 
+const whyNotReady = "A standby is running, and `bootstrap status` there shows why it is not ready. Correct that."
+
+const resumeNow = "Run `bootstrap resume`. No node is promoted while the cluster is paused."
+
 // leadership judges whether there is a master that works.
 func (o *Observations) leadership(v View) (reasons []Reason) {
-	remedy := cmp.Or(v.Remedy, "Start the nodes that are down, and check the network between the nodes. `bootstrap status` shows what the election waits for.")
+	remedy := v.electionRemedy()
 	switch {
 	case v.Lapsed:
 		reasons = append(reasons, Reason{
@@ -23,11 +26,7 @@ func (o *Observations) leadership(v View) (reasons []Reason) {
 	case v.Master == "":
 		reasons = append(reasons, Reason{Code: NoMaster, Level: Failing, Remedy: remedy, Text: because(o.Own.Node+" finds no master", v.Vacancy)})
 	case v.Obstacle != "":
-		remedy = "Read the log of " + v.Master + ". `bootstrap handover` moves the work to another node."
-		if v.Replicas != nil && v.Replicas.InSync < v.Replicas.Needed {
-			remedy = moreStandbys
-		}
-		reasons = append(reasons, Reason{Code: NotWorking, Level: Failing, Remedy: remedy, Text: because("the master "+v.Master+" is not working", v.Obstacle)})
+		reasons = append(reasons, Reason{Code: NotWorking, Level: Failing, Remedy: v.masterRemedy(), Text: because("the master "+v.Master+" is not working", v.Obstacle)})
 	}
 	if v.Paused {
 		reasons = append(reasons, Reason{
@@ -37,6 +36,56 @@ func (o *Observations) leadership(v View) (reasons []Reason) {
 	}
 	return reasons
 }
+
+// electionRemedy returns the advice for a cluster without a master that may work.
+func (v View) electionRemedy() string {
+	const waitsFor = "`bootstrap status` shows what the election waits for."
+	paused := v.Paused && v.Master == ""
+	switch {
+	case paused && v.Remedy != "": // the election needs a majority too
+		return v.Remedy + " The cluster is paused, so also run `bootstrap resume`."
+	case paused:
+		return resumeNow
+	case v.Remedy != "":
+		return v.Remedy
+	case len(v.Members) > 0 && !slices.ContainsFunc(v.Members, v.isMissing):
+		return waitsFor + " Run it on each node, and correct what prevents the node from leading."
+	}
+	return "Start the nodes that are down, and check the network between the nodes. " + waitsFor
+}
+
+// masterRemedy returns the advice for a master that does not work.
+func (v View) masterRemedy() string {
+	if v.Replicas != nil && v.Replicas.InSync < v.Replicas.Needed {
+		if v.hasLaggingStandby() {
+			return whyNotReady + " To continue without it, lower cachesync.min.insync, or set cachesync.alone=go-on."
+		}
+		return moreStandbys
+	}
+	remedy := "Read the log of " + v.Master + "."
+	if slices.ContainsFunc(v.Members, Member.isReady) {
+		remedy += " `bootstrap handover` moves the work to another node."
+	}
+	return remedy
+}
+
+// hasLaggingStandby reports whether more standbys run than are in sync.
+func (v View) hasLaggingStandby() bool {
+	running := 0
+	for _, m := range v.Members {
+		if m.Alive && !m.Witness {
+			running++
+		}
+	}
+	return v.Replicas != nil && running > v.Replicas.InSync
+}
+
+// mayLead reports whether the member runs, and is meant to take over.
+func (m Member) mayLead() bool { return m.Alive && !m.Witness && !m.Observer }
+
+func (m Member) isReady() bool { return m.mayLead() && m.Obstacle == "" }
+
+func (v View) isMissing(m Member) bool { return !m.Alive && v.expected(m) }
 
 // expected reports whether the cluster is incomplete without a member.
 func (v View) expected(m Member) bool {
@@ -50,18 +99,8 @@ func (v View) expected(m Member) bool {
 func (o *Observations) members(v View) (reasons []Reason) {
 	for _, m := range v.Members {
 		switch {
-		case !m.Alive && v.expected(m):
-			r := Reason{
-				Code: NodeMissing, Level: Degraded, Node: m.Node, Since: o.since(m.Absent), Text: m.Node + " is unreachable",
-				Remedy: "Start the node, or check its machine and its network.",
-			}
-			if m.Stopped {
-				r.Text = m.Node + " has been shut down"
-			} else if m.Absent > 0 {
-				r.Text = m.Node + " has been unreachable for " + age(m.Absent)
-			}
-			r.Remedy += v.retirement(m)
-			reasons = append(reasons, r)
+		case v.isMissing(m):
+			reasons = append(reasons, o.missing(v, m))
 		case m.Alive && m.Obstacle != "" && !m.Witness && !m.Observer && m.Node != v.Master:
 			reasons = append(reasons, cannotLead(m.Node, m.Obstacle))
 		}
@@ -70,6 +109,25 @@ func (o *Observations) members(v View) (reasons []Reason) {
 		reasons = append(reasons, cannotLead(o.Own.Node, v.Unready))
 	}
 	return reasons
+}
+
+// missing returns the reason for a member that is not in contact.
+func (o *Observations) missing(v View, m Member) Reason {
+	r := Reason{
+		Code: NodeMissing, Level: Degraded, Node: m.Node, Since: o.since(m.Absent), Text: m.Node + " is unreachable",
+		Remedy: "Start the node, or check its machine and its network.",
+	}
+	switch {
+	case m.Stopped: // a node announces its exit whatever the cause is
+		r.Text, r.Remedy = m.Node+" has exited", "If nobody has stopped it, the end of its log has the cause: correct that. Then start the node."
+	case m.Responds:
+		r.Text, r.Remedy = m.Node+" is running, but its heartbeats do not arrive", checkHeartbeats
+		return r
+	case m.Absent > 0:
+		r.Text = m.Node + " has been unreachable for " + age(m.Absent)
+	}
+	r.Remedy += v.retirement(m)
+	return r
 }
 
 func cannotLead(node, obstacle string) Reason {
@@ -125,13 +183,16 @@ func (v View) wouldWait(next Member) bool {
 // standbys judges whether the cluster would survive the loss of the master, whose view v is.
 func standbys(v View) []Reason {
 	r := Reason{Code: NoStandby, Level: Degraded, Remedy: "Start a standby. If one is running, `bootstrap status` shows why it is not ready."}
-	ready := func(m Member) bool { return m.Alive && !m.Witness && !m.Observer && m.Obstacle == "" }
+	hasUnready := slices.ContainsFunc(v.Members, func(m Member) bool { return m.mayLead() && !m.isReady() })
+	if hasUnready || v.hasLaggingStandby() {
+		r.Remedy = whyNotReady
+	}
 	switch {
 	case v.Replicas != nil && v.Replicas.InSync == 0:
 		r.Text = "no standby is in sync, so only " + v.Master + " has the messages in flight"
 	case v.Replicas != nil && v.Replicas.InSync < v.Replicas.Wanted:
 		r.Text = fmt.Sprintf("too few standbys are in sync: %d, and cachesync.min.insync is %d", v.Replicas.InSync, v.Replicas.Wanted)
-	case !slices.ContainsFunc(v.Members, ready):
+	case !slices.ContainsFunc(v.Members, Member.isReady):
 		r.Text = "no standby can take over from " + v.Master
 	default:
 		return nil

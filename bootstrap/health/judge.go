@@ -41,6 +41,9 @@ func Judge(o Observations) Verdict {
 	for _, r := range o.reports() {
 		v.Reasons = append(v.Reasons, slices.DeleteFunc(nodeReasons(&r, r.Node == view.Master), func(reason Reason) bool { return v.mayShare(reason, r.Time) })...)
 	}
+	blameStep(v.Reasons)
+	blameHeartbeats(view, v.Reasons)
+	blamePause(view, v.Reasons)
 	blameLoopback(&o.Own, v.Reasons)
 	blameKey(&o.Own, v.Reasons)
 	blameGeneration(&o.Own, v.Reasons)

@@ -93,7 +93,7 @@ func TestJudge(t *testing.T) {
 		{"voter removed", func(o *Observations) { o.Own.View.Members[0] = Member{Node: "b", Absent: time.Minute} }, "ok", ""},
 		{"node stopped, no quorum", func(o *Observations) {
 			o.Own.View.Quorum, o.Own.View.Members[0] = false, Member{Node: "b", Stopped: true, Absent: time.Hour}
-		}, "degraded node-missing/b", "shut down"},
+		}, "degraded node-missing/b", "b has exited"},
 		{"node forgotten, no quorum", func(o *Observations) {
 			o.Own.View.Quorum, o.Own.View.Members[0] = false, Member{Node: "b", Absent: 25 * time.Hour}
 		}, "ok", ""},

@@ -59,6 +59,8 @@ type Member struct {
 	// Stopped is set if it has announced its shutdown.
 	Alive, Stopped bool
 	Absent         time.Duration
+	// Responds is set if a node that is not Alive has since answered over the connections of the mirror.
+	Responds       bool
 	Voter, Witness bool
 	// Observer is set if the node is configured never to become master.
 	Observer bool

@@ -126,8 +126,8 @@ func (o *Observations) disconnected(t *Total) (reasons []Reason) {
 		}
 		r := Reason{
 			Code: Disconnected, Level: Degraded, Step: s.ID, Since: o.since(s.Disconnected),
-			Text:   because(fmt.Sprintf("has had no connection at step %s for %s", s.ID, age(s.Disconnected)), s.Cause),
-			Remedy: "`bootstrap status` shows the error. Follow its advice, or check the server, the network and the credentials. The step reconnects automatically.",
+			Text:   outage(&s),
+			Remedy: "`bootstrap status` shows the error. Follow its advice, or check the server, the network and the credentials. The step continues automatically.",
 		}
 		receiving := t.where(func(w *Workflow) bool { return len(w.Steps) > 0 && w.Steps[0].Disconnected == 0 })
 		if s.Kind == consumerKind && len(receiving) == 0 {

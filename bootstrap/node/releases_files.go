@@ -6,10 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
+
+const fileChangedCode = "file-changed"
 
 // filesInterval is the time between two checks of the files. A change is reported at the second one, so that a job can reload first.
 const filesInterval = 3 * time.Second
@@ -23,23 +26,38 @@ func (r *releases) watchRunning() {
 // watchFiles reports changed files that the workflows do not use yet, until ctx ends. The caller must not wait for it, because a file may
 // be on a network share that is unreachable.
 func (r *runner) watchFiles(ctx context.Context) {
-	const code = "file-changed"
-	var before []string
+	var before []release.Change
 	for r.setup.releases != nil && wait.Sleep(ctx, filesInterval) {
-		ignored := r.setup.releases.files.Load().Poll()
-		var names []string
-		for _, path := range ignored {
-			if slices.Contains(before, path) {
-				names = append(names, filepath.Base(path))
-			}
-		}
-		var reasons []health.Reason
-		if before = ignored; len(names) > 0 {
-			reasons = []health.Reason{{
-				Code: code, Level: health.Degraded, Text: control.Text(someOf(names) + " changed on " + r.nodeID + ", but the workflows use the earlier content"),
-				Remedy: "Run `bootstrap deploy` there, or `bootstrap reload --all` once every node has the file. A job that replaces it should do that too.",
-			}}
-		}
-		r.problems.Set(code, reasons)
+		now := r.setup.releases.changedFiles()
+		lasting := slices.DeleteFunc(slices.Clone(now), func(c release.Change) bool { return !slices.Contains(before, c) })
+		r.problems.Set(fileChangedCode, fileReasons(r.nodeID, lasting))
+		before = now
 	}
+}
+
+// changedFiles leaves out variables that reload --previous has rejected, of which the status warns.
+func (r *releases) changedFiles() []release.Change {
+	rollback := r.state.Load().Variables
+	rolledBack := r.oldVariables.Load() || rollback != nil && rollback.Values != nil
+	return slices.DeleteFunc(r.files.Load().Poll(), func(c release.Change) bool { return c.Variables && rolledBack })
+}
+
+// fileReasons names the files, and nothing of their content.
+func fileReasons(node string, changes []release.Change) []health.Reason {
+	if len(changes) == 0 {
+		return nil
+	}
+	// A deployment would also send this node's other files, which may be outdated.
+	remedy := "Run `bootstrap reload` on " + node + ". Each node has its own copy, so change and reload the others too."
+	var names []string
+	for _, c := range changes {
+		names = append(names, filepath.Base(c.Path))
+		if !c.Local {
+			remedy = "Run `bootstrap deploy` there, or `bootstrap reload --all` once every node has the file."
+		}
+	}
+	return []health.Reason{{
+		Code: fileChangedCode, Level: health.Degraded, Remedy: remedy + " A job that replaces the file should do that too.",
+		Text: control.Text(someOf(names) + " changed on " + node + ", but the workflows use the earlier content"),
+	}}
 }

@@ -45,7 +45,9 @@ type releaseWatch struct {
 	// mastersDigest outlasts the master, for the election that follows.
 	mastersDigest string
 	differSince   map[string]time.Time
-	withdrawals   *withdrawals
+	// logged are the nodes whose lasting difference is in the log.
+	logged      []string
+	withdrawals *withdrawals
 }
 
 // watchReleases runs until stop is called. It must be called before the host runs.
@@ -156,9 +158,14 @@ func (w *releaseWatch) compare(peers []rollout.Peer, leads bool) {
 		}
 	}
 	var reasons []health.Reason
+	var lasting []string
 	since := map[string]time.Time{}
 	for _, id := range standbys {
 		if since[id] = cmp.Or(w.differSince[id], time.Now()); time.Since(since[id]) >= releaseGrace {
+			if !slices.Contains(w.logged, id) {
+				r.log.Warn("a standby has another release than the master: what is in flight may not be resumed there", "standby", id)
+			}
+			lasting = append(lasting, id)
 			reasons = append(reasons, health.Reason{
 				Code: releaseCode, Level: health.Degraded, Node: id, Since: since[id],
 				Text:   "the release of " + id + " differs from the master's, so a takeover would change how messages are processed",
@@ -174,7 +181,7 @@ func (w *releaseWatch) compare(peers []rollout.Peer, leads bool) {
 			Remedy: "Check that " + id + " runs and that its mirror is reachable, or run `bootstrap deploy` on the node that has the right files.",
 		})
 	}
-	w.differSince = since
+	w.differSince, w.logged = since, lasting
 	r.problems.Set(releaseCode, reasons)
 }
 

@@ -33,6 +33,9 @@ type peer struct {
 	compared                 Settings
 	ownAdapter, otherAdapter string // the digests that differ; empty while they are equal
 	abstains                 string // why it does not vote
+	// adapterDueAt is when the difference of the digests is reported.
+	adapterDueAt    time.Duration
+	adapterReported bool
 }
 
 // live reports whether a message from the peer has arrived within its patience.
@@ -188,17 +191,21 @@ func (m *Machine) differences(theirs Settings) (all []cluster.Difference) {
 
 func (m *Machine) adapterDigest() string { return cmp.Or(m.host.AdapterDigest, m.cfg.AdapterDigest) }
 
-// compareAdapters reports each difference once; files change while nodes run.
+// adapterGrace is how long the adapter files may differ without a report. A deployment changes one node after the other, and the master
+// first finishes its messages. The host, which has the state of the deployment, reports other differences sooner.
+const adapterGrace = 2 * time.Minute
+
+// compareAdapters reports each lasting difference once; files change while nodes run.
 func (m *Machine) compareAdapters(p *peer) {
 	own, other := m.adapterDigest(), p.about.AdapterDigest
 	if own == "" || other == "" || own == other {
 		own, other = "", ""
 	}
-	if p.ownAdapter == own && p.otherAdapter == other {
-		return
+	if p.ownAdapter != own || p.otherAdapter != other {
+		p.ownAdapter, p.otherAdapter, p.adapterDueAt, p.adapterReported = own, other, m.now+adapterGrace, false
 	}
-	p.ownAdapter, p.otherAdapter = own, other
-	if own != "" {
+	if own != "" && m.now >= p.adapterDueAt && !p.adapterReported {
+		p.adapterReported = true
 		m.do(Report{
 			Kind: Disagreement, Peer: p.id, Subject: "adapter",
 			Text: fmt.Sprintf("it has another adapter file (%.8s, this node has %.8s): what is in flight may not be resumed there", other, own),

@@ -128,8 +128,8 @@ func (f *forecast) withoutMaster(nodes electorate) Finding {
 	}
 	return Finding{
 		"there is no majority without the votes of " + strings.Join(lost, ", "),
-		"Start the voters that are down, and check the network. If one of them is running, read `bootstrap health` there first. " +
-			"If they or their data are lost for good, " + last + ".",
+		"Start the voters that are down. If one of them is running, read `bootstrap health` there, and check that the network passes " +
+			"multicast and failover.port; a recovery would then start a second cluster. Only if they or their data are lost for good, " + last + ".",
 	}
 }
 

@@ -109,7 +109,7 @@ func TestOKSurvivesTheLossOfAnyNode(t *testing.T) {
 	}
 }
 
-var advice = regexp.MustCompile(`Start (\w),|members replace (\w) \w'|of (\w); failover.observe|(members add)|(network)|(handover)|(alone=)|(Start a standby|read its log)`)
+var advice = regexp.MustCompile(`Start (\w),|members replace (\w) \w'|of (\w); failover.observe|(members add)|(network)|(handover)|(alone=)|(Start a standby|A standby is running|read its log)`)
 
 // follow does what a remedy says, and nothing else.
 func (c *testCluster) follow(master *node, remedy string) {

@@ -5,6 +5,7 @@ package release
 import (
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -72,11 +73,36 @@ func TestWatchFindsContentThatIsNotInUse(t *testing.T) {
 		for name := range files {
 			write(t, name, c[0])
 		}
-		if ignored := w.Poll(); strings.Join(ignored, " ") != c[1] {
+		if ignored := changedFiles(w); ignored != c[1] {
 			t.Errorf("with %s: ignored %q", c[0], ignored)
 		}
 	}
 	if ignored := running.Watch().Poll(); len(ignored) > 0 {
-		t.Errorf("files that differed at the activation are reported: %q", ignored)
+		t.Errorf("files that differed at the activation are reported: %v", ignored)
+	}
+}
+
+func changedFiles(w *Watch) string {
+	var names []string
+	for _, change := range w.Poll() {
+		names = append(names, filepath.Base(change.Path))
+	}
+	return strings.Join(names, " ")
+}
+
+func TestWatchFindsVariablesThatAreNotInUse(t *testing.T) {
+	running := site(t, `mapping: root = this`, nil)
+	w := running.Watch()
+	for _, c := range [][2]string{{"# a comment\nPASSWORD = XYZ-one\n", ""}, {"PASSWORD=XYZ-other", "site.properties"}} {
+		write(t, "site.properties", c[0])
+		if changed := changedFiles(w); changed != c[1] {
+			t.Errorf("with %q: changed %q", c[0], changed)
+		}
+	}
+	if changedFiles(running.Watch()) == "" {
+		t.Error("a change between the reading and the activation is not reported")
+	}
+	if changed := changedFiles(own(t).Watch()); changed != "" {
+		t.Errorf("%s is reported after a reload", changed)
 	}
 }

@@ -45,16 +45,28 @@ type received struct {
 	clockOffset time.Duration
 }
 
-// peers returns the nodes that are alive, and have reports.
+// peers returns the nodes that are alive, and have reports. While the election has no majority it adds the missing ones, to find out
+// whether only their heartbeats are lost.
 func (m *Monitor) peers(context.Context) (nodes []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, p := range m.own.View.Members {
-		if p.Alive && !p.Witness {
+	v := m.own.View
+	noMajority := (v.Master == "" || v.Lapsed) && v.Risk != ""
+	for _, p := range v.Members {
+		if (p.Alive || noMajority && !p.Stopped) && !p.Witness {
 			nodes = append(nodes, p.Node)
 		}
 	}
 	return nodes
+}
+
+// respondsLocked reports whether a missing member has sent a report since the election has lost contact with it.
+func (m *Monitor) respondsLocked(member health.Member, now time.Time, detection time.Duration) bool {
+	r, found := m.others[member.Node]
+	if !found || member.Alive || member.Stopped || now.Sub(r.at) > reportLifetime {
+		return false
+	}
+	return member.Absent == 0 || now.Sub(r.at) < member.Absent-detection
 }
 
 // exchange swaps reports and shared state with a node. One that cannot be queried has no report, which the verdict shows; the error itself

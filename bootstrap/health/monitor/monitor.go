@@ -179,6 +179,7 @@ func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time)
 	own.View, own.PluginsDown = m.options.view(status), pluginsDown(status)
 	for i, member := range own.View.Members {
 		own.View.Members[i].ClockOffset = m.others[member.Node].clockOffset
+		own.View.Members[i].Responds = m.respondsLocked(member, now, time.Duration(status.GetPatienceNanos()))
 	}
 	expired := func(r health.Reason) bool { return !r.Until.IsZero() && now.After(r.Until) }
 	own.Problems = append(slices.DeleteFunc(m.options.Problems.Reasons(), expired), m.channelReasonsLocked()...)

@@ -14,7 +14,7 @@ function trouble({ w, reasons, causes }, live) {
   if (blamed.some((r) => r.level === 'failing')) tone = 'bad';
   else if (blamed.length || unconnected || failed > 0 || live.errorsPerSecond > 0) tone = 'warn';
   return { tone, notes: [
-    unconnected ? paragraph('bad', `No connection since ${momentOf(unconnected.sinceUnixNano)}: ${short(unquoted(unconnected.error), 160)}`)
+    unconnected ? paragraph('bad', `Unable to work since ${momentOf(unconnected.sinceUnixNano)}: ${short(unquoted(unconnected.error), 160)}`)
       : live.errorsPerSecond > 0 && live.cause && paragraph('bad', live.cause),
     failed > 0 && paragraph('', link('failed', { workflow: w.id }, `${plural(failed, 'message')} failed here`))] };
 }

@@ -46,8 +46,9 @@ function masterLine(cluster, at) {
     return [name(leaderId), lost ? ' was the master, and does not answer' : ' is the master'];
   }
   const since = millis(leader.roleSinceNanos);
+  const fault = leader.phase === 'unable to start' && leader.reason; // any other reason is that of its election, which is over
   return [name(leaderId), ' is the master', !works(leader) && ', and is not working',
-    styled('quiet', ` since ${moment(at - since)} (${duration(since)})`, leader.reason && `: ${leader.reason}`)];
+    styled('quiet', ` since ${moment(at - since)} (${duration(since)})`, fault && `: ${fault}`)];
 }
 
 // withCommands sets what a text has between backticks as code.

@@ -203,7 +203,7 @@ func TestResultsAreBounded(t *testing.T) {
 		query("create table large (id int primary key, a text, b text, done_at timestamp null)")
 		query("insert into large (id, a, b) values (1, repeat('x', 60000), repeat('y', 60000)), (2, 'x', 'y')")
 		c := consumer(t.Context(), t, "url: "+s.url, "table: large")
-		if d := receive(t, c); !strings.Contains(d.MessageID, "@2-") || !strings.Contains(fmt.Sprint(c.Unconnected()), "larger than") {
+		if d := receive(t, c); !strings.Contains(d.MessageID, "@2-") || c.Unconnected() != nil {
 			t.Errorf("%s, %v", d.MessageID, c.Unconnected())
 		}
 	})

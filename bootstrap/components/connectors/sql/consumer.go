@@ -145,7 +145,7 @@ func (c *Consumer) Close(context.Context) error {
 	return p.close()
 }
 
-// Unconnected returns why the table or one of its rows cannot be read or marked; nil if the consumer works.
+// Unconnected returns why the table cannot be read; nil if the consumer works.
 func (c *Consumer) Unconnected() error {
 	if p := c.poller(); p != nil {
 		return p.problem()

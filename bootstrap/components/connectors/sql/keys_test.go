@@ -168,7 +168,7 @@ func TestRowChangesInFlight(t *testing.T) {
 		newOutbox(query)
 		query("insert into outbox (id, item) values (1, 'one'), (1, 'another')")
 		c = consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
-		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || c.Unconnected() == nil || query("select count(*) from outbox") != "2" {
+		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || c.Unconnected() != nil || query("select count(*) from outbox") != "2" {
 			t.Errorf("a key that is not unique: %v", err)
 		}
 	})

@@ -350,13 +350,9 @@ func (p *poller) release(r *row, failure, unmarked error) error {
 	return unmarked
 }
 
-// problem returns why the consumer does not work, or not for every row; nil if it does.
+// problem returns why the table cannot be read, or nil. Single rows do not count: reportLocked reports them, and the others continue.
 func (p *poller) problem() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	problem := cmp.Or(p.unconnected(), p.unreadable)
-	for _, state := range p.rows {
-		problem = cmp.Or(problem, state.problem)
-	}
-	return problem
+	return cmp.Or(p.unconnected(), p.unreadable)
 }
