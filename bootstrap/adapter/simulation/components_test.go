@@ -24,12 +24,18 @@ func (f factory) Inspect(s ports.Spec) ports.Inspection {
 	}
 }
 
-func (factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }
-func (factory) UseMemory(*ports.Memory)                   {}
-func (factory) Check(ports.Spec) []error                  { return nil }
-func (factory) ChangeOver(context.Context) error          { return nil }
-func (factory) Close(context.Context) error               { return nil }
-func (f factory) Codec() ports.Codec                      { return codec{mutation: f.world.Mutation} }
+func (factory) Tracker(ports.Spec) (ports.Tracker, error) {
+	if *traceFolder == "" {
+		return nil, nil
+	}
+	return orderTracker{}, nil
+}
+
+func (factory) UseMemory(*ports.Memory)          {}
+func (factory) Check(ports.Spec) []error         { return nil }
+func (factory) ChangeOver(context.Context) error { return nil }
+func (factory) Close(context.Context) error      { return nil }
+func (f factory) Codec() ports.Codec             { return codec{mutation: f.world.Mutation} }
 
 func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 	switch {

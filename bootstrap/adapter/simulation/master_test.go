@@ -29,6 +29,8 @@ type master struct {
 	leader *master
 	// waiting has the messages whose senders wait for this master.
 	waiting map[string]bool
+	// askedForStandby is the time of the last turn that hasStandby has taken.
+	askedForStandby time.Time
 }
 
 func (m *master) Context() context.Context { return m.ctx }
@@ -95,6 +97,9 @@ func newMaster(w *world, term cluster.Term) *master {
 	if w.Mutation != namelessCluster {
 		options.Cluster = func() adapter.Cluster { return adapter.Cluster{Name: w.site} }
 	}
+	if *traceFolder != "" {
+		options.Recorder = tracedHistory{master: m}
+	}
 	if w.Memory > 0 {
 		options.Memory = budget.New(w.Memory, log)
 	}
@@ -156,12 +161,15 @@ func (w *world) promote() {
 	w.operators.Go(m.runStandby)
 }
 
-// hasStandby takes a turn while there is none, because the engine then polls.
+// hasStandby takes a turn while there is none, because the engine then polls. Calls at the instant of that turn share it.
 func (m *master) hasStandby() bool {
 	unlock := m.world.lock()
-	alone := m.world.alone
-	if unlock(); alone && !m.isDead() {
+	alone, hasTurn := m.world.alone, m.askedForStandby.Equal(time.Now())
+	unlock()
+	if alone && !hasTurn && !m.isDead() {
 		m.world.scheduler.await("standby?", m.ctx.Done())
+		defer m.world.lock()()
+		m.askedForStandby = time.Now()
 	}
 	return !alone
 }
@@ -180,6 +188,9 @@ func (m *master) retire() {
 	m.cancel()
 	account := m.adapter.Status().Workflows[0].Account
 	defer m.world.lock()()
+	if !m.crashed {
+		m.world.logStored(account)
+	}
 	if err != nil {
 		m.world.violate("stop: %v", err)
 	}

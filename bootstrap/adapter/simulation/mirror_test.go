@@ -90,6 +90,7 @@ func (m *master) send(op cluster.Op) func(context.Context) (done bool, err error
 		return func(context.Context) (bool, error) { return false, ports.ErrNotLeading }
 	}
 	op.Time = time.Now().Truncate(time.Millisecond)
+	w.logStored(op)
 	if e, found := w.mirror.table.Entry(op.MessageID); found && op.Kind == cluster.OpHeld && e.State != cluster.EntryHeld && e.Position.Term != m.term {
 		w.note(interrupted, op.MessageID) // the takeover holds it before its workflow starts
 	}

@@ -51,6 +51,7 @@ func (f routingFactory) Traits(s ports.Spec) ports.Traits      { return f.of(s).
 func (f routingFactory) Inspect(s ports.Spec) ports.Inspection { return f.of(s).Inspect(s) }
 
 func (f routingFactory) Consumer(s ports.Spec) (ports.Consumer, error) { return f.model.Consumer(s) }
+func (f routingFactory) Tracker(s ports.Spec) (ports.Tracker, error)   { return f.model.Tracker(s) }
 func (f routingFactory) Service(s ports.Spec) (ports.Service, error)   { return f.model.Service(s) }
 
 func (f routingFactory) Producer(s ports.Spec) (ports.Producer, error) {

@@ -22,6 +22,8 @@ var (
 	firstSeed = flag.Uint64("first", 1, "the seed of the first schedule")
 	onlySeed  = flag.Uint64("seed", 0, "simulate this schedule alone, and print its plan and its trace")
 	withLog   = flag.Bool("log", false, "add the log of the engine to the trace")
+
+	traceFolder = flag.String("traces", "", "write each trace into this folder, with the history and the bytes of each change")
 )
 
 // TestMain uses one thread, so that the goroutines which one turn wakes run in a fixed order.

@@ -80,6 +80,7 @@ func (s store) write(ctx context.Context, f ports.Failed, write func(context.Con
 	if s.master.isDead() {
 		return errNodeGone
 	}
+	w.logStored(f)
 	checker{w}.checkFailure(&f)
 	if _, known := s.Folder(f.MessageID); !known && w.isFull() {
 		w.logf("the store is full")

@@ -149,6 +149,7 @@ func simulateSite(t *testing.T, p *plan, site string, rows map[string]*write) (w
 			m.retire()
 		}
 		w.operators.Wait()
+		w.saveTrace()
 	})
 	return w
 }
