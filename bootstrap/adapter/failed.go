@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -24,10 +25,10 @@ type FailedMessage struct {
 }
 
 // Cause returns the error alone.
-func (m FailedMessage) Cause() string { return flow.Cause(m.Failed) }
+func (m FailedMessage) Cause() string { return record.Cause(m.Failed) }
 
 // MayHaveArrived is that of ports.Writes.
-func (m FailedMessage) MayHaveArrived() bool { return flow.StoredWrites(m.Failed).MayHaveArrived() }
+func (m FailedMessage) MayHaveArrived() bool { return record.StoredWrites(m.Failed).MayHaveArrived() }
 
 // FailedMessages returns the messages that wait for an operator, in the order of failing: those in this node's store, and, on a running
 // node, those that the mirror holds. An error beside the list is about messages that cannot be read, or that another node may have
@@ -75,9 +76,9 @@ func indexOf(ctx context.Context, store ports.FailedStore) (ports.FailedIndex, e
 
 // storedMessage completes a message of the store with what the master knows. The store does not learn of a retry that was interrupted.
 func storedMessage(f *ports.Failed, w *inflight.Waiting) FailedMessage {
-	if w.Writes().MayHaveArrived() && !flow.StoredWrites(f).MayHaveArrived() {
+	if w.Writes().MayHaveArrived() && !record.StoredWrites(f).MayHaveArrived() {
 		f = new(*f)
-		flow.RaiseStored(f, ports.MaybeSent)
+		record.RaiseStored(f, ports.MaybeSent)
 	}
 	return FailedMessage{Failed: f, Mirrored: w.Status.ForOperator() && !w.StoreOnly}
 }
@@ -158,12 +159,12 @@ func (a *Adapter) Adopt(ctx context.Context, f ports.Failed, stranded bool) erro
 			return err
 		}
 	}
-	if flow.Differ(flow.Receipt(known.Receipt).Digest(), flow.Receipt(f.Receipt).Digest()) {
+	if record.Differ(record.Receipt(known.Receipt).Digest(), record.Receipt(f.Receipt).Digest()) {
 		return component.ErrIDReused
 	}
 	if known.Status == flow.NotWaiting || known.Status == flow.InStore && stranded {
 		if f.Term = ""; known.Status == flow.NotWaiting {
-			flow.RaiseStored(&f, ports.MaybeSent)
+			record.RaiseStored(&f, ports.MaybeSent)
 		}
 		if f, err = r.StoreFailed(ctx, f); err != nil {
 			return err

@@ -10,17 +10,17 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // bookmarks returns where the unfinished and the failed messages of a workflow are, by their ids. Unless flowing is set, it omits those
 // that nothing hinders, which are expected to finish while the workflow stops.
 func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[string]flow.Bookmark {
 	all, payloads := map[string]flow.Bookmark{}, map[string][]byte{}
-	positional := r.Understood() < component.FormatKeys // after an upgrade, an older message is held when it is loaded
+	positional := record.IsPositional(r.Understood()) // after an upgrade, an older message is held when it is loaded
 	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
 		if owner != nil {
@@ -44,7 +44,7 @@ func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[
 				payload = f.Payload
 			}
 		}
-		e, _ := flow.ParseEnvelope(r.Codec.Envelope(payload)) // damage is reported when the message is loaded
+		e, _ := record.ParseEnvelope(r.Codec.Envelope(payload)) // damage is reported when the message is loaded
 		if b.Route = e.Route; r.Table.Get(id).Status == flow.OnHold {
 			b.Writers = e.Writers
 		}

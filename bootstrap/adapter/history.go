@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -31,8 +32,8 @@ func (b *builder) tracker(cfg *spec.WorkflowConfig) ports.Tracker {
 
 // KeyHashes returns the ports.ErasureHash of the business keys that a waiting message has, or had before a service. It needs no history.
 func (a *Adapter) KeyHashes(f *ports.Failed) (hashes []uint64) {
-	defer func() { _ = recover() }()                               // a damaged message must not prevent its drop
-	envelope, _ := flow.ParseEnvelope(a.codec.Envelope(f.Payload)) // likewise
+	defer func() { _ = recover() }()                                 // a damaged message must not prevent its drop
+	envelope, _ := record.ParseEnvelope(a.codec.Envelope(f.Payload)) // likewise
 	hashes = envelope.Tracked
 	u := a.unit(f.Workflow)
 	if u == nil {

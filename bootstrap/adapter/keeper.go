@@ -1,10 +1,8 @@
 package adapter
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,9 +14,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // lastPass bounds the search for edits at a stop, which delays a handover.
@@ -38,36 +36,14 @@ type keeper struct {
 
 // kept is what a master knows about the copies of a message, beyond its row in the table. For most messages that is nothing.
 type kept struct {
-	correction
+	// Correction is the latest edit. Its Payload is nil once the store has it.
+	record.Correction
 	// edited is the time of the edit that the folder had at the last sync.
 	edited time.Time
 	// resumed says that the message has continued since its folder was written, if it has one.
 	resumed bool
 	// lost says that the folder has yet to be offered to the mirror. unproven says that a master may have finished the message meanwhile.
 	lost, unproven bool
-}
-
-// correction is an operator's edit as a mark in the mirror: this header as one line of JSON, then the payload. The mark takes the place of
-// the message's entry, until a service has recorded its result of the corrected message.
-type correction struct {
-	// Edited is that of flow.Revision.
-	Edited int64  `json:"edited"`
-	Step   string `json:"step"`
-	// payload is nil once the store has it.
-	payload []byte
-}
-
-func parseCorrection(mark []byte) (correction, error) {
-	header, payload, _ := bytes.Cut(mark, []byte("\n"))
-	edit := correction{payload: payload}
-	err := json.Unmarshal(header, &edit)
-	return edit, err
-}
-
-func (c correction) apply(record *flow.Record) {
-	if c.payload != nil {
-		record.Payload, record.Step, record.Correction = c.payload, c.Step, c.Edited
-	}
 }
 
 func newKeeper(r *run) *keeper {
@@ -134,23 +110,23 @@ func (k *keeper) enlist(f ports.Failed, unproven bool) {
 	w := k.Table.Get(f.MessageID)
 	f.Payload, f.Receipt = nil, cmp.Or(w.Receipt, f.Receipt)
 	if unproven && w.Status == flow.NotWaiting {
-		flow.RaiseStored(&f, ports.MaybeSent)
+		record.RaiseStored(&f, ports.MaybeSent)
 	}
-	record := flow.RecordOf(&f)
+	stored := flow.RecordOf(&f)
 	switch w.Status {
 	case flow.NotWaiting:
-		w = inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: true}
+		w = inflight.Waiting{Record: stored, Status: flow.InStore, StoreOnly: true}
 		k.note(f.MessageID, func(m *kept) { m.lost, m.unproven = !k.Unmirrored, unproven })
 	case flow.OnHold:
 		k.countLeft(w, flow.PartStored)
-		record.Merge(w.Writes())
-		w = inflight.Waiting{Record: record, Status: flow.InStore, Interrupted: !w.HasFailed()}
+		stored.Merge(w.Writes())
+		w = inflight.Waiting{Record: stored, Status: flow.InStore, Interrupted: !w.HasFailed()}
 	default:
 		// A node that has led before has most folders, and need not read them.
 		if splits, _ := k.Table.HasSplits(f.MessageID); w.Status == flow.InStore && !splits && w.Failed().Attempts <= f.Attempts {
 			w.Payload = nil
 		}
-		w.Merge(record.Writes())
+		w.Merge(stored.Writes())
 	}
 	k.Table.Put(w)
 }
@@ -214,7 +190,7 @@ func (k *keeper) state(id string, f *ports.Failed) (recovery.Folder, recovery.En
 		return folder, recovery.Absent
 	case w.Status != flow.InStore:
 		return folder, recovery.Held
-	case w.Payload != nil, m.payload != nil:
+	case w.Payload != nil, m.Payload != nil:
 		return folder, recovery.Unmerged
 	}
 	return folder, recovery.Merged
@@ -227,7 +203,7 @@ func (k *keeper) isRevised(id string) bool {
 }
 
 func (k *keeper) mirrorsEdits(w *inflight.Waiting) bool {
-	return !w.StoreOnly && !k.Unmirrored && k.Understood() >= component.FormatParts // 0.1.0 takes a mark for a message
+	return !w.StoreOnly && !k.Unmirrored && record.AllowsMarks(k.Understood())
 }
 
 func (k *keeper) apply(ctx context.Context, id string, action recovery.Action) error {
@@ -274,9 +250,9 @@ func (k *keeper) insert(ctx context.Context, claim *inflight.Claim, id string) e
 		return err
 	}
 	k.enlist(f, true)
-	w, record := k.Table.Get(id), flow.RecordOf(&f)
-	record.Merge(w.Writes())
-	done, mirrored, err := k.writer().InsertFailed(ctx, record.Entry)
+	w, stored := k.Table.Get(id), flow.RecordOf(&f)
+	stored.Merge(w.Writes())
+	done, mirrored, err := k.writer().InsertFailed(ctx, stored.Entry)
 	switch {
 	case err != nil && !errors.Is(err, ports.ErrRefused):
 		return err
@@ -286,8 +262,8 @@ func (k *keeper) insert(ctx context.Context, claim *inflight.Claim, id string) e
 		k.ForgetSplits(id)
 		return k.Store.Remove(ctx, id)
 	}
-	if e, _ := flow.ParseEnvelope(k.Codec.Envelope(f.Payload)); e.Part != 0 { // damage is reported when the part is loaded
-		k.Table.EditSplits(id, func(s *flow.Splits, p flow.PartID) { s.AddLost(p, e.Part) })
+	if e, _ := record.ParseEnvelope(k.Codec.Envelope(f.Payload)); e.Part != 0 { // damage is reported when the part is loaded
+		k.Table.EditSplits(id, func(s *flow.Splits, p record.PartID) { s.AddLost(p, e.Part) })
 	}
 	w.StoreOnly = !mirrored
 	k.Table.Put(w)
@@ -302,25 +278,24 @@ func (k *keeper) sync(ctx context.Context, w *inflight.Waiting) (ports.Failed, e
 		channel = u.channelID
 	}
 	f, err := k.StoreWaiting(ctx, w, channel)
-	if err == nil && known.payload != nil {
-		f, err = k.StoreFailed(ctx, ports.Failed{MessageID: id, Step: known.Step, Payload: known.payload, Edited: time.Unix(0, known.Edited)})
+	if err == nil && known.Payload != nil {
+		f, err = k.StoreFailed(ctx, ports.Failed{MessageID: id, Step: known.Step, Payload: known.Payload, Edited: time.Unix(0, known.Edited)})
 	}
 	if err != nil {
 		return f, err
 	}
-	edit := correction{Edited: max(recovery.CopyOf(k.Codec, f).StoredRevision().Edited, known.Edited), Step: f.Step}
-	if known.payload == nil && !f.Edited.Equal(known.edited) {
+	edit := record.Correction{Edited: max(recovery.CopyOf(k.Codec, f).StoredRevision().Edited, known.Edited), Step: f.Step}
+	if known.Payload == nil && !f.Edited.Equal(known.edited) {
 		edit.Edited = max(edit.Edited, known.Edited+1) // a file that was restored from a backup has an earlier time
 	}
 	if !f.Edited.IsZero() && !f.Edited.Equal(known.edited) {
 		k.reportEdit(ctx, &f)
 	}
-	if k.note(id, func(m *kept) { m.correction, m.edited = edit, f.Edited }); edit.Edited == w.Correction || !k.mirrorsEdits(w) {
+	if k.note(id, func(m *kept) { m.Correction, m.edited = edit, f.Edited }); edit.Edited == w.Correction || !k.mirrorsEdits(w) {
 		return f, nil
 	}
-	header, _ := json.Marshal(edit) // it has a number and a text
-	mark := ports.CorrectionPrefix + id
-	refused, err := k.writer().Mark(ctx, mark, string(header)+"\n"+string(f.Payload))
+	edit.Payload = f.Payload
+	refused, err := k.writer().Mark(ctx, ports.CorrectionPrefix+id, edit.String())
 	if err != nil {
 		return f, err
 	}

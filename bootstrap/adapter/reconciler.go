@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -270,15 +271,15 @@ func (c *Reconciler) Mirrored(ctx context.Context, id string) (ports.Failed, err
 	if entry == nil {
 		return ports.Failed{}, cmp.Or(err, errNoCopy)
 	}
-	record := flow.Record{Entry: ports.Entry{Entry: *entry}}
-	if !record.HasFailed() {
+	held := flow.Record{Entry: ports.Entry{Entry: *entry}}
+	if !held.HasFailed() {
 		return ports.Failed{}, ports.ErrTryLater
 	}
 	mark, err := c.Replica.Entry(ctx, ports.CorrectionPrefix+id)
 	if mark != nil {
-		var edit correction
-		edit, err = parseCorrection(mark.Payload)
-		edit.apply(&record)
+		var edit record.Correction
+		edit, err = record.ParseCorrection(mark.Payload)
+		held.Correct(edit)
 	}
-	return record.Failed(), err
+	return held.Failed(), err
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -46,7 +46,7 @@ func TestRefillOfTheMirror(t *testing.T) {
 			w.mu.Lock()
 			for id, e := range w.entries {
 				whole := e.State == cluster.EntryHeld && e.Step == w.failed.items[id].Step
-				if !whole && !ports.IsMark(id) && !flow.IsHalfInserted(&e, string(w.entries[ports.TrialPrefix+id].Payload)) {
+				if !whole && !ports.IsMark(id) && !record.IsHalfInserted(&e, string(w.entries[ports.TrialPrefix+id].Payload)) {
 					t.Errorf("a takeover would find %+v", e)
 				}
 			}

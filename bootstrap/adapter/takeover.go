@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -99,7 +100,7 @@ func (t *takeover) deferBacklog(entries []ports.Entry) (rest []ports.Entry) {
 		}
 	})
 	for _, e := range entries {
-		if m := flow.ParseMark(e.MessageID); (m.Prefix == ports.SplitPrefix || m.Prefix == ports.NotePrefix) && t.Table.IsDeferred(m.MessageID) {
+		if m := record.ParseMark(e.MessageID); (m.Prefix == ports.SplitPrefix || m.Prefix == ports.NotePrefix) && t.Table.IsDeferred(m.MessageID) {
 			marks = append(marks, e)
 		} else {
 			rest = append(rest, e)
@@ -160,19 +161,19 @@ func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID ma
 		t.ForgetNotes(slices.Sorted(maps.Keys(finished))...)
 	}
 	for _, e := range entries {
-		mark := flow.ParseMark(e.MessageID)
+		mark := record.ParseMark(e.MessageID)
 		switch id := mark.MessageID; {
 		case mark.Prefix == ports.TrialPrefix:
 			t.onTrial[id] = string(e.Payload)
 		case mark.Prefix == ports.CorrectionPrefix:
-			if edit, err := parseCorrection(e.Payload); err != nil {
+			if edit, err := record.ParseCorrection(e.Payload); err != nil {
 				t.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
 			} else if edit.Edited > t.keeper.get(id).Edited {
-				t.keeper.note(id, func(m *kept) { m.correction = edit })
+				t.keeper.note(id, func(m *kept) { m.Correction = edit })
 			}
 		case mark.Prefix == ports.SplitPrefix: // the part has ended before its parent
-			if part, _ := flow.ParsePartID(id); byID[part.Parent] != nil || t.claims != nil || t.IsReturned(part.Parent) {
-				t.table.AddPart(id, flow.ParseFailedStep(string(e.Payload)))
+			if part, _ := record.ParsePartID(id); byID[part.Parent] != nil || t.claims != nil || t.IsReturned(part.Parent) {
+				t.table.AddPart(id, record.ParseFailedStep(string(e.Payload)))
 				t.table.AddSplitMark(id)
 			} else {
 				t.releases = append(t.releases, func() { t.ReleaseSplitMark(id) })
@@ -184,49 +185,49 @@ func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID ma
 }
 
 // admit completes a record. It releases one that a crash has left incomplete, and puts a failed message straight into the table.
-func (t *takeover) admit(ctx context.Context, record flow.Record, byID map[string]*ports.Entry) error {
-	id := record.MessageID
-	t.keeper.get(id).apply(&record)
-	part, isPart := flow.ParsePartID(id)
+func (t *takeover) admit(ctx context.Context, r flow.Record, byID map[string]*ports.Entry) error {
+	id := r.MessageID
+	r.Correct(t.keeper.get(id).Correction)
+	part, isPart := record.ParsePartID(id)
 	parent := byID[part.Parent]
-	whole := !flow.IsHalfInserted(&record.Entry, t.onTrial[id]) && (!isPart || parent == nil || flow.RepairPart(&record, part, parent))
+	whole := !record.IsHalfInserted(&r.Entry, t.onTrial[id]) && (!isPart || parent == nil || flow.RepairPart(&r, part, parent))
 	if whole && isPart {
-		if record.Correction != 0 { // a correction has the step of the stored version, which does not show how far the part has come
+		if r.Correction != 0 { // a correction has the step of the stored version, which does not show how far the part has come
 			parent = nil
 		}
-		by := flow.FailedStepOf(&record.Entry, parent)
-		e, _ := flow.ParseEnvelope(t.Codec.Envelope(record.Payload)) // damage is reported when the part is loaded
+		by := record.FailedStepOf(&r.Entry, parent)
+		e, _ := record.ParseEnvelope(t.Codec.Envelope(r.Payload)) // damage is reported when the part is loaded
 		by.Part = e.Part
 		t.table.AddPart(id, by)
 	}
 	switch {
-	case t.claims != nil && !t.claim(ctx, &record, whole):
+	case t.claims != nil && !t.claim(ctx, &r, whole):
 		return nil
 	case !whole:
-		if flow.IsPart(id) { // or it would keep the notes of its parent
+		if record.IsPart(id) { // or it would keep the notes of its parent
 			t.ForgetNotes(id)
 		}
 		return t.writer().Release(ctx, id)
 	case t.claims == nil:
 		t.table.Inherit(id)
 	}
-	if record.State != cluster.EntryHeld || record.FinishedElsewhere {
+	if r.State != cluster.EntryHeld || r.FinishedElsewhere {
 		t.keeper.note(id, func(m *kept) { m.resumed = true })
-	} else if verdict, _ := flow.TakeOver(&record, nil, t.adapter.unit(record.WorkflowID) != nil); verdict == flow.KeepFailed {
-		t.table.Put(inflight.Waiting{Record: record, Status: flow.InStore})
+	} else if verdict, _ := flow.TakeOver(&r, nil, t.adapter.unit(r.WorkflowID) != nil); verdict == flow.KeepFailed {
+		t.table.Put(inflight.Waiting{Record: r, Status: flow.InStore})
 		return nil
 	}
-	t.records = append(t.records, record)
+	t.records = append(t.records, r)
 	return nil
 }
 
 // claim merges a returning node's record with what this term has of the message. It returns false if nothing is left to decide.
-func (t *takeover) claim(ctx context.Context, record *flow.Record, whole bool) bool {
-	id := record.MessageID
-	if part, is := flow.ParsePartID(id); is && t.table.HasWorker(part.Parent) {
+func (t *takeover) claim(ctx context.Context, r *flow.Record, whole bool) bool {
+	id := r.MessageID
+	if part, is := record.ParsePartID(id); is && t.table.HasWorker(part.Parent) {
 		t.table.MarkSent(part.Parent) // its worker does not know that it has to leave the part out
 	}
-	if record.PossibleDuplicate && t.table.MarkSent(id) {
+	if r.PossibleDuplicate && t.table.MarkSent(id) {
 		return false
 	}
 	claim, _ := t.table.TryClaim(id)
@@ -237,15 +238,15 @@ func (t *takeover) claim(ctx context.Context, record *flow.Record, whole bool) b
 		known := t.table.Get(id)
 		return known.Status == flow.NotWaiting || known.StoreOnly // otherwise the mirror has kept the entry of this term
 	}
-	if record.State != cluster.EntryHeld {
+	if r.State != cluster.EntryHeld {
 		// Its source may have delivered it again. This changes nothing for an id that is in flight.
-		if ports.Commit(ctx, t.Mirror, ports.Received(record.Entry)).Done {
+		if ports.Commit(ctx, t.Mirror, ports.Received(r.Entry)).Done {
 			return false
 		}
 	}
 	if known, found := claim.Take(flow.Awaited, flow.OnHold, flow.InStore, flow.Leftover, flow.Undecided); found {
-		record.Parts = known.Parts
-		record.Merge(known.Writes())
+		r.Parts = known.Parts
+		r.Merge(known.Writes())
 	}
 	return true
 }
@@ -270,7 +271,7 @@ func (t *takeover) holdOnTrial(ctx context.Context) error {
 		if err := t.writer().Hold(ctx, e.MessageID, reason); err != nil {
 			return err
 		}
-		t.records[i].Merge(flow.EntryWrites(e))
+		t.records[i].Merge(record.EntryWrites(e))
 		e.State, e.Reason = cluster.EntryHeld, reason
 		t.recordEnd(&t.records[i], ports.OutcomeHeld, reason)
 	}

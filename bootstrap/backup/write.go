@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -143,7 +143,7 @@ func (w *Writer) CountFailed(id string) { w.failed[id] = true }
 func (w *Writer) AddChunk(chunk *mirrorv1.SnapshotChunk) error {
 	m := &w.manifest
 	for _, e := range chunk.GetEntries() {
-		switch _, failed := flow.Describe(e.GetReason()); {
+		switch _, failed := record.Describe(e.GetReason()); {
 		case e.GetMessageId() == ports.RestoredMark && !parseMark(e.GetPayload()).isComplete():
 			return errors.New("the cluster is being restored; try again when it works")
 		case failed:

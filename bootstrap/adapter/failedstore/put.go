@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	messagerecord "github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/internal/osfile"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -155,14 +155,14 @@ func (s *Store) Update(_ context.Context, f ports.Failed) error {
 	return errorOf(f.MessageID, s.rewriteLocked(name, &r))
 }
 
-// withPastOf adds the flow.Past in the payload of a later attempt to a stored envelope.
+// withPastOf adds the record.Past in the payload of a later attempt to a stored envelope.
 func withPastOf(stored string, payload []byte) string {
 	var attempt mirrorv1.Payload
-	e, err := flow.ParseEnvelope([]byte(stored))
+	e, err := messagerecord.ParseEnvelope([]byte(stored))
 	if stored == "" || err != nil || proto.Unmarshal(payload, &attempt) != nil {
 		return stored
 	}
-	later, _ := flow.ParseEnvelope(attempt.GetEnvelope()) // a damaged one adds nothing
+	later, _ := messagerecord.ParseEnvelope(attempt.GetEnvelope()) // a damaged one adds nothing
 	e.Past = e.With(later.Past)
 	return string(e.Encode())
 }

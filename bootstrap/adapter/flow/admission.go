@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -35,7 +36,7 @@ type Arrival struct {
 	Parts      int
 	// Sender is empty unless the delivery is a request, and all nodes can read the tag. Identified is set unless ports.Sender.Anonymous is,
 	// or the delivery is no request.
-	Sender     SenderTag
+	Sender     record.SenderTag
 	Identified bool
 	// Fault is Delivery.Fault.
 	Fault error
@@ -53,7 +54,7 @@ type admission struct{ *Message }
 
 func newAdmission(p *Policy, a Arrival, splits Splits) admission {
 	m := newMessage(p, a.ID, splits)
-	m.origin.open, m.origin.owned, m.entry.receipt, m.payload.fault = a.Open, p.Source.Transient, Receipt(a.Digest).WithSender(a.Sender), a.Fault
+	m.origin.open, m.origin.owned, m.entry.receipt, m.payload.fault = a.Open, p.Source.Transient, record.Receipt(a.Digest).WithSender(a.Sender), a.Fault
 	m.origin.anonymous = !a.Identified
 	return admission{m}
 }
@@ -114,7 +115,7 @@ func (a admission) recognize(parts int, known *Known) {
 		a.giveBack(Outcome{Kind: Returned, Err: errOtherWorkflow})
 		return
 	}
-	first := Receipt(known.Record.Receipt)
+	first := record.Receipt(known.Record.Receipt)
 	if a.matchSender(first) == senderOther {
 		a.rejectOtherSender()
 		return
@@ -227,7 +228,7 @@ func (a admission) answerRepeat() {
 		switch {
 		case e.Result == Failed:
 			a.origin.senderError = NotTaken(e.Err)
-		case Differ(a.entry.receipt.Digest(), e.Receipt.Digest()):
+		case record.Differ(a.entry.receipt.Digest(), e.Receipt.Digest()):
 			a.origin.senderError = component.ErrIDReused
 			a.note(NoteReused, nil)
 		case a.matchSender(e.Receipt) == senderOther:

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 const unmatched = -1
 
 // alignment says which service of an old route is which of the current one.
 type alignment struct {
-	old, now Route
+	old, now record.Route
 	// to has the current index of each old service, and then that of the producer. from has the old index of each current service.
 	to, from []int
 	// trustsIDs is set if an operator has sent the message. Services with ids may then have changed places, or replaced each other.
@@ -24,18 +26,18 @@ type alignment struct {
 
 // align identifies services by an id that the file has given them, then by their settings, then by what they write, and then by their type
 // and their neighbours.
-func align(old Route, p *Policy) *alignment {
+func align(old record.Route, p *Policy) *alignment {
 	now := p.Route
 	a := &alignment{old: old, now: now, from: slices.Repeat([]int{unmatched}, len(now.Stations)), keepsIDs: keepsIDs(old, p)}
 	a.to = append(slices.Repeat([]int{unmatched}, len(old.Stations)), len(now.Stations))
 	was, is := old.Stations, now.Stations
 	a.match(func(i, k int) bool {
-		return was[i].ID == is[k].ID && (a.keepsIDs || was[i].isNamed(i) || is[k].isNamed(k))
+		return was[i].ID == is[k].ID && (a.keepsIDs || was[i].IsNamed(i) || is[k].IsNamed(k))
 	})
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest && i == k && len(was) == len(is) })
 	a.match(func(i, k int) bool { return was[i].Digest == is[k].Digest })
 	a.match(func(i, k int) bool {
-		twin := func(s Station) bool { return s.Key == strings.TrimSuffix(is[k].Key, "#1")+"#2" }
+		twin := func(s record.Station) bool { return s.Key == strings.TrimSuffix(is[k].Key, "#1")+"#2" }
 		return p.Services[k].Affects && was[i].Key == is[k].Key && strings.HasSuffix(is[k].Key, "#1") && !slices.ContainsFunc(slices.Concat(was, is), twin)
 	})
 	a.match(a.isEdited)
@@ -43,23 +45,23 @@ func align(old Route, p *Policy) *alignment {
 }
 
 // keepsIDs reports whether the file spells out all ids of an old route, and nothing suggests that they only number its services.
-func keepsIDs(old Route, p *Policy) bool {
+func keepsIDs(old record.Route, p *Policy) bool {
 	kept := 0
 	for k, is := range p.Route.Stations {
-		i := slices.IndexFunc(old.Stations, func(s Station) bool { return s.ID == is.ID })
+		i := slices.IndexFunc(old.Stations, func(s record.Station) bool { return s.ID == is.ID })
 		if i >= 0 {
 			kept++
 		}
-		if is.isNamed(k) {
+		if is.IsNamed(k) {
 			continue
 		}
 		if i < 0 || !p.Services[k].HasID {
 			return false
 		}
 		was := old.Stations[i]
-		moved := slices.ContainsFunc(old.Stations, func(other Station) bool {
+		moved := slices.ContainsFunc(old.Stations, func(other record.Station) bool {
 			return other.Digest == is.Digest && was.Digest != is.Digest ||
-				p.Services[k].Affects && other.target() == is.target() && was.target() != is.target()
+				p.Services[k].Affects && other.Target() == is.Target() && was.Target() != is.Target()
 		})
 		if is.Type != "noop" && (moved || !areAlike(was.Type, is.Type)) {
 			return false
@@ -84,7 +86,7 @@ func (a *alignment) isEdited(i, k int) bool {
 	was, is := a.old.Stations[i], a.now.Stations[k]
 	oldStart, oldEnd := gap(a.to, i)
 	start, end := gap(a.from, k)
-	return a.inSameGap(i, k) && was.Type == is.Type && (!was.isNamed(i) || !is.isNamed(k)) &&
+	return a.inSameGap(i, k) && was.Type == is.Type && (!was.IsNamed(i) || !is.IsNamed(k)) &&
 		countType(a.old.Stations[oldStart:oldEnd], was.Type) == countType(a.now.Stations[start:end], was.Type)
 }
 
@@ -98,7 +100,7 @@ func (a *alignment) inSameGap(i, k int) bool {
 // differ reports whether the ids of two unmatched services show that they are not the same. One that has taken the place of the other may
 // have been renamed, so that needs an operator.
 func (a *alignment) differ(i, k int) bool {
-	return a.old.Stations[i].isNamed(i) && a.now.Stations[k].isNamed(k) && (a.trustsIDs || !a.inSameGap(i, k))
+	return a.old.Stations[i].IsNamed(i) && a.now.Stations[k].IsNamed(k) && (a.trustsIDs || !a.inSameGap(i, k))
 }
 
 // afterReplacements moves the index next beyond the new services that have taken the place of passed ones of their kind. They may be those,
@@ -118,7 +120,7 @@ func (a *alignment) afterReplacements(done, next int) int {
 // service in the recorded route.
 func (a *alignment) mayReorder(start, end int) bool {
 	for k := start; k < end; k++ {
-		if !a.keepsIDs && !a.now.Stations[k].isNamed(k) {
+		if !a.keepsIDs && !a.now.Stations[k].IsNamed(k) {
 			return false
 		}
 	}
@@ -143,7 +145,7 @@ func gap(matches []int, index int) (start, end int) {
 	return start, end
 }
 
-func countType(stations []Station, typ string) (n int) {
+func countType(stations []record.Station, typ string) (n int) {
 	for _, s := range stations {
 		if s.Type == typ {
 			n++
@@ -190,27 +192,27 @@ func isMapping(typ string) bool { return typ == "mapping" || typ == "mutation" |
 // route returns the current services with the names and keys that the message knows them by; a new service gets unused ones. The message
 // has finished so many old services, and continues at the index next, after any that it has yet to pass. A step keeps its number as long
 // as it gets the same parts as before.
-func (a *alignment) route(done, next int, services []Service) Route {
-	r := Route{Stations: slices.Clone(a.now.Stations), Producer: a.old.Producer}
-	unused := a.old.unusedNumber(a.now.text + strconv.Itoa(done))
+func (a *alignment) route(done, next int, services []Service) record.Route {
+	r := record.Route{Stations: slices.Clone(a.now.Stations), Producer: a.old.Producer}
+	unused := a.old.UnusedNumber(a.now.String() + strconv.Itoa(done))
 	for k, i := range a.from {
 		s := &r.Stations[k]
-		if s.behind = k < next && i < done; i != unmatched {
+		if s.Behind = k < next && i < done; i != unmatched {
 			s.Number, s.Name, s.Key = a.old.Stations[i].Number, a.old.Stations[i].Name, a.old.Stations[i].Key
 			continue
 		}
 		s.Number = unused + k
-		for slices.ContainsFunc(a.old.Stations, func(was Station) bool { return was.Name == s.Name }) {
+		for slices.ContainsFunc(a.old.Stations, func(was record.Station) bool { return was.Name == s.Name }) {
 			s.Name += "+"
 		}
-		for slices.ContainsFunc(slices.Concat(a.old.Stations, r.Stations[:k]), func(other Station) bool { return other.Key == s.Key }) {
+		for slices.ContainsFunc(slices.Concat(a.old.Stations, r.Stations[:k]), func(other record.Station) bool { return other.Key == s.Key }) {
 			s.Key += "+"
 		}
 	}
-	for next = r.following(-1); done < len(a.to) && a.to[done] == next; done, next = done+1, r.following(next) {
-		if next < len(services) && a.old.Stations[done].mayMakeOtherParts(&services[next]) {
+	for next = r.Following(-1); done < len(a.to) && a.to[done] == next; done, next = done+1, r.Following(next) {
+		if next < len(services) && services[next].mayMakeOtherParts(a.old.Stations[done]) {
 			break
 		}
 	}
-	return r.renumber(next, unused)
+	return r.Renumber(next, unused)
 }

@@ -1,6 +1,9 @@
 package flow
 
-import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
 
 // cursor is what a producer has got of a message.
 type cursor struct {
@@ -14,7 +17,7 @@ type cursor struct {
 	// split off before this produce began.
 	alone, diverted, hadSplits bool
 	// first is set for a split-off part that a receiver may have under the key of its first attempt.
-	first *FirstAttempt
+	first *record.FirstAttempt
 }
 
 // isWhole reports whether no batch or part of the message has been dealt with.
@@ -38,4 +41,10 @@ func (c *cursor) reasons(err error) []error {
 		reasons[i] = ports.FailureAt(err, i)
 	}
 	return reasons
+}
+
+// repeatsAt reports whether the message is a split-off part that is back at the step which failed it. If a new service has split the
+// part since, its pieces cannot share one key, and the last one that is left keeps its own.
+func (m *Message) repeatsAt(step string) bool {
+	return m.cursor.first != nil && m.cursor.first.Step == step && m.cursor.isWhole() && len(m.payload.sizes) == 1 && m.payload.sizes[0] == 1
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -46,7 +47,7 @@ func (d departure) returnToSource() {
 			d.rest(Awaited, "")
 			d.giveBack(d.outcome)
 		default:
-			d.rememberReturn(RememberReturned{Commit: true, Return: Return{Refused: component.IsContent(d.outcome.Err)}})
+			d.rememberReturn(RememberReturned{Commit: true, Return: record.Return{Refused: component.IsContent(d.outcome.Err)}})
 			d.release()
 		}
 	})

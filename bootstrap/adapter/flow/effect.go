@@ -1,6 +1,9 @@
 package flow
 
-import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
 
 // Effect is work whose result does not matter to the core.
 type Effect interface{ isEffect() }
@@ -60,7 +63,7 @@ type (
 	// fields of the Envelope. Complete says that the message has passed all its steps, so that its route does not bind the next delivery.
 	RememberReturned struct {
 		effect
-		Return
+		record.Return
 		Commit, Complete bool
 	}
 	// RecordSplit notes that this message is split off its parent at a step or, with Undo, that it is not any more.
@@ -72,8 +75,8 @@ type (
 	// SplitAgain records another place of a part that was split off this message before.
 	SplitAgain struct {
 		effect
-		Part PartID
-		By   FailedStep
+		Part record.PartID
+		By   record.FailedStep
 	}
 	// ForgetSplits forgets which parts were split off this message.
 	ForgetSplits struct{ effect }

@@ -3,6 +3,7 @@ package flow
 import (
 	"fmt"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -17,7 +18,7 @@ func (m *Message) finish(o Outcome) {
 			return
 		}
 		refused := component.IsContent(o.Err) || o.Err == nil && m.origin.reply.Status < statusFailed
-		m.rememberReturn(RememberReturned{Commit: true, Complete: o.Kind == Done, Return: Return{Refused: refused, Unreached: max(0, len(m.policy.Services)-m.lastingWrites(false).Services)}})
+		m.rememberReturn(RememberReturned{Commit: true, Complete: o.Kind == Done, Return: record.Return{Refused: refused, Unreached: max(0, len(m.policy.Services)-m.lastingWrites(false).Services)}})
 		m.await(Release{}, finished)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -17,11 +18,11 @@ type entry struct {
 	unmarkedRepeat bool
 	// correction is Record.Correction until a service has recorded its result.
 	correction int64
-	receipt    Receipt
+	receipt    record.Receipt
 }
 
 func entryOf(r *Record) entry {
-	e := entry{stage: stageReceived, payload: r.mirrored, correction: r.Correction, receipt: Receipt(r.Receipt)}
+	e := entry{stage: stageReceived, payload: r.mirrored, correction: r.Correction, receipt: record.Receipt(r.Receipt)}
 	if r.State == cluster.EntryProducing {
 		e.stage = stageProducing
 	}

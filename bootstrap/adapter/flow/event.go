@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -28,7 +29,7 @@ type Event struct {
 	Producing bool
 	// Ahead says that the reception was committed while earlier messages are unfinished.
 	Ahead    bool
-	Receipt  Receipt
+	Receipt  record.Receipt
 	Response *component.Response
 }
 
@@ -90,11 +91,11 @@ type Content struct {
 	// Format, Envelope and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
 	Format       ports.FormatVersion
 	FirstAttempt string
-	Envelope     Envelope
+	Envelope     record.Envelope
 	// Writes is filled by Load with what the notes of the message record.
 	Writes ports.Writes
 	// Earlier is filled by Load if the id went back to its source before.
-	Earlier *Return
+	Earlier *record.Return
 	// Exact says that the message has an id from its sender and is new here, or that an operator has edited it.
 	Exact bool
 	// Unreadable is filled by the Load of a record. It is the failure of content that its consumer could not read and that nobody has
@@ -104,7 +105,7 @@ type Content struct {
 	// OriginalLost says that a record does not contain the message as it was received.
 	OriginalLost bool
 	// UnfinishedParts are the parts that were split off the message of a record, and have not ended.
-	UnfinishedParts []PartID
+	UnfinishedParts []record.PartID
 	// Skipped is that of the Bookmark.
 	Skipped int
 	// Names are those of the parts. Keep and the Load of a record fill them.

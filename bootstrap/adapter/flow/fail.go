@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
@@ -95,9 +96,9 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	result := m.result(m.origin.sentReply())
 	failed := ports.Failed{MessageID: m.id, ErrorStep: f.Step, Error: f.Reason(), Attempts: 1, Receipt: string(result)}
 	if m.lastingWrites(true).Whole == ports.MaybeSent || len(m.children.known) > 0 { // the store outlives the knowledge of which parts to leave out
-		RaiseStored(&failed, ports.MaybeSent)
+		record.RaiseStored(&failed, ports.MaybeSent)
 	} else if m.writes.Unanswered {
-		RaiseStored(&failed, ports.Expirable)
+		record.RaiseStored(&failed, ports.Expirable)
 	}
 	if failed.Attempts += m.failures.earlier; m.origin.order != nil {
 		failed.Attempts = max(failed.Attempts, m.origin.order.Attempts+1)
@@ -112,7 +113,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 			untaken(e.Err)
 			return
 		}
-		m.recordResult(result, func() { m.holdFailed(f, failedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
+		m.recordResult(result, func() { m.holdFailed(f, record.Failure{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
 	})
 }
 
@@ -132,7 +133,7 @@ func (m *Message) mustKeepParts() bool {
 }
 
 // holdFailed ends a message that the store has.
-func (m *Message) holdFailed(f *Failure, reason failedReason) {
+func (m *Message) holdFailed(f *Failure, reason record.Failure) {
 	if m.entry.unmarkedRepeat && m.entry.stage == stageReceived { // the next master has only the entry
 		m.await(RecordProducing{}, func(Event) {
 			m.become(stageProducing)
@@ -153,8 +154,9 @@ func (m *Message) holdFailed(f *Failure, reason failedReason) {
 
 // hold keeps the message for an operator: in the mirror and, if a delivery is open, at the source.
 func (m *Message) hold(reason string) {
-	if reason = redact.Shorten(reason, maxReason); m.writes.Whole == ports.Expirable && m.origin.isFromStore() { // it replaces the reason that had the notice
-		encodeState(ports.Expirable, new(bool), &reason)
+	reason = redact.Shorten(reason, record.MaxReason)
+	if m.writes.Whole == ports.Expirable && m.origin.isFromStore() { // it replaces the reason that had the notice
+		reason = record.WithDoubt(reason)
 	}
 	m.emit(Note{Kind: NoteHeld, Text: reason})
 	m.await(Hold{Reason: reason}, func(Event) {

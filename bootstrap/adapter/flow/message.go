@@ -14,6 +14,7 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // Message is the state of one message in one workflow. It is made by [Delivered], [Untaken], [Replayed] or [Retried], and is not safe
@@ -51,10 +52,10 @@ type origin struct {
 	// responded says that a service which has finished has made the response that waits to be sent.
 	responded bool
 	// reply is what a repeat gets, or nil. replySent says that the sender may have it, so that no failure replaces it.
-	reply     *reply
+	reply     *record.Reply
 	replySent bool
 	// earlier is nil unless the id went back to its source before.
-	earlier *Return
+	earlier *record.Return
 	// order is set if an operator has sent the message, separation while it is being split off another message.
 	order      *Order
 	separation *separation
@@ -72,7 +73,7 @@ func (o *origin) waitsForOnError() bool {
 	return o.isPatient() || !o.isWaitedFor() && !o.owned && !o.isFromStore()
 }
 
-func (o *origin) sentReply() *reply {
+func (o *origin) sentReply() *record.Reply {
 	if !o.replySent {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -140,12 +141,12 @@ func TestRandomWalks(t *testing.T) {
 	outcomes := map[OutcomeKind]int{}
 	for seed := range uint64(20_000) {
 		w := &walk{t: t, random: rand.New(rand.NewPCG(seed, 0))}
-		p, record := w.policy(), &Record{}
-		record.MessageID, record.Takeovers = "m", 1
+		p, r := w.policy(), &Record{}
+		r.MessageID, r.Takeovers = "m", 1
 		m := []*Message{
 			Delivered(p, Arrival{ID: "m", Open: true}, &Known{}), Delivered(p, Arrival{ID: "m", Open: true, Digest: "d"}, &Known{}),
-			Replayed(p, record, nil), Retried(p, record, nil, Order{From: OnHold, Release: true}, true),
-			Retried(p, record, nil, Order{From: InStore, Stored: true}, false), Untaken(p, Arrival{ID: "m", Open: true}, ports.ErrStopping, true),
+			Replayed(p, r, nil), Retried(p, r, nil, Order{From: OnHold, Release: true}, true),
+			Retried(p, r, nil, Order{From: InStore, Stored: true}, false), Untaken(p, Arrival{ID: "m", Open: true}, ports.ErrStopping, true),
 		}[w.random.IntN(6)]
 		o := w.run(m)
 		if outcomes[o.Kind]++; o.Kind == Done && m.parts != 0 {
@@ -170,7 +171,7 @@ func TestIllegalResult(t *testing.T) {
 // A new service has split a stored part, and the receiver has taken all pieces but one. That one was sent under a key of its own.
 func TestLastPieceDoesNotTakeTheKeyOfItsPart(t *testing.T) {
 	m := &Message{}
-	m.payload.sizes, m.cursor.first = []int{1}, parseFirstAttempt("1001!2.2", "out 1 3 1001")
+	m.payload.sizes, m.cursor.first = []int{1}, record.ParseFirstAttempt("1001!2.2", "out 1 3 1001")
 	if !m.repeatsAt("out") {
 		t.Error("a whole part does not get the key of its first attempt")
 	}

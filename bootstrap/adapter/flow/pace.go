@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -146,7 +147,7 @@ func (m *Message) Produces(limit int) (requests []Produce, all bool) {
 	independent := len(m.payload.sizes) > 1 && m.splits() && m.origin.waitsForOnError() && !m.cursor.hadSplits
 	for requests = append(requests, r); independent && len(requests) < limit && r.Batch+1 < len(m.payload.sizes); requests = append(requests, r) {
 		r.Batch++
-		r.ID = batchID(m.id, r.Batch+1, m.keys.format)
+		r.ID = record.BatchID(m.id, r.Batch+1, m.keys.format)
 	}
 	return requests, r.Batch+1 == len(m.payload.sizes)
 }
@@ -161,7 +162,7 @@ func ConcernsGroup(err error) bool {
 func (m *Message) IsEnding() bool {
 	switch m.request.(type) {
 	case Finish:
-		return !IsPart(m.id)
+		return !record.IsPart(m.id)
 	case Release:
 		return !m.failures.failed
 	case ReadReceipt, Acknowledge:

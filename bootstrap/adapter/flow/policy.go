@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -14,7 +15,7 @@ type Policy struct {
 	Consumer, Producer string
 	Services           []Service
 	// Route is NewRoute(Services).
-	Route  Route
+	Route  record.Route
 	Source Source
 	Retry  Retry
 	Errors ErrorPolicy
@@ -199,7 +200,7 @@ func (m *Message) splits() bool {
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat a part with its parent.
 func (m *Message) tracksParts() bool {
-	return len(m.policy.Errors.Handlers) > 0 && !m.payload.byReference && !m.policy.AllNodes && m.facts.Format >= component.FormatParts
+	return len(m.policy.Errors.Handlers) > 0 && !m.payload.byReference && !m.policy.AllNodes && record.AllowsParts(m.facts.Format)
 }
 
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the

@@ -1,8 +1,10 @@
 package flow
 
+import "github.com/understudy-ha/understudy/bootstrap/adapter/record"
+
 // position is how far a message has come on its route.
 type position struct {
-	route Route
+	route record.Route
 	// step is the id of the last service that has finished, next the index of the step that follows.
 	step string
 	next int
@@ -26,7 +28,7 @@ func (p *position) number() int {
 func (p *position) name() string { return p.route.Stations[p.next].Name }
 
 func (p *position) pass() {
-	p.step, p.next = p.route.Stations[p.next].ID, p.route.following(p.next)
+	p.step, p.next = p.route.Stations[p.next].ID, p.route.Following(p.next)
 }
 
 // work begins the steps of a message that the mirror has.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -23,6 +24,43 @@ type Record struct {
 	// writes is what this term knows beyond the entry. complete says that a worker has left it, so that nothing has to be assumed.
 	writes   ports.Writes
 	complete bool
+}
+
+// RecordOf returns a message of the store as the mirror would hold it.
+func RecordOf(f *ports.Failed) Record { return Record{Entry: ports.Entry{Entry: record.EntryOf(f)}} }
+
+// Failed returns a record as the store would have it. It is the inverse of RecordOf.
+func (r *Record) Failed() ports.Failed {
+	f := record.FailedOf(&r.Entry.Entry)
+	if r.Correction != 0 {
+		f.SetEdited(r.Correction)
+	}
+	return f
+}
+
+// HasFailed reports whether the record belongs to a failed message.
+func (r *Record) HasFailed() bool { return record.HasFailed(&r.Entry.Entry) }
+
+// Correct replaces the payload by an operator's correction, if that has one.
+func (r *Record) Correct(c record.Correction) {
+	if c.Payload != nil {
+		r.Payload, r.Step, r.Correction = c.Payload, c.Step, c.Edited
+	}
+}
+
+// Writes returns what the receivers of the message may have.
+func (r *Record) Writes() ports.Writes {
+	w := r.writes.Merge(record.EntryWrites(&r.Entry.Entry))
+	if !r.complete {
+		w.Services = ports.AllServices
+	}
+	return w
+}
+
+// Merge adds more writes of the message to the record and to its entry.
+func (r *Record) Merge(w ports.Writes) {
+	r.writes = r.writes.Merge(w)
+	record.RaiseEntry(&r.Entry.Entry, w.Whole)
 }
 
 // Diverted returns the ids of its parts that an on-error has taken. Their entries end with that of the message.

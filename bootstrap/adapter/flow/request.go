@@ -2,6 +2,7 @@ package flow
 
 import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -75,7 +76,7 @@ type (
 	WriteReceipt struct {
 		commit
 		Wait    bool
-		Receipt Receipt
+		Receipt record.Receipt
 	}
 	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. With Wait it waits for
 	// the commit. The snapshot counts from the effect Advance.
@@ -154,7 +155,7 @@ type (
 		Original bool
 		// ID is the id of the batch. Place, if not nil, is that of its only part. File names are made of both.
 		ID    string
-		Place *Place
+		Place *record.Place
 		Identity
 		// Duplicate says that the batch is marked as a possible duplicate.
 		Duplicate bool
@@ -171,7 +172,7 @@ type (
 		// Batch is the index of the batch that has the part, or Draft.
 		Batch int
 		// First, if not nil, goes into the metadata of the part. For a batch, the worker adds the place of the part.
-		First *FirstAttempt
+		First *record.FirstAttempt
 	}
 	// Store puts the message into the failed-message store. The worker adds the payload, the times and the names of the workflow.
 	Store struct {
@@ -207,9 +208,6 @@ type (
 
 // Draft is the value of a field Batch that means the draft of a service.
 const Draft = -1
-
-// Place is the index of a part in a batch of Total parts.
-type Place struct{ Index, Total int }
 
 // PauseKind says what follows a Pause, and so how long it is and what ends it early.
 type PauseKind uint8

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -20,38 +21,23 @@ var errNobodyToAnswer = errors.New("no sender waits for its reply")
 const (
 	// maxReply bounds the headers and the content of a reply, in bytes: the mirror keeps one with each id.
 	maxReply = 2048
-	// headerOmitted replaces the headers and the content of a reply that is not repeated in full.
-	headerOmitted = "Understudy-Reply-Omitted"
 	// A status from statusRefused on does not accept the request; from statusFailed on, the request itself is not at fault.
 	statusRefused, statusFailed = 400, 500
 )
 
-// reply is a response as a Receipt has it.
-type reply struct {
-	Status  int               `json:"status"`
-	Headers map[string]string `json:"headers,omitempty"`
-	Content []byte            `json:"content,omitempty"`
-	// After is the last service that had finished before. While the entry is there, the reply is not committed, and may be made again.
-	After string `json:"after,omitempty"`
-	// Only is the occurrence that may read the reply, if digests do not ensure that. Otherwise anybody who guessed the id could.
-	Only string `json:"only,omitempty"`
-	// Sender is the only sender that may read the reply.
-	Sender SenderTag `json:"sender,omitempty"`
-}
-
 // newReply returns nil if no repeat can get the response.
-func (m *Message) newReply(made *component.Response) *reply {
+func (m *Message) newReply(made *component.Response) *record.Reply {
 	if made == nil || m.entry.receipt == "" || m.policy.Source.EarlyAck && !m.origin.open {
 		return nil
 	}
-	r := &reply{Status: made.Status, Headers: maps.Clone(made.Headers), Content: made.Content, After: m.at.step}
+	r := &record.Reply{Status: made.Status, Headers: maps.Clone(made.Headers), Content: made.Content, After: m.at.step}
 	delete(r.Headers, "Set-Cookie") // no credential is kept
 	size := len(r.Content)
 	for name, value := range r.Headers {
 		size += len(name) + len(value)
 	}
 	if size > maxReply {
-		r.omit()
+		r.Omit()
 	}
 	if m.entry.receipt.Digest() == ports.AnyContent && !m.policy.Source.RepeatsMayDiffer {
 		r.Only = cmp.Or(m.keys.scope.Occurrence, "none")
@@ -59,11 +45,9 @@ func (m *Message) newReply(made *component.Response) *reply {
 	return r
 }
 
-func (r *reply) omit() { r.Headers, r.Content = map[string]string{headerOmitted: "true"}, nil }
-
 // resumeReply restores the reply that a finished service of a record has made.
 func (m *Message) resumeReply(r *Record) {
-	if made := Receipt(r.Receipt).reply(); made != nil && r.Step != "" && r.Step != made.After {
+	if made := record.Receipt(r.Receipt).Reply(); made != nil && r.Step != "" && r.Step != made.After {
 		m.origin.reply, m.origin.replySent = made, m.policy.Source.EarlyResponse
 	}
 }

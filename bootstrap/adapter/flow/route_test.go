@@ -206,7 +206,7 @@ func TestRetryWithTheRecordedIDs(t *testing.T) {
 		before, after, done := policyOf(strings.Join(old, " ")), policyOf(strings.Join(now, " ")), 1+random.IntN(len(old))
 		route, next, err := after.Locate(Bookmark{Route: before.Route.String(), Step: before.Services[done-1].ID, Failed: true})
 		passes := map[string]bool{}
-		for ; next < len(now); next = route.following(next) {
+		for ; next < len(now); next = route.Following(next) {
 			passes[after.Services[next].ID] = true
 		}
 		for i, s := range before.Services {

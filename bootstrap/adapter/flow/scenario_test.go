@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -59,9 +60,9 @@ type scenario struct {
 	facts    Facts
 	arrival  Arrival
 	known    Known
-	envelope Envelope
+	envelope record.Envelope
 	// unfinished is Content.UnfinishedParts.
-	unfinished []PartID
+	unfinished []record.PartID
 	names      []ports.PartName
 	// results are the request and the result of each unused "on".
 	results [][]string
@@ -129,7 +130,7 @@ func (s *scenario) set(words string) {
 		case "unsent": // a worker of this term has left it
 			r.complete = true
 		case "failed":
-			r.State, r.Reason = cluster.EntryHeld, failedReason{Step: "check", Text: value}.String()
+			r.State, r.Reason = cluster.EntryHeld, record.Failure{Step: "check", Text: value}.String()
 		case "other-producer":
 			s.envelope.Route, s.envelope.Layout = p.Route.String(), "layout"
 		case "checkpoint":
@@ -147,11 +148,11 @@ func (s *scenario) set(words string) {
 		case "producing":
 			r.State = cluster.EntryProducing
 		case "without":
-			part, _ := ParsePartID(value)
-			s.known.Splits.Add(part, FailedStep{})
+			part, _ := record.ParsePartID(value)
+			s.known.Splits.Add(part, record.FailedStep{})
 		case "named": // the part that was split off is now the last of three
-			part, _ := ParsePartID(value)
-			s.known.Splits.Add(part, FailedStep{Part: PartKey("", 7)})
+			part, _ := record.ParsePartID(value)
+			s.known.Splits.Add(part, record.FailedStep{Part: record.PartKey("", 7)})
 			s.names = []ports.PartName{5, 6, 7}
 		case "unfinished":
 			s.unfinished = s.known.Splits.IDs("m")

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -138,7 +139,7 @@ func (s *sending) batchDone() {
 // send produces the batch. try is the number of retries so far.
 func (s *sending) send(try int) {
 	r := Produce{
-		Cause: s.cause, Batch: s.cursor.batch, ID: batchID(s.id, s.cursor.batch+1, s.keys.format), Identity: s.keys.identity(s.at.route, len(s.policy.Services)),
+		Cause: s.cause, Batch: s.cursor.batch, ID: record.BatchID(s.id, s.cursor.batch+1, s.keys.format), Identity: s.keys.identity(s.at.route, len(s.policy.Services)),
 		Duplicate: s.writes.Whole.Marks(!s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
 	}
 	r.Exact = r.Exact && !s.isOnError()
@@ -148,7 +149,7 @@ func (s *sending) send(try int) {
 	case !s.isOnError() && s.repeatsAt(s.producer):
 		r.ID, r.Place = s.cursor.first.MessageID, &s.cursor.first.Place
 	case s.isOnError() && s.cursor.first != nil && len(s.cursor.numbers) == 1: // an on-error gets a split-off part under the part's own id
-		r.Place = &Place{Index: 0, Total: 1}
+		r.Place = &record.Place{Index: 0, Total: 1}
 	}
 	s.beginTrial(s.producer)
 	s.awaitAny(r, func(e Event) { s.sent(e, try) })
@@ -277,7 +278,7 @@ func (s *sending) splitFromBatch(parts []FailedPart, then func()) {
 		then()
 		return
 	}
-	r := SplitOff{Part: parts[0], Batch: s.cursor.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.cursor.batch+1, s.keys.format)}}
+	r := SplitOff{Part: parts[0], Batch: s.cursor.batch, First: &record.FirstAttempt{Step: s.producer, MessageID: record.BatchID(s.id, s.cursor.batch+1, s.keys.format)}}
 	s.split(r, &Failure{Step: s.producer, Err: parts[0].Err}, func() { s.splitFromBatch(parts[1:], then) }, func(f *Failure) {
 		s.closeProduce()
 		s.refused(f)

@@ -2,6 +2,7 @@ package flow
 
 import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -12,7 +13,7 @@ import (
 // separation is a failed part on its way to the on-errors, while its parent waits for it.
 type separation struct {
 	*Message
-	place   PartID
+	place   record.PartID
 	failure *Failure
 	// patient says that the parent waits until an on-error takes the part. To fail the parent would send its delivered parts again.
 	patient bool
@@ -50,7 +51,7 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 
 // newSeparation makes a message of a failed part. The mirror gets it first, so that it is not lost with this node.
 func newSeparation(parent *Message, number int, f *Failure) *separation {
-	place, p := PartID{Parent: parent.id, Step: parent.at.number(), Number: number}, parent.policy
+	place, p := record.PartID{Parent: parent.id, Step: parent.at.number(), Number: number}, parent.policy
 	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.origin.waitsForOnError()}
 	s.origin.separation, s.origin.owned, s.parts, s.payload.sizes = s, true, 1, []int{1}
 	s.at, s.keys, s.writes.Services = parent.at, parent.keys, parent.writes.Services
@@ -120,7 +121,7 @@ func (s *separation) reportTo(parent *Message) Outcome {
 	if !s.recorded {
 		return end.Outcome
 	}
-	parent.children.known.Add(s.place, FailedStep{ID: s.failure.Step})
+	parent.children.known.Add(s.place, record.FailedStep{ID: s.failure.Step})
 	if s.origin.senderError != nil && parent.origin.senderError == nil {
 		parent.origin.senderError = &partError{number: s.place.Number, err: s.origin.senderError}
 	}

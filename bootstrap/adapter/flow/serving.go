@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -115,7 +116,7 @@ func (s serving) separate(failed []FailedPart, partTry int) {
 	}
 	r := SplitOff{Part: *part, Batch: Draft}
 	if !s.service.Pure {
-		r.First = &FirstAttempt{Step: s.at.name(), MessageID: s.id, Place: Place{Index: part.Index}}
+		r.First = &record.FirstAttempt{Step: s.at.name(), MessageID: s.id, Place: record.Place{Index: part.Index}}
 	}
 	s.split(r, f, func() {
 		s.emit(Remove{Batch: Draft, Parts: []int{part.Number}})
@@ -134,7 +135,7 @@ func (s serving) keep() {
 			s.advance()
 			return
 		}
-		r := Save{Service: s.at.next, Route: s.at.route.text, Whole: s.entry.payload != payloadCurrent}
+		r := Save{Service: s.at.next, Route: s.at.route.String(), Whole: s.entry.payload != payloadCurrent}
 		r.Wait = s.service.Checkpoint || s.respondsEarly() || s.precedesEffect()
 		passed, answers := s.policy.Services[:s.at.next+1], s.policy.Source.EarlyResponse && s.facts.Response != nil
 		r.Share = !answers && !slices.ContainsFunc(passed, Service.changesServer)
@@ -154,7 +155,7 @@ func (s serving) precedesEffect() bool {
 	return len(rest) > 0 && rest[0].Affects && (s.parts > 1 || slices.ContainsFunc(passed, varies))
 }
 
-func (s serving) saved(e Event, waited bool, made *reply) {
+func (s serving) saved(e Event, waited bool, made *record.Reply) {
 	switch e.Result {
 	case Failed:
 		s.retryOrFail(failureOf(s.service.ID, e.Err))
@@ -173,7 +174,7 @@ func (s serving) saved(e Event, waited bool, made *reply) {
 			s.emit(ForgetCorrection{})
 		}
 	}
-	s.emit(Advance{Step: s.service.ID, Route: s.at.route.text, PerPart: s.service.PerPart})
+	s.emit(Advance{Step: s.service.ID, Route: s.at.route.String(), PerPart: s.service.PerPart})
 	s.close(Close{Span: SpanTrial})
 	s.at.pass()
 	s.entry.uncommitted, s.origin.reply = !waited, made

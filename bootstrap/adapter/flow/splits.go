@@ -5,10 +5,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // Splits has the split-off parts of one message, by the number of the step that failed them. Steps and parts count from 1.
@@ -17,62 +16,17 @@ type Splits map[int]stepSplits
 type stepSplits struct {
 	// numbers has the FailedStep.Part of each.
 	numbers map[int]ports.Digest
-	by      FailedStep
+	by      record.FailedStep
 }
 
-// FailedStep names the step that has failed a part. The id of a part has only the number of that step, which belongs to another step once
-// a service has been added or removed. The zero value means that the step is not known.
-type FailedStep struct {
-	ID string
-	// OrEarlier is set if the part may have been split off at an earlier step, and has failed at this one since.
-	OrEarlier bool
-	// Part is the Envelope.Part of the part, or 0.
-	Part ports.Digest
-}
-
-// PartKey identifies a named part wherever a deployment or an edit moves it. Parts with one PartKey have one key at each receiver.
-func PartKey(occurrence string, name ports.PartName) ports.Digest {
-	return ports.DigestOf(occurrence, name.String())
-}
-
-// FailedStepOf reads the failed step from the reason of a part's entry. parent may be nil. If the part has finished the same service as
-// its parent, it has not moved since the split, so the reason names exactly the step of the split.
-func FailedStepOf(part, parent *ports.Entry) FailedStep {
-	if f, failed := parseReason(part.Reason); failed {
-		return FailedStep{ID: f.Step, OrEarlier: parent == nil || parent.Step != part.Step}
-	}
-	return FailedStep{}
-}
-
-const orEarlier = " or earlier"
-
-// String returns the text of a part's mark.
-func (f FailedStep) String() string {
-	if f.OrEarlier {
-		f.ID += orEarlier
-	}
-	if f.Part != 0 {
-		f.ID += "\n" + f.Part.String()
-	}
-	return f.ID
-}
-
-// ParseFailedStep is the inverse of String.
-func ParseFailedStep(text string) FailedStep {
-	text, key, _ := strings.Cut(text, "\n")
-	part, _ := strconv.ParseUint(key, 16, 64) // 0 without one
-	id, vague := strings.CutSuffix(text, orEarlier)
-	return FailedStep{ID: id, OrEarlier: vague, Part: ports.Digest(part)}
-}
-
-// hasNumber reports whether the step can be the one with this number in a route.
-func (f FailedStep) hasNumber(number int, route Route, p *Policy) bool {
+// hasNumber reports whether a failed step can be the one with this number in a route.
+func hasNumber(f record.FailedStep, number int, route record.Route, p *Policy) bool {
 	fits := func(now int) bool { return now == number || f.OrEarlier && now > number }
-	if number != route.Producer && !slices.ContainsFunc(route.Stations, func(s Station) bool { return s.Number == number }) {
+	if number != route.Producer && !slices.ContainsFunc(route.Stations, func(s record.Station) bool { return s.Number == number }) {
 		return false
 	}
 	return f.ID == "" || f.ID == p.Consumer || f.ID == p.Producer && fits(route.Producer) ||
-		slices.ContainsFunc(route.Stations, func(s Station) bool { return (s.ID == f.ID || s.Name == f.ID) && fits(s.Number) })
+		slices.ContainsFunc(route.Stations, func(s record.Station) bool { return (s.ID == f.ID || s.Name == f.ID) && fits(s.Number) })
 }
 
 func (s Splits) has(step, number int) bool {
@@ -81,8 +35,8 @@ func (s Splits) has(step, number int) bool {
 }
 
 // Keys returns the known PartKey of each part.
-func (s Splits) Keys() map[ports.Digest]PartID {
-	keys := map[ports.Digest]PartID{}
+func (s Splits) Keys() map[ports.Digest]record.PartID {
+	keys := map[ports.Digest]record.PartID{}
 	for _, p := range slices.Backward(s.IDs("")) {
 		keys[s.By(p).Part] = p
 	}
@@ -99,24 +53,24 @@ func (s Splits) upTo(step, last int) []int {
 }
 
 // IDs returns the parts of a parent, in ascending order.
-func (s Splits) IDs(parent string) (ids []PartID) {
+func (s Splits) IDs(parent string) (ids []record.PartID) {
 	for _, step := range slices.Sorted(maps.Keys(s)) {
 		for _, number := range s.upTo(step, math.MaxInt) {
-			ids = append(ids, PartID{Parent: parent, Step: step, Number: number})
+			ids = append(ids, record.PartID{Parent: parent, Step: step, Number: number})
 		}
 	}
 	return ids
 }
 
 // By returns the step that has failed a part.
-func (s Splits) By(p PartID) FailedStep {
+func (s Splits) By(p record.PartID) record.FailedStep {
 	by := s[p.Step].by
 	by.Part = s[p.Step].numbers[p.Number]
 	return by
 }
 
 // Add records a part.
-func (s *Splits) Add(p PartID, by FailedStep) {
+func (s *Splits) Add(p record.PartID, by record.FailedStep) {
 	if *s == nil {
 		*s = Splits{}
 	}
@@ -142,15 +96,15 @@ func (s Splits) hasKeylessAfter(step int) bool {
 
 // AddLost is Add for a part that only a store had. The parts that were split off before it may be unknown, so its number may mean another
 // part. It gets a step that no route has, and is found by its key alone.
-func (s *Splits) AddLost(p PartID, key ports.Digest) {
+func (s *Splits) AddLost(p record.PartID, key ports.Digest) {
 	const unknown = "(unknown)"
 	if by := s.By(p).ID; by == unknown || len((*s)[p.Step].numbers) == 0 {
-		s.Add(p, FailedStep{ID: unknown, Part: key})
+		s.Add(p, record.FailedStep{ID: unknown, Part: key})
 	}
 }
 
 // Remove forgets a part that has returned into its parent.
-func (s Splits) Remove(p PartID) {
+func (s Splits) Remove(p record.PartID) {
 	if delete(s[p.Step].numbers, p.Number); len(s[p.Step].numbers) == 0 {
 		delete(s, p.Step)
 	}
@@ -173,7 +127,7 @@ type children struct {
 	// renumbered are the step numbers in known that no longer apply.
 	renumbered []int
 	// moved has the keys of the parts, once a step is renumbered.
-	moved map[ports.Digest]PartID
+	moved map[ports.Digest]record.PartID
 	// lacks is the Envelope.Lacks of the payload.
 	lacks []int
 }
@@ -182,9 +136,9 @@ type children struct {
 // step number, or none. Those parts are then found by their keys. That step splits off no part:
 // the new part could get an old part's id.
 // It returns the state that follows for the parent.
-func (c *children) check(route Route, p *Policy) (e ports.WriteState) {
+func (c *children) check(route record.Route, p *Policy) (e ports.WriteState) {
 	for step, at := range c.known {
-		if !at.by.hasNumber(step, route, p) && !slices.Contains(c.lacks, step) {
+		if !hasNumber(at.by, step, route, p) && !slices.Contains(c.lacks, step) {
 			if c.moved == nil {
 				c.moved = c.known.Keys()
 			}
@@ -200,26 +154,26 @@ func (m *Message) checkNumbers(names []ports.PartName, failed []FailedPart) {
 	if len(m.children.known) == 0 || !m.hasShifted(names, failed) {
 		return
 	}
-	m.at.route = m.at.route.renumber(m.at.next, m.unusedNumber(Combine(names).String()))
+	m.at.route = m.at.route.Renumber(m.at.next, m.unusedNumber(record.Combine(names).String()))
 	m.expose(m.children.check(m.at.route, m.policy))
 	m.emit(MarkParts{})
 }
 
 // unusedNumber returns a step number that neither the route nor a split-off part has.
 func (m *Message) unusedNumber(cause string) int {
-	return Route{Producer: slices.Max(append(slices.Collect(maps.Keys(m.children.known)), m.at.route.Producer))}.unusedNumber(cause)
+	return record.Route{Producer: slices.Max(append(slices.Collect(maps.Keys(m.children.known)), m.at.route.Producer))}.UnusedNumber(cause)
 }
 
 // Rewound returns the envelope for the remaining parts of the message, as they were after an earlier step of a recorded route. If parts
 // were split off since, the others have moved up, so the following steps get new numbers.
-func (m *Message) Rewound(e Envelope, route, step string) Envelope {
-	r, _ := parseRoute(route) // the message has passed this step of this route
-	next, _ := r.after(step)
+func (m *Message) Rewound(e record.Envelope, route, step string) record.Envelope {
+	r, _ := record.ParseRoute(route) // the message has passed this step of this route
+	next, _ := r.After(step)
 	e.Route, e.Lacks = route, slices.Clone(e.Lacks)
 	for _, s := range m.at.route.Stations[:m.at.next] {
-		kept := slices.ContainsFunc(r.Stations[:next], func(before Station) bool { return before.Number == s.Number })
+		kept := slices.ContainsFunc(r.Stations[:next], func(before record.Station) bool { return before.Number == s.Number })
 		if len(m.children.known[s.Number].numbers) > 0 && !kept {
-			e.Route, e.Lacks = r.renumber(next, m.unusedNumber(route)).text, append(e.Lacks, s.Number)
+			e.Route, e.Lacks = r.Renumber(next, m.unusedNumber(route)).String(), append(e.Lacks, s.Number)
 		}
 	}
 	return e
@@ -228,7 +182,7 @@ func (m *Message) Rewound(e Envelope, route, step string) Envelope {
 // hasShifted reports whether a recorded number of the next step means another part, or a failed part was split off at a later step.
 func (m *Message) hasShifted(names []ports.PartName, failed []FailedPart) bool {
 	step, byKey := m.at.number(), m.children.known.Keys()
-	keyAt := func(number int) ports.Digest { return PartKey(m.keys.scope.Occurrence, names[number-1]) }
+	keyAt := func(number int) ports.Digest { return record.PartKey(m.keys.scope.Occurrence, names[number-1]) }
 	for number := 1; number <= len(names) && len(byKey) > 0; number++ {
 		key, recorded := keyAt(number), m.children.known[step].numbers[number]
 		if recorded != key && (recorded != 0 || byKey[key].Step == step) {
@@ -239,11 +193,11 @@ func (m *Message) hasShifted(names []ports.PartName, failed []FailedPart) bool {
 }
 
 // movedAt returns the split-off part that has a number among some names, if its recorded number may no longer apply.
-func (m *Message) movedAt(names []ports.PartName, number int) (p PartID, found bool) {
+func (m *Message) movedAt(names []ports.PartName, number int) (p record.PartID, found bool) {
 	if len(m.children.moved) > 0 && number <= len(names) {
-		p, found = m.children.moved[PartKey(m.keys.scope.Occurrence, names[number-1])]
+		p, found = m.children.moved[record.PartKey(m.keys.scope.Occurrence, names[number-1])]
 	}
-	return PartID{m.id, p.Step, p.Number}, found
+	return record.PartID{Parent: m.id, Step: p.Step, Number: p.Number}, found
 }
 
 // splitMoved records such parts of a draft as split off at this step too, so that every attempt leaves out the same numbers. That would
@@ -257,7 +211,7 @@ func (s serving) splitMoved(names []ports.PartName) {
 	}
 	for i, name := range names {
 		if _, moved := s.movedAt(names, i+1); moved && !c.known.has(step, i+1) {
-			again := SplitAgain{Part: PartID{s.id, step, i + 1}, By: FailedStep{ID: s.service.ID, Part: PartKey(s.keys.scope.Occurrence, name)}}
+			again := SplitAgain{Part: record.PartID{Parent: s.id, Step: step, Number: i + 1}, By: record.FailedStep{ID: s.service.ID, Part: record.PartKey(s.keys.scope.Occurrence, name)}}
 			c.known.Add(again.Part, again.By)
 			s.emit(again)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -102,7 +103,7 @@ func (m *Message) resume(r *Record) {
 		m.failures.earlier = e.Content.Envelope.Revision.Attempts
 		m.resumeDoubt(r, &e.Content.Envelope)
 		m.resumeReply(r)
-		if fault := e.Content.Envelope.Fault; fault != "" && r.Step == "" && !m.origin.isFromStore() && !IsPart(m.id) {
+		if fault := e.Content.Envelope.Fault; fault != "" && r.Step == "" && !m.origin.isFromStore() && !record.IsPart(m.id) {
 			m.payload.fault = component.Content(errors.New(fault))
 		}
 		switch err := m.locate(r, &e.Content); {
@@ -120,7 +121,7 @@ func (m *Message) resume(r *Record) {
 			m.store(&Failure{Step: m.policy.Consumer, Err: err}, func(error) { m.hold(err.Error()) })
 			return
 		}
-		m.cursor.first = parseFirstAttempt(m.id, e.Content.FirstAttempt)
+		m.cursor.first = record.ParseFirstAttempt(m.id, e.Content.FirstAttempt)
 		if m.failures.suspect {
 			m.emit(AwaitStandby{})
 		}
@@ -131,13 +132,13 @@ func (m *Message) resume(r *Record) {
 
 // isResumedByOperator reports whether an operator has retried or released a record, on this master or an earlier one.
 func (m *Message) isResumedByOperator(r *Record) bool {
-	return m.origin.order != nil || r.Released && !IsPart(m.id) // the engine itself releases a part that it splits off
+	return m.origin.order != nil || r.Released && !record.IsPart(m.id) // the engine itself releases a part that it splits off
 }
 
 // locate finds the next step of a record in the workflow as it is now.
 func (m *Message) locate(r *Record, c *Content) (err error) {
 	p, failed := m.policy, m.origin.order != nil && m.origin.order.From == InStore
-	b := Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r), Positional: c.Format < component.FormatKeys}
+	b := Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r), Positional: record.IsPositional(c.Format)}
 	b.Skipped = c.Skipped
 	if m.at.route, m.at.next, err = p.Locate(b); err != nil {
 		return err
@@ -154,7 +155,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	if m.keys.otherProducer = b.Route != "" && c.Envelope.Layout != p.Layout; m.keys.otherProducer && c.Envelope.Layout != "" && m.writes.Unanswered {
 		m.expose(ports.MaybeSent)
 	}
-	if b.Route != p.Route.text { // the table has counted other services
+	if b.Route != p.Route.String() { // the table has counted other services
 		m.merge(ports.Writes{Services: ports.AllServices})
 		m.at.revisits = r.Writes().Whole > ports.NotSent && (len(b.remaining()) == 1 || failed && r.Failed().ErrorStep == p.Producer)
 	}
@@ -163,7 +164,7 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	// holds when a takeover has interrupted the retry; a message that was stored with such parts has the mark.
 	editedHere := c.Envelope.Edit != "" && c.Envelope.EditedAfter == r.Step
 	if editedHere && len(m.children.known) > 0 && (failed || r.Writes().Whole == ports.MaybeSent) {
-		m.at.route = m.at.route.renumber(m.at.next, m.at.route.unusedNumber(c.Envelope.Edit))
+		m.at.route = m.at.route.Renumber(m.at.next, m.at.route.UnusedNumber(c.Envelope.Edit))
 	}
 	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (r.Writes().Whole < ports.MaybeSent || !slices.ContainsFunc(p.Services, varies))
@@ -183,7 +184,7 @@ func (m *Message) checkUnnamed(b Bookmark) error {
 // checkEdit refuses an edited message that would send a part which is still a message of its own. The two copies may have
 // different keys, and the part would follow without a mark.
 func (m *Message) checkEdit(c *Content) error {
-	leftOut := map[PartID]bool{}
+	leftOut := map[record.PartID]bool{}
 	for i := range c.Names {
 		part, found := m.movedAt(c.Names, i+1)
 		leftOut[part] = found

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -55,7 +56,7 @@ func TakeOver(r *Record, p *Policy, exists bool) (v Verdict, reason string) {
 	if _, _, err := p.Locate(Bookmark{Route: r.Route, Step: r.Step}); err != nil {
 		return PutOnHold, err.Error()
 	}
-	if p.Source.deliversAgain() && !r.Released && !IsPart(r.MessageID) {
+	if p.Source.deliversAgain() && !r.Released && !record.IsPart(r.MessageID) {
 		return AwaitSource, ""
 	}
 	return Replay, ""
@@ -63,26 +64,12 @@ func TakeOver(r *Record, p *Policy, exists bool) (v Verdict, reason string) {
 
 // RepairPart completes the record of a split-off part whose parent is in flight too. The mirror gets a part in up to three changes, and a
 // crash may have cut them off. It returns false if the part lacks its step: it has to be released then, and the parent still contains it.
-func RepairPart(part *Record, id PartID, parent *ports.Entry) (whole bool) {
+func RepairPart(part *Record, id record.PartID, parent *ports.Entry) (whole bool) {
 	if part.Step != "" || part.State == cluster.EntryHeld {
 		return true
 	}
-	part.Merge(EntryWrites(&parent.Entry))
+	part.Merge(record.EntryWrites(&parent.Entry))
 	return id.Step <= 1
-}
-
-// InsertionMark returns the mark that is in the mirror while a message from the failed-message store is written to it. That takes several
-// changes, and without the last one the entry looks like that of a message to replay. The mark is that of a trial, with the reason of the
-// failure as its text, so a master of an earlier version holds the message.
-func InsertionMark(failed *ports.Entry) ports.Entry {
-	return ports.Entry{Entry: cluster.Entry{MessageID: ports.TrialPrefix + failed.MessageID, State: cluster.EntryReceived, Payload: []byte(failed.Reason)}}
-}
-
-// IsHalfInserted reports whether a crash has interrupted the insertion of an entry. mark is the text of its trial mark, if it has one. Such
-// an entry may lack its step, and has to be released: the store that it came from still has the message.
-func IsHalfInserted(e *ports.Entry, mark string) bool {
-	_, inserting := parseReason(mark)
-	return inserting && e.State != cluster.EntryHeld && !e.FinishedElsewhere
 }
 
 // A poison message crashes every node that takes it over. A message is suspect when several masters have ended while they had it, and

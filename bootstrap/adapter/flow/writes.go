@@ -1,6 +1,9 @@
 package flow
 
-import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
 
 // This file keeps the ports.Writes of a message. A split-off part has a table of its own. Its parent is then ports.InDoubt: the engine
 // leaves the part out as a receiver would remove a duplicate, but an on-error gets the mark.
@@ -37,7 +40,7 @@ func (m *Message) lastingWrites(kept bool) ports.Writes {
 	if kept && m.entry.stage == stageProducing && w.Here && !refused {
 		w.Whole = ports.MaybeSent
 	}
-	if m.at.route.text != m.policy.Route.text { // the next attempt may count other services
+	if m.at.route.String() != m.policy.Route.String() { // the next attempt may count other services
 		w.Services = ports.AllServices
 	}
 	return w
@@ -54,7 +57,7 @@ func (m *Message) hasNeedlessMark() bool {
 
 // resumeDoubt decides whether an earlier attempt may have made an unrecorded produce. Only a failure says how that attempt ended. The repeat
 // can be late if it waited for an operator, or if the producer has not reached its receiver yet, and so does not know its capabilities.
-func (m *Message) resumeDoubt(r *Record, e *Envelope) {
+func (m *Message) resumeDoubt(r *Record, e *record.Envelope) {
 	if r.complete && m.writes.Whole == ports.NotSent {
 		return
 	}
@@ -70,7 +73,7 @@ func (m *Message) resumeDoubt(r *Record, e *Envelope) {
 // beforeRetry records the doubt ahead of a retry, which may be interrupted at any time. If it fails again, the new reason replaces that
 // record. A retry that begins after a service records its produce instead. next gets the record as the mirror should hold it.
 func (m *Message) beforeRetry(r Record, next func(held Record)) {
-	if !m.facts.Idempotent || m.origin.order.From != InStore || r.Step != "" || EntryWrites(&r.Entry.Entry).MayHaveArrived() {
+	if !m.facts.Idempotent || m.origin.order.From != InStore || r.Step != "" || record.EntryWrites(&r.Entry.Entry).MayHaveArrived() {
 		next(r)
 		return
 	}

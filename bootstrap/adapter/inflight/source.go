@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file has what the table knows about the sources of messages, and about their split-off parts.
@@ -101,15 +102,15 @@ func settleAll(all []delivery) Settle {
 }
 
 // EditSplits calls change with the splits of the parent of a part, under the table's lock. It ignores any other id.
-func (t *Table) EditSplits(id string, change func(*flow.Splits, flow.PartID)) {
-	if part, is := flow.ParsePartID(id); is {
+func (t *Table) EditSplits(id string, change func(*flow.Splits, record.PartID)) {
+	if part, is := record.ParsePartID(id); is {
 		t.edit(part.Parent, func(r *row) { change(&r.splits, part) })
 	}
 }
 
 // AddPart notes that a message, if it is a part, was split off its parent.
-func (t *Table) AddPart(id string, by flow.FailedStep) {
-	t.EditSplits(id, func(s *flow.Splits, p flow.PartID) { s.Add(p, by) })
+func (t *Table) AddPart(id string, by record.FailedStep) {
+	t.EditSplits(id, func(s *flow.Splits, p record.PartID) { s.Add(p, by) })
 }
 
 // Splits returns a copy of the parts that were split off a message.
@@ -119,7 +120,7 @@ func (t *Table) Splits(id string) (splits flow.Splits) {
 }
 
 // UnfinishedParts returns the parts that were split off a message, and that wait or are claimed.
-func (t *Table) UnfinishedParts(id string) (parts []flow.PartID) {
+func (t *Table) UnfinishedParts(id string) (parts []record.PartID) {
 	for _, part := range t.Splits(id).IDs(id) {
 		t.editKnown(part.String(), func(r *row) {
 			if r.waiting != nil || r.claim != nil {
@@ -140,7 +141,7 @@ func (t *Table) HasSplits(id string) (splits, forOperator bool) {
 
 // AddSplitMark notes that the mirror has a mark for a part. It returns false if the parent has no splits any more.
 func (t *Table) AddSplitMark(id string) (needed bool) {
-	part, _ := flow.ParsePartID(id)
+	part, _ := record.ParsePartID(id)
 	t.editKnown(part.Parent, func(r *row) {
 		if needed = len(r.splits) > 0; needed {
 			r.splitMarks = append(r.splitMarks, id)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // Table is safe for concurrent use. The zero value is empty.
@@ -211,8 +212,8 @@ func (t *Table) MarkSent(id string) (found bool) {
 // Differs reports whether the id belongs to a message with other content, which waits or is with a worker.
 func (t *Table) Differs(id, digest string) (differs bool) {
 	t.editKnown(id, func(r *row) {
-		differs = r.waiting != nil && flow.Differ(digest, flow.Receipt(r.waiting.Receipt).Digest()) ||
-			r.claim != nil && r.claim.owner != nil && flow.Differ(digest, r.claim.owner.Digest())
+		differs = r.waiting != nil && record.Differ(digest, record.Receipt(r.waiting.Receipt).Digest()) ||
+			r.claim != nil && r.claim.owner != nil && record.Differ(digest, r.claim.owner.Digest())
 	})
 	return differs
 }

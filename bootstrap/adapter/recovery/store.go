@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // Folder is what a node's store has of a message. Revised says that it may have an edit or a failure that the mirror lacks.
@@ -60,20 +60,20 @@ func Reconcile(folder Folder, entry Entry, finished bool) Action {
 type Copy struct {
 	ports.Failed
 	// Envelope and Parts are those of the payload. HasSplits says that parts were split off the message.
-	Envelope  flow.Envelope
+	Envelope  record.Envelope
 	Parts     int
 	HasSplits bool
 }
 
 // CopyOf reads the envelope of a message. A retry reports a damaged one.
 func CopyOf(codec ports.Codec, f ports.Failed) *Copy {
-	e, _ := flow.ParseEnvelope(codec.Envelope(f.Payload))
+	e, _ := record.ParseEnvelope(codec.Envelope(f.Payload))
 	return &Copy{Failed: f, Envelope: e, Parts: codec.Parts(f.Payload)}
 }
 
 // Stamp returns a payload with a revision.
-func Stamp(codec ports.Codec, payload []byte, r flow.Revision) []byte {
-	e, err := flow.ParseEnvelope(codec.Envelope(payload))
+func Stamp(codec ports.Codec, payload []byte, r record.Revision) []byte {
+	e, err := record.ParseEnvelope(codec.Envelope(payload))
 	if err != nil { // a retry reports that
 		return payload
 	}
@@ -82,8 +82,8 @@ func Stamp(codec ports.Codec, payload []byte, r flow.Revision) []byte {
 }
 
 // Revision returns that of a copy outside of the store.
-func (c *Copy) Revision() flow.Revision {
-	r := flow.Revision{Edited: c.Envelope.Revision.Edited, Attempts: c.Attempts}
+func (c *Copy) Revision() record.Revision {
+	r := record.Revision{Edited: c.Envelope.Revision.Edited, Attempts: c.Attempts}
 	if !c.Edited.IsZero() {
 		r.Edited = max(r.Edited, c.Edited.UnixNano())
 	}
@@ -91,7 +91,7 @@ func (c *Copy) Revision() flow.Revision {
 }
 
 // StoredRevision returns that of a folder. An edit of its files follows the one that they contained, whatever the clocks say.
-func (c *Copy) StoredRevision() flow.Revision {
+func (c *Copy) StoredRevision() record.Revision {
 	r := c.Revision()
 	if !c.Edited.IsZero() {
 		r.Edited = max(r.Edited, c.Envelope.Revision.Edited+1)
@@ -131,8 +131,8 @@ func Merge(folder, other *Copy) (ports.Failed, Change) {
 		merged.Attempts, merged.Step, merged.Payload, merged.Edited = max(own.Attempts, its.Attempts), folder.Step, folder.Payload, folder.Edited
 	}
 	merged.Receipt = cmp.Or(other.Receipt, folder.Receipt)
-	if both := flow.StoredWrites(&folder.Failed).Merge(flow.StoredWrites(&other.Failed)); both.Whole == ports.MaybeSent {
-		flow.RaiseStored(&merged, both.Whole) // a lesser doubt may be that of a retry, which its failure resolves
+	if both := record.StoredWrites(&folder.Failed).Merge(record.StoredWrites(&other.Failed)); both.Whole == ports.MaybeSent {
+		record.RaiseStored(&merged, both.Whole) // a lesser doubt may be that of a retry, which its failure resolves
 	}
 	if merged.PossibleDuplicate != folder.PossibleDuplicate {
 		change = Update

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -100,7 +100,7 @@ func (m *master) send(op cluster.Op) func(context.Context) (done bool, err error
 	}
 	if op.Kind == cluster.OpHeld {
 		w.note(held, op.MessageID)
-	} else if flow.IsPart(op.MessageID) {
+	} else if record.IsPart(op.MessageID) {
 		w.note(failed, op.MessageID)
 	}
 	index := len(w.mirror.log)

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
@@ -87,7 +87,7 @@ type codec struct {
 func (c codec) Unmarshal(payload []byte) ([]ports.Batch, error) {
 	batches, err := c.Codec.Unmarshal(payload)
 	if err == nil && c.mutation == newNames {
-		batches[0].RemoveMeta(flow.MetaFirstAttempt)
+		batches[0].RemoveMeta(record.MetaFirstAttempt)
 	}
 	return batches, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -144,7 +145,7 @@ func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (
 		unlock()
 		return nil, cmp.Or(ctx.Err(), errAway)
 	}
-	place, _ := flow.ParsePartID(id)
+	place, _ := record.ParsePartID(id)
 	lost, refused, view := losesAnswers && w.fails("answer", id), map[int]error{}, b.(*message.Batch).View()
 	for i, line := range parts {
 		if line.Bad == p.step {
@@ -161,7 +162,7 @@ func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (
 			own := &write{
 				step: p.step, receiver: p.receiver, order: order, trail: line.Trail, key: message.PartID(view, i, format), format: format,
 				content: b.Digest(i), name: message.PositionalID(view, i), marked: message.MetaText(view[i], ports.MetaPossibleDuplicate) != "",
-				splitOff: place.Step > 0 || b.Meta(flow.MetaFirstAttempt) != "", byWorker: p.master.isWorker(),
+				splitOff: place.Step > 0 || b.Meta(record.MetaFirstAttempt) != "", byWorker: p.master.isWorker(),
 			}
 			if (checker{w}).add(own); refused[i] == nil {
 				accepted = append(accepted, own)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -78,7 +79,7 @@ func (t *task) readReceipt() flow.Event {
 	}
 	receipt, err := t.loop.term.Receipt(t.loop.ctx, t.id)
 	e := failed(err)
-	e.Receipt = flow.Receipt(receipt)
+	e.Receipt = record.Receipt(receipt)
 	return e
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -20,7 +21,7 @@ type content struct {
 	encodes, rewinds bool
 	format           ports.FormatVersion
 	// envelope belongs to saved.
-	envelope flow.Envelope
+	envelope record.Envelope
 	// batches are the message. shared says that a snapshot refers to them: call unshare before changing them. Only the metadata of a
 	// produce is set without that, since each produce sets it again.
 	batches []ports.Batch
@@ -33,8 +34,8 @@ type content struct {
 	partOriginals           partOriginals
 	// splitOff has the names of the parts that were removed from a draft.
 	splitOff map[ports.PartName]bool
-	// uncaught is the flow.Envelope.Uncaught of the draft.
-	uncaught map[ports.PartName]flow.Uncaught
+	// uncaught is the record.Envelope.Uncaught of the draft.
+	uncaught map[ports.PartName]record.Uncaught
 	// forOnError is the encoded message as it was received, with only the credentials that an on-error reads. It is nil unless one wants it.
 	forOnError []byte
 	// unstored is the message as the store has failed to take it, or nil.
@@ -69,7 +70,7 @@ func (t *task) load(r flow.Load) flow.Event {
 	}
 	t.progress.setReceived(t.record.Received)
 	var err error
-	c.envelope, err = flow.ParseEnvelope(c.term.Codec.Envelope(t.record.Payload))
+	c.envelope, err = record.ParseEnvelope(c.term.Codec.Envelope(t.record.Payload))
 	if err = cmp.Or(c.restore(), err); err != nil {
 		return failed(err)
 	}
@@ -83,7 +84,7 @@ func (t *task) load(r flow.Load) flow.Event {
 	stored := c.envelope.Stored
 	c.envelope.Stored, c.envelope.HasOriginal = nil, false
 	t.setScope()
-	loaded := flow.Content{Sizes: sizes(c.batches), Format: c.format, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
+	loaded := flow.Content{Sizes: sizes(c.batches), Format: c.format, FirstAttempt: c.batches[0].Meta(record.MetaFirstAttempt)}
 	loaded.OriginalLost = !c.loadOriginal(t.loop.Workflow, t.record.Payload)
 	if b := c.batches[0]; c.step == "" {
 		loaded.Unreadable, loaded.ByReference = b.Unreadable(), b.ByReference()
@@ -154,7 +155,7 @@ func (c *content) snapshot() (snapshot, error) {
 // part has its own copy of the metadata in a payload, so that of a large split is many times larger than the message.
 // original is added if there is room for it.
 func (c *content) takeSnapshot(r flow.Save, original []byte) (err error) {
-	defer func(saved flow.Envelope) { c.envelope = saved }(c.envelope) // until advance
+	defer func(saved record.Envelope) { c.envelope = saved }(c.envelope) // until advance
 	c.envelope.Route, c.envelope.Uncaught = r.Route, c.uncaught
 	if c.term.Unmirrored {
 		c.latest, err = c.snapshot()
@@ -210,7 +211,7 @@ func (c *content) complete(payload, original, envelope []byte) []byte {
 		payload = c.term.Codec.WithOriginal(payload, original)
 	}
 	if limit := c.term.MaxMirrored; limit > 0 && len(c.envelope.Uncaught) > 0 && int64(len(payload)+len(envelope)) >= limit-framing {
-		e, _ := flow.ParseEnvelope(envelope) // it has just been encoded
+		e, _ := record.ParseEnvelope(envelope) // it has just been encoded
 		envelope = e.WithoutUncaught().Encode()
 	}
 	return c.term.Codec.WithEnvelope(payload, envelope)

@@ -7,10 +7,10 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
-// This file writes and reads the flow.Envelope of a message.
+// This file writes and reads the record.Envelope of a message.
 
 // identify returns the basis of the keys of a delivery.
 func (t *task) identify() flow.Content {
@@ -18,7 +18,7 @@ func (t *task) identify() flow.Content {
 	r := flow.Reception{
 		Digest: t.digest, Amendable: d.Amendable, Redelivered: d.Redelivered, Cluster: term.Cluster(), Earlier: t.earlier(),
 		Generated: len(t.id) == 36 && uuid.Validate(t.id) == nil, Chosen: t.digest != "" || w.Config.Consumer.MessageID != nil,
-		Content: func() ports.Digest { return flow.Combine(digestsOf(d.Batch)) },
+		Content: func() ports.Digest { return record.Combine(digestsOf(d.Batch)) },
 	}
 	r.HasSplits, _ = term.Table.HasSplits(t.id)
 	return w.Policy.Identify(&r, t.facts())
@@ -26,7 +26,7 @@ func (t *task) identify() flow.Content {
 
 // RouteOf returns the flow.Bookmark.Route of a payload. A damaged envelope is reported when the message is loaded.
 func (t *Term) RouteOf(payload []byte) string {
-	e, _ := flow.ParseEnvelope(t.Codec.Envelope(payload))
+	e, _ := record.ParseEnvelope(t.Codec.Envelope(payload))
 	return e.Route
 }
 
@@ -34,12 +34,12 @@ func (t *Term) RouteOf(payload []byte) string {
 // from an earlier time in a store.
 func Seal(codec ports.Codec, f ports.Failed) ([]byte, error) {
 	payload, err := codec.WithoutCredentials(f.Payload)
-	e, damage := flow.ParseEnvelope(codec.Envelope(payload))      // a retry reports damage
+	e, damage := record.ParseEnvelope(codec.Envelope(payload))    // a retry reports damage
 	if e.OriginalAt != "" || e.HasOriginal || e.Uncaught != nil { // a retry begins with the files, which an operator may edit
 		e.OriginalAt, e.HasOriginal, e.Uncaught = "", false, nil
 		payload = codec.WithEnvelope(slices.Clip(payload), e.Encode())
 	}
-	if err == nil && damage == nil && e.Stored == nil && codec.Format(payload) >= component.FormatKeys {
+	if err == nil && damage == nil && e.Stored == nil && !record.IsPositional(codec.Format(payload)) {
 		if batches, damage := codec.Unmarshal(payload); damage == nil {
 			e.Past, e.Stored = e.PastAfter(f.Step), digestsOf(batches...)
 			payload = codec.WithEnvelope(slices.Clip(payload), e.Encode())
@@ -50,8 +50,8 @@ func Seal(codec ports.Codec, f ports.Failed) ([]byte, error) {
 
 // withPast adds what this attempt has done to a payload of the message, which may be from before that.
 func (c *content) withPast(payload []byte) []byte {
-	e, err := flow.ParseEnvelope(c.term.Codec.Envelope(payload))
-	if err != nil || c.format < component.FormatKeys {
+	e, err := record.ParseEnvelope(c.term.Codec.Envelope(payload))
+	if err != nil || record.IsPositional(c.format) {
 		return payload
 	}
 	e.Past, e.Tracked, e.Uncaught = c.envelope.PastAfter(c.step), c.envelope.Tracked, nil
@@ -70,7 +70,7 @@ func (t *task) applyEdit(stored []ports.Digest) (edited bool, err error) {
 	}
 	splitOff := c.term.Table.Splits(t.id).Keys()
 	for i, name := range namesOf(c.batches...) {
-		if part, is := splitOff[flow.PartKey(c.envelope.Occurrence, name)]; is && names[i] != name {
+		if part, is := splitOff[record.PartKey(c.envelope.Occurrence, name)]; is && names[i] != name {
 			names[i], part.Parent = name, t.id
 			t.loop.Workflow.Log.Warn("an edited part is left out, because it was split off; correct that message instead", "message-id", t.id, "part", part.String())
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -124,10 +125,10 @@ func (f *feeder) messageID(id string) string {
 	if id == "" {
 		return uuid.Must(uuid.NewRandomFromReader(f.random)).String() // crypto/rand never fails
 	}
-	if !flow.NeedsEscape(id) || term.Understood() < component.FormatParts {
+	if !record.NeedsEscape(id) || !record.AllowsParts(term.Understood()) {
 		return id
 	}
-	if payload := term.Table.Get(id).Payload; payload != nil && term.Codec.Format(payload) < component.FormatParts {
+	if payload := term.Table.Get(id).Payload; payload != nil && !record.AllowsParts(term.Codec.Format(payload)) {
 		return id // the message has begun under this id, beside nodes of version 0.1.0
 	}
 	return id + "!"

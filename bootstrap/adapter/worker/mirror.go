@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/entryops"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -140,7 +141,7 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 // InsertFailed is Insert and HoldFailed for a message that only the store has. After an error other than a refusal, the entry may be
 // incomplete, and its mark stays for the next master.
 func (w Writer) InsertFailed(ctx context.Context, e ports.Entry) (done, mirrored bool, err error) {
-	mark := flow.InsertionMark(&e)
+	mark := record.InsertionMark(&e)
 	if _, err := w.Insert(ctx, mark, false); err != nil {
 		return false, false, err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file gives parts the names that their keys are made of; see ports.KeyScope.
@@ -48,7 +48,7 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flo
 	if !merged && !splits && isSubsequence(names, given) {
 		return
 	}
-	heirs, all := map[ports.PartName]int{}, flow.Combine(given)
+	heirs, all := map[ports.PartName]int{}, record.Combine(given)
 	for i := range names {
 		if merged || names[i] == 0 {
 			names[i] = all
@@ -85,7 +85,7 @@ func isSubsequence(some, all []ports.PartName) bool {
 
 // byNumber returns the Naming for parts whose order is the same in every attempt.
 func byNumber(format ports.FormatVersion, basis string) flow.Naming {
-	if format < component.FormatKeys {
+	if record.IsPositional(format) {
 		return flow.Naming{}
 	}
 	return flow.Naming{Basis: basis}

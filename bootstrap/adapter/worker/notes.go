@@ -10,8 +10,8 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // noteTable has the ports.Notes of the messages of a term. Each note is a mark in the mirror. A split-off part reads the notes of its
@@ -19,7 +19,7 @@ import (
 type noteTable struct {
 	mu        sync.Mutex
 	byMessage map[string]noteSet // guarded by mu
-	// returns has the time of each returnNote, by the id of its message. Guarded by mu.
+	// returns has the time of each record.ReturnNote, by the id of its message. Guarded by mu.
 	returns map[string]time.Time
 }
 
@@ -31,7 +31,7 @@ type noteSet struct {
 
 // lineage returns the id of a message, followed by those of the messages that it was split off.
 func lineage(id string) []string {
-	if part, is := flow.ParsePartID(id); is {
+	if part, is := record.ParsePartID(id); is {
 		return append([]string{id}, lineage(part.Parent)...)
 	}
 	return []string{id}
@@ -63,7 +63,7 @@ func (n *noteTable) reserve(id, key string) (known bool) {
 
 // change appends the changes of the mirror that set a note.
 func (n *noteTable) change(ops []cluster.Op, id, key, text string) []cluster.Op {
-	switch mark, known := flow.NoteMark(id, key), n.reserve(id, key); {
+	switch mark, known := record.NoteMark(id, key), n.reserve(id, key); {
 	case text == "":
 		return append(ops, ports.Change(cluster.OpReleased, mark))
 	case known:
@@ -116,7 +116,7 @@ func (n *noteTable) keepFor(id string) {
 func (t *Term) InheritNotes(entries []ports.Entry) (finished map[string]bool) {
 	finished = map[string]bool{}
 	for i := range entries {
-		if m := flow.ParseMark(entries[i].MessageID); m.Prefix == ports.NotePrefix {
+		if m := record.ParseMark(entries[i].MessageID); m.Prefix == ports.NotePrefix {
 			t.notes.put(m.MessageID, m.Key, string(entries[i].Payload))
 			finished[m.MessageID] = true
 		}
@@ -139,7 +139,7 @@ func (n *noteTable) forget(id string) (marks []cluster.Op) {
 		if delete(set.readers, id); set.readers != nil && len(set.readers) == 0 {
 			delete(n.byMessage, owner)
 			for _, key := range slices.Sorted(maps.Keys(set.texts)) {
-				marks = append(marks, ports.Change(cluster.OpReleased, flow.NoteMark(owner, key)))
+				marks = append(marks, ports.Change(cluster.OpReleased, record.NoteMark(owner, key)))
 			}
 		}
 	}
@@ -195,7 +195,7 @@ func (t *Term) setNotes(ctx context.Context, writer Writer, notes ...ports.Note)
 			commit = writer.Write
 		}
 	}
-	if !t.Unmirrored && t.Understood() > component.FormatInitial { // 0.1.0 mistakes a mark for a message
+	if !t.Unmirrored && record.AllowsMarks(t.Understood()) {
 		if _, err := commit(ctx, ops...); err != nil {
 			return err
 		}

@@ -3,14 +3,14 @@ package worker
 import (
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 func TestInheritedNotesLastAsLongAsTheirReaders(t *testing.T) {
 	var entries []ports.Entry
-	for _, id := range []string{flow.NoteMark("done", "k"), flow.NoteMark("open", "k"), flow.NoteMark("split", "k"), "open", "split!1.1", "split!1.2"} {
+	for _, id := range []string{record.NoteMark("done", "k"), record.NoteMark("open", "k"), record.NoteMark("split", "k"), "open", "split!1.1", "split!1.2"} {
 		entries = append(entries, ports.Entry{Entry: cluster.Entry{MessageID: id, Payload: []byte("branch")}})
 	}
 	term := &Term{}

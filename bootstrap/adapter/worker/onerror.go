@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file has what an on-error can have beside its producer: the original message, and services.
@@ -72,7 +73,7 @@ func (p *write) serveAndProduce(ctx context.Context, given ports.Batch) error {
 		if err := p.interruptionError(); err != nil {
 			return err
 		}
-		p.stamp(b, flow.HandledID(id, i+1, p.order.Format), p.order.Duplicate)
+		p.stamp(b, record.HandledID(id, i+1, p.order.Format), p.order.Duplicate)
 		if err := p.producer.Produce(ctx, b); err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func idAfterServices(id string, given ports.Batch, made []ports.Batch) string {
 	for i := range places {
 		places[i], _ = given.Place(i)
 	}
-	return flow.RestID(id, places)
+	return record.RestID(id, places)
 }
 
 // lacksParts reports whether the parts of a batch have their places in a larger one.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file keeps the state of a message that an operator's retry begins with. The earlier that is, the more a deployment can correct.
@@ -52,11 +53,11 @@ func (c *content) originalOf(name ports.PartName) ports.Batch {
 	return o.byName[name]
 }
 
-// allParts is the key in flow.Envelope.Uncaught of a message with several parts, as it was before any of them had an error.
+// allParts is the key in record.Envelope.Uncaught of a message with several parts, as it was before any of them had an error.
 const allParts = ^ports.PartName(0)
 
 // firstUncaught returns the last state of the saved message that had no errors, if it has any now.
-func (c *content) firstUncaught() (u flow.Uncaught, found bool) {
+func (c *content) firstUncaught() (u record.Uncaught, found bool) {
 	if u, found = c.envelope.Uncaught[allParts]; !found {
 		saved, _ := c.savedBatches() // then there is no such state
 		if names := namesOf(saved...); len(names) == 1 {
@@ -75,7 +76,7 @@ func (c *content) trackUncaught(service string, passes bool) {
 		}
 		failedAt[u.Reason] = u.Service
 	}
-	c.uncaught = map[ports.PartName]flow.Uncaught{}
+	c.uncaught = map[ports.PartName]record.Uncaught{}
 	for i, f := range d.Failed {
 		name, reason := d.Names[f.Number-1], fmt.Sprintf("%.100s", f.Err.Error())
 		if u, found := c.envelope.Uncaught[name]; found && !f.Merged && (passes || u.Reason == reason) {
@@ -83,9 +84,9 @@ func (c *content) trackUncaught(service string, passes bool) {
 			c.uncaught[name] = u
 			continue
 		}
-		u, given := flow.Uncaught{Service: service, Reason: reason}, c.failedPart(f.Number)
+		u, given := record.Uncaught{Service: service, Reason: reason}, c.failedPart(f.Number)
 		if f.Merged {
-			c.uncaught[name] = flow.Uncaught{Reason: reason, Merged: true}
+			c.uncaught[name] = record.Uncaught{Reason: reason, Merged: true}
 			continue
 		}
 		if given.Err() != nil { // a handler has made this piece of an uncaught part
@@ -107,11 +108,11 @@ func (c *content) trackAllParts(service string) {
 	if u, found := c.firstUncaught(); found {
 		c.uncaught[allParts] = u
 	} else {
-		c.addUncaught(allParts, flow.Uncaught{Service: service}, c.draft.given...)
+		c.addUncaught(allParts, record.Uncaught{Service: service}, c.draft.given...)
 	}
 }
 
-func (c *content) addUncaught(name ports.PartName, u flow.Uncaught, given ...ports.Batch) {
+func (c *content) addUncaught(name ports.PartName, u record.Uncaught, given ...ports.Batch) {
 	u.Given, _ = c.term.Codec.Marshal(given, c.format) // without it, a retry continues at the failed step
 	c.uncaught[name] = u
 }
@@ -132,7 +133,7 @@ func (t *task) beforeUncaught(r *flow.Store) (batches []ports.Batch, step string
 }
 
 // retryPoint returns what the store gets of a message, and the last service that this has passed. It adapts the envelope to that.
-func (t *task) retryPoint(r *flow.Store, e *flow.Envelope) (from snapshot, step string) {
+func (t *task) retryPoint(r *flow.Store, e *record.Envelope) (from snapshot, step string) {
 	c := &t.content
 	switch {
 	case r.AfterServices:
@@ -155,8 +156,8 @@ func (t *task) retryPoint(r *flow.Store, e *flow.Envelope) (from snapshot, step 
 	}
 	for _, b := range from.batches {
 		b.SetMeta(ports.MetaMessageID, t.id)
-		if first := c.batches[0].Meta(flow.MetaFirstAttempt); first != "" {
-			b.SetMeta(flow.MetaFirstAttempt, first)
+		if first := c.batches[0].Meta(record.MetaFirstAttempt); first != "" {
+			b.SetMeta(record.MetaFirstAttempt, first)
 		}
 	}
 	return from, step

@@ -3,8 +3,8 @@ package worker
 import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The entry of a split-off part is how a new master knows that the parent has to leave the part out. If the part ends first, a mark takes
@@ -14,7 +14,7 @@ import (
 // producing, for masters that do not know these marks. An ancestor that waits for an operator is not: any change would end its hold.
 func (t *task) prepareEndOfPart() {
 	l, id := t.loop, t.id
-	for part, is := flow.ParsePartID(id); is; part, is = flow.ParsePartID(id) {
+	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(id) {
 		parent := part.Parent
 		splits, forOperator := l.term.Table.HasSplits(parent)
 		if splits && !forOperator {
@@ -46,15 +46,12 @@ func (t *task) finishParts(e flow.FinishParts) {
 
 // markSplit commits the mark of a part. Its text names the step that has failed the part, if that is known.
 func (t *Term) markSplit(id string) {
-	if t.Unmirrored || t.Understood() < component.FormatParts { // 0.1.0 takes a mark for a message
+	if t.Unmirrored || !record.AllowsMarks(t.Understood()) {
 		return
 	}
-	var by flow.FailedStep
-	t.Table.EditSplits(id, func(s *flow.Splits, p flow.PartID) { by = s.By(p) })
-	if t.Understood() < component.FormatReplies { // 0.4.0 reads the whole text as the id of the step
-		by.Part = 0
-	}
-	mark := ports.NewMark(ports.SplitPrefix+id, by.String())
+	var by record.FailedStep
+	t.Table.EditSplits(id, func(s *flow.Splits, p record.PartID) { by = s.By(p) })
+	mark := record.SplitMark(id, by, t.Understood())
 	if _, err := t.Writer(t.Log).Write(t.Work, mark); err == nil && !t.Table.AddSplitMark(id) {
 		t.ReleaseSplitMark(id) // the parent has ended meanwhile
 	}
@@ -70,17 +67,13 @@ func (t *Term) ForgetSplits(parent string) {
 // ReleaseSplitMark removes the mark of a part. If that is halted, the next master removes it.
 func (t *Term) ReleaseSplitMark(id string) { _ = t.Writer(t.Log).Release(t.Work, ports.SplitPrefix+id) }
 
-// repeatedNote is the key of a note on a message that may have sent its split-off parts too. Their own entries cannot take the mark, because
-// any change would end a hold.
-const repeatedNote = "(parts repeated)"
-
 // markParts performs flow.MarkParts.
 func (t *task) markParts() {
 	term := t.loop.term
 	if len(term.Table.UnfinishedParts(t.id)) == 0 {
 		return
 	}
-	_ = messageNotes{t}.Set(repeatedNote, "true") // if that is halted, so is the next step
+	_ = messageNotes{t}.Set(record.RepeatedNote, "true") // if that is halted, so is the next step
 	for _, part := range term.Table.UnfinishedParts(t.id) {
 		term.notes.keepFor(part.String())
 		term.Table.MarkSent(part.String())

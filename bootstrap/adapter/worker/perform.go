@@ -3,6 +3,7 @@ package worker
 import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
@@ -94,7 +95,7 @@ func (t *task) apply(effect flow.Effect) {
 		if e.Undo {
 			table.EditSplits(t.id, (*flow.Splits).Remove)
 		} else {
-			table.AddPart(t.id, flow.FailedStep{ID: e.Step, Part: t.content.envelope.Part})
+			table.AddPart(t.id, record.FailedStep{ID: e.Step, Part: t.content.envelope.Part})
 		}
 	case flow.SplitAgain:
 		table.AddPart(e.Part.String(), e.By)

@@ -3,8 +3,8 @@ package worker
 import (
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file takes the rest of a message back before its last mappings. Filtered parts return too, in case the filter is corrected. They
@@ -30,7 +30,7 @@ func (t *task) beforeLastMappings() []ports.Batch {
 	for _, b := range originals {
 		gone := map[int][]ports.Batch{}
 		for i, name := range namesOf(b) {
-			if _, split := recorded[flow.PartKey(c.envelope.Occurrence, name)]; (split || c.splitOff[name]) && !remains(name) {
+			if _, split := recorded[record.PartKey(c.envelope.Occurrence, name)]; (split || c.splitOff[name]) && !remains(name) {
 				gone[i] = nil
 			}
 		}
@@ -45,19 +45,19 @@ func (t *task) beforeLastMappings() []ports.Batch {
 	return append(batches, filtered...)
 }
 
-func placesOf(batches []ports.Batch) map[ports.PartName]flow.Place {
-	places := map[ports.PartName]flow.Place{}
+func placesOf(batches []ports.Batch) map[ports.PartName]record.Place {
+	places := map[ports.PartName]record.Place{}
 	for _, b := range batches {
 		for i := range b.Parts() {
 			index, total := b.Place(i)
-			places[b.Name(i)] = flow.Place{Index: index, Total: total}
+			places[b.Name(i)] = record.Place{Index: index, Total: total}
 		}
 	}
 	return places
 }
 
 // restorePlaces gives parts their known places, and the others places that no part has had.
-func restorePlaces(b ports.Batch, known map[ports.PartName]flow.Place) {
+func restorePlaces(b ports.Batch, known map[ports.PartName]record.Place) {
 	unused := 0
 	for i := range b.Parts() {
 		_, total := b.Place(i)

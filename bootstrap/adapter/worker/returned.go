@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/retention"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -19,16 +20,14 @@ import (
 // This file handles deliveries whose ids were used before.
 
 const (
-	// returnNote is the key of the note that holds a flow.Return. It keeps the other notes of its message too.
-	returnNote = "(returned)"
 	// Not every sender tries again, so only maxReturns are kept, and a new master discards those older than maxReturnAge.
 	maxReturns   = 10_000
 	maxReturnAge = 7 * 24 * time.Hour
 )
 
 // earlier returns nil unless the id of the task went back to its source before.
-func (t *task) earlier() *flow.Return {
-	return flow.ParseReturn(t.loop.term.notes.get(returnNote, t.id))
+func (t *task) earlier() *record.Return {
+	return record.ParseReturn(t.loop.term.notes.get(record.ReturnNote, t.id))
 }
 
 // IsReturned reports whether a message went back to its source, and its record is kept for a repeat.
@@ -55,13 +54,13 @@ func (t *task) rememberReturned(e *flow.RememberReturned) {
 	if e.Commit {
 		ctx, cancel := context.WithTimeout(term.Work, term.Grace/4) // a full mirror has no room before the message has left it
 		defer cancel()
-		note := ports.Note{Of: messageNotes{t}, Key: returnNote, Text: e.String()}
+		note := ports.Note{Of: messageNotes{t}, Key: record.ReturnNote, Text: e.String()}
 		if err := term.setNotes(ctx, t.loop.lateWriter, note); err != nil && term.Halted() == nil {
 			t.loop.Workflow.Log.Error("the mirror has not recorded that a receiver may have a returned message; another master may not mark its repeat",
 				"message-id", t.id, "error", err)
 		}
 	}
-	term.notes.put(t.id, returnNote, e.String())
+	term.notes.put(t.id, record.ReturnNote, e.String())
 	if oldest := term.notes.addReturn(t.id, time.Now()); len(oldest) > 0 {
 		term.Background.Go(func() { term.forgetReturns(oldest, func(string) bool { return true }) })
 	}
@@ -87,8 +86,8 @@ func (n *noteTable) addReturn(id string, at time.Time) (oldest []string) {
 func (t *Term) inheritReturns(entries []ports.Entry, absent map[string]bool) {
 	var kept, oldest []string
 	for i := range entries {
-		mark := flow.ParseMark(entries[i].MessageID)
-		if id := mark.MessageID; mark.Key == returnNote && absent[id] && !retention.Expired(entries[i].Changed, maxReturnAge) {
+		mark := record.ParseMark(entries[i].MessageID)
+		if id := mark.MessageID; mark.Key == record.ReturnNote && absent[id] && !retention.Expired(entries[i].Changed, maxReturnAge) {
 			delete(absent, id)
 			kept, oldest = append(kept, id), append(oldest, t.notes.addReturn(id, entries[i].Changed)...)
 		}

@@ -1,9 +1,8 @@
 package worker
 
 import (
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // otherLoginText describes flow.NoteOtherLogin in the log and the history.
@@ -12,7 +11,7 @@ const otherLoginText = "a request is skipped as a repeat, and gets no kept reply
 
 // sender has the fields of flow.Arrival that identify the sender of a request.
 type sender struct {
-	tag        flow.SenderTag
+	tag        record.SenderTag
 	identified bool
 }
 
@@ -22,11 +21,13 @@ func (l *Loop) senderOf(d *ports.Delivery) sender {
 	}
 	from := d.Sender(l.Workflow.Credentials.reading)
 	found := sender{identified: !from.Anonymous}
-	if l.term.Understood() >= component.FormatReplies { // an older node takes a receipt with a tag for a failure
-		found.tag = flow.NewSenderTag(from, l.term.Cluster(), d.MessageID)
+	if record.AllowsReplies(l.term.Understood()) { // an older node takes a receipt with a tag for a failure
+		found.tag = record.NewSenderTag(from, l.term.Cluster(), d.MessageID)
 	}
 	return found
 }
 
 // firstReceipt returns the receipt with which the mirror receives the message.
-func (t *task) firstReceipt() flow.Receipt { return flow.Receipt(t.digest).WithSender(t.sender.tag) }
+func (t *task) firstReceipt() record.Receipt {
+	return record.Receipt(t.digest).WithSender(t.sender.tag)
+}

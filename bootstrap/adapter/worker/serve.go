@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -167,17 +168,17 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 		u, found = t.content.uncaught[name]
 	}
 	if envelope.Uncaught = nil; found {
-		envelope.Uncaught = map[ports.PartName]flow.Uncaught{part.Name(0): u}
+		envelope.Uncaught = map[ports.PartName]record.Uncaught{part.Name(0): u}
 	}
 	if r.First != nil {
-		part.SetMeta(flow.MetaFirstAttempt, r.First.String())
+		part.SetMeta(record.MetaFirstAttempt, r.First.String())
 	}
 	part.SetMeta(ports.MetaMessageID, id)
 	child := l.newTask(id)
 	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, step
 	child.content.envelope = envelope
 	if child.content.envelope.Part = 0; name != 0 {
-		child.content.envelope.Part = flow.PartKey(t.content.envelope.Occurrence, name)
+		child.content.envelope.Part = record.PartKey(t.content.envelope.Occurrence, name)
 	}
 	child.watch.Inherit(&t.watch)
 	child.content.envelope.Tracked = withKeys(t.content.envelope.Tracked, t.trail.keysOf(part.Name(0)))

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file has what a task does at the store and the table when its message ends.
@@ -96,7 +97,7 @@ func (t *task) recordDoubt(ctx context.Context) error {
 		f, err := l.term.Store.Get(ctx, t.id)
 		if err == nil {
 			f.Term = l.term.name
-			flow.RaiseStored(&f, ports.Expirable)
+			record.RaiseStored(&f, ports.Expirable)
 			_, err = l.term.StoreFailed(ctx, f)
 		}
 		if err != nil {
@@ -134,7 +135,7 @@ func (t *task) putBack(e flow.PutBack) {
 func (t *task) storeProgress(w *inflight.Waiting) (err error) {
 	term, c := t.loop.term, &t.content
 	w.Step, w.Reason = c.step, t.record.Reason
-	w.CountAttempt()
+	record.CountAttempt(&w.Entry.Entry)
 	w.Merge(ports.Writes{Whole: ports.MaybeSent})
 	if w.Payload, err = c.encode(c.saved); err == nil && term.Store != nil && term.Gate.Check() == nil {
 		ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it

@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -105,8 +106,8 @@ func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 
 func (l *Loop) replayTask(r Replay) *task {
 	t := l.newTask(r.Record.MessageID)
-	t.claim, t.record, t.digest = r.Claim, &r.Record, flow.Receipt(r.Record.Receipt).Digest()
-	t.original, t.sender.tag = r.Original, flow.Receipt(r.Record.Receipt).Sender()
+	t.claim, t.record, t.digest = r.Claim, &r.Record, record.Receipt(r.Record.Receipt).Digest()
+	t.original, t.sender.tag = r.Original, record.Receipt(r.Record.Receipt).Sender()
 	return t
 }
 

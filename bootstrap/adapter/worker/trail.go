@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
@@ -44,7 +45,7 @@ func openTrail(t *task) *trail {
 	if t.record != nil && !t.record.Received.IsZero() {
 		subject.Received = t.record.Received
 	}
-	if part, is := flow.ParsePartID(t.id); is {
+	if part, is := record.ParsePartID(t.id); is {
 		subject.Parent = part.Parent
 	}
 	r := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker, parts: newPartTrail(t)}
@@ -94,10 +95,10 @@ func (r *trail) findKeys(batches []ports.Batch) {
 	}
 }
 
-// maxTracked is how many values of one key are in flow.Envelope.Tracked.
+// maxTracked is how many values of one key are in record.Envelope.Tracked.
 const maxTracked = 100
 
-// withKeys returns a flow.Envelope.Tracked with more keys.
+// withKeys returns a record.Envelope.Tracked with more keys.
 func withKeys(tracked []uint64, keys []ports.Key) []uint64 {
 	tracked = slices.Clip(tracked) // parts share it with their message
 	for _, key := range keys {
@@ -320,14 +321,14 @@ func (r *trail) outcome(t *task, o flow.Outcome) ports.Outcome {
 const maxDescribed = 1 << 20
 
 // RecordEnd records the outcome of a message that no worker has. tracker may be nil.
-func (t *Term) RecordEnd(record *flow.Record, tracker ports.Tracker, outcome ports.Outcome, why string) {
-	subject := ports.Subject{MessageID: record.MessageID, Workflow: record.WorkflowID, Term: t.name, Received: record.Received}
-	if part, is := flow.ParsePartID(record.MessageID); is {
+func (t *Term) RecordEnd(m *flow.Record, tracker ports.Tracker, outcome ports.Outcome, why string) {
+	subject := ports.Subject{MessageID: m.MessageID, Workflow: m.WorkflowID, Term: t.name, Received: m.Received}
+	if part, is := record.ParsePartID(m.MessageID); is {
 		subject.Parent = part.Parent
 	}
-	r := trail{Trail: t.Recorder.Open(subject), tracker: tracker, uncertain: record.Step != ""}
-	if len(record.Payload) > 0 && len(record.Payload) <= maxDescribed {
-		batches, _ := (&content{term: t, saved: snapshot{encoded: record.Payload}}).savedBatches() // then it has no description
+	r := trail{Trail: t.Recorder.Open(subject), tracker: tracker, uncertain: m.Step != ""}
+	if len(m.Payload) > 0 && len(m.Payload) <= maxDescribed {
+		batches, _ := (&content{term: t, saved: snapshot{encoded: m.Payload}}).savedBatches() // then it has no description
 		r.describe(batches)
 	}
 	r.Add(ports.Event{Kind: ports.EventReceived, Rebuilt: true})

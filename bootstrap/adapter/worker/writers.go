@@ -9,16 +9,14 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// writersNote is the key of the note that replaces flow.Envelope.Writers once a message has continued in another version of the adapter file.
-const writersNote = "(writers)"
-
 // knownWriters returns the steps that may have written the message.
 func (t *task) knownWriters() (writers []ports.Writer) {
-	if note := (messageNotes{t}).Get(writersNote); note == "" || json.Unmarshal([]byte(note), &writers) != nil {
+	if note := (messageNotes{t}).Get(record.WritersNote); note == "" || json.Unmarshal([]byte(note), &writers) != nil {
 		return t.content.envelope.Writers
 	}
 	return writers
@@ -31,7 +29,7 @@ func (t *task) newWriters(step int) []ports.Writer {
 	}
 	known := t.knownWriters()
 	return slices.DeleteFunc(slices.Clone(t.loop.Workflow.Policy.Writers[step]), func(w ports.Writer) bool {
-		return slices.ContainsFunc(known, func(k ports.Writer) bool { return w.SameKeys(k, t.content.format < component.FormatKeys) })
+		return slices.ContainsFunc(known, func(k ports.Writer) bool { return w.SameKeys(k, record.IsPositional(t.content.format)) })
 	})
 }
 
@@ -70,11 +68,8 @@ func (t *task) noteWriters(step int) error {
 		return nil
 	}
 	text, _ := json.Marshal(slices.Concat(t.knownWriters(), added)) // it has only strings
-	return messageNotes{t}.Set(writersNote, string(text))
+	return messageNotes{t}.Set(record.WritersNote, string(text))
 }
-
-// acceptedNote is the key of the note with the ports.PartWrites of a message that has not been delivered at its first attempt.
-const acceptedNote = "(accepted)"
 
 // skipsAccepted reports whether an attempt leaves out accepted writes. A sender that gets an answer needs all writes again, because any of
 // them may make that answer.
@@ -85,17 +80,17 @@ func (t *task) skipsAccepted() bool {
 // recordsParts reports whether the message has a ports.PartWrites.
 func (t *task) recordsParts() bool {
 	w := t.loop.Workflow
-	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && t.content.format >= component.FormatKeys
+	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && !record.IsPositional(t.content.format)
 }
 
 // notedWrites returns what the notes of the message record of its table.
 func (t *task) notedWrites() (w ports.Writes) {
 	notes := messageNotes{t}
-	if t.record != nil && notes.Get(repeatedNote) != "" {
+	if t.record != nil && notes.Get(record.RepeatedNote) != "" {
 		w = ports.SentElsewhere()
 	}
 	if t.recordsParts() {
-		w.Parts = ports.ParsePartWrites(t.content.envelope.Occurrence, notes.Get(acceptedNote))
+		w.Parts = ports.ParsePartWrites(t.content.envelope.Occurrence, notes.Get(record.AcceptedNote))
 	}
 	return w
 }
@@ -126,14 +121,14 @@ func (l *Loop) noteUnfinished(writes []*write) {
 	l.term.offerNotes(ops)
 }
 
-// putAccepted sets the acceptedNote on this node, and appends the changes for the mirror.
+// putAccepted sets the record.AcceptedNote on this node, and appends the changes for the mirror.
 func (t *task) putAccepted(ops []cluster.Op, table *ports.PartWrites, parts ...ports.Digest) []cluster.Op {
 	if table.Len() == 0 {
 		return ops
 	}
-	if text, notes := table.Encode(parts...), &t.loop.term.notes; text != "" && text != (messageNotes{t}).Get(acceptedNote) {
-		ops = notes.change(ops, t.id, acceptedNote, text)
-		notes.put(t.id, acceptedNote, text)
+	if text, notes := table.Encode(parts...), &t.loop.term.notes; text != "" && text != (messageNotes{t}).Get(record.AcceptedNote) {
+		ops = notes.change(ops, t.id, record.AcceptedNote, text)
+		notes.put(t.id, record.AcceptedNote, text)
 	}
 	return ops
 }
@@ -162,7 +157,7 @@ func (p *write) recordAccepted() {
 }
 
 // hasAccepted reports whether an earlier attempt has delivered parts of the message.
-func (t *task) hasAccepted() bool { return messageNotes{t}.Get(acceptedNote) != "" }
+func (t *task) hasAccepted() bool { return messageNotes{t}.Get(record.AcceptedNote) != "" }
 
 // produceRest gives the workflow's producer the parts of a batch that it has not accepted.
 func (p *write) produceRest(ctx context.Context, b ports.Batch) error {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -88,7 +88,7 @@ func (r *run) deliver(ctx context.Context, services []ports.Spec, producer ports
 	}
 	for i, batch := range batches {
 		if batch.SetMeta(ports.MetaMessageID, r.id); i > 0 {
-			batch.SetMeta(ports.MetaMessageID, flow.PartID{Parent: r.id, Number: i + 1}.String())
+			batch.SetMeta(ports.MetaMessageID, record.PartID{Parent: r.id, Number: i + 1}.String())
 		}
 		r.produce(ctx, r.steps[producer.ID], batch)
 	}

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
@@ -119,7 +119,7 @@ func (s *historyHandler) recordedSubjects(ctx context.Context, ids ...string) []
 	summaries, subjects := s.history.WholeSummaries(ctx, ids), make([]*auditv1.Subject, len(ids))
 	for i, id := range ids {
 		subject := &auditv1.Subject{MessageId: auditID(id), ParentId: auditID(summaries[id].GetOriginalId())}
-		if part, is := flow.ParsePartID(id); is {
+		if part, is := record.ParsePartID(id); is {
 			subject.ParentId = auditID(part.Parent)
 		}
 		for _, key := range summaries[id].GetKeys() {

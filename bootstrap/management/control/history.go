@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -155,7 +155,7 @@ func (s *historyHandler) keepsReply(ctx context.Context, id string) bool {
 		return false
 	}
 	receipt, err := keeper.Receipt(ctx, id)
-	return err == nil && flow.Receipt(receipt).KeepsContent()
+	return err == nil && record.Receipt(receipt).KeepsContent()
 }
 
 func historyError(err error) error {

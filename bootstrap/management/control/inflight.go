@@ -15,8 +15,8 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -151,14 +151,14 @@ func mirroredMessage(e *contract.ListedEntry) *controlv1.InflightMessage {
 	m := &controlv1.InflightMessage{
 		MessageId: Text(e.MessageID), Workflow: Text(e.WorkflowID), State: MessageReceived, Step: Text(e.Step), Reason: Text(e.Reason),
 		ReceivedUnixNano: unixNano(e.Received), ChangedUnixNano: unixNano(e.Changed), Bytes: int64(e.PayloadBytes),
-		Term: e.Position.Term.String(), NodeId: e.Position.Term.Node, PossibleDuplicate: flow.EntryWrites(&e.Entry).MayHaveArrived(), Mirrored: true,
+		Term: e.Position.Term.String(), NodeId: e.Position.Term.Node, PossibleDuplicate: record.EntryWrites(&e.Entry).MayHaveArrived(), Mirrored: true,
 	}
 	switch e.State {
 	case contract.EntryProducing:
 		m.State = MessageProducing
 	case contract.EntryHeld:
 		m.State = MessageHeld
-		if reason, failed := flow.Describe(e.Reason); failed {
+		if reason, failed := record.Describe(e.Reason); failed {
 			m.State, m.Reason = MessageFailed, Text(reason)
 		}
 	}
@@ -184,7 +184,7 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 		m.State, m.Reason = MessageHeld, Text(f.Reason)
 	case adapter.ActivityFailed:
 		m.State = MessageFailed
-		if reason, failed := flow.Describe(f.Reason); failed {
+		if reason, failed := record.Describe(f.Reason); failed {
 			m.Reason = Text(reason)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -111,7 +111,7 @@ func (m *masterTerm) seal(ctx context.Context, run *ports.Run) (takenFrom string
 		return "", err
 	}
 	term, before := m.term, m.mirror.succession()
-	lead, err := contract.LeadWithBacklog(ctx, plugin, term, flow.FailedPrefix)
+	lead, err := contract.LeadWithBacklog(ctx, plugin, term, record.FailedPrefix)
 	if err != nil {
 		return "", err
 	}

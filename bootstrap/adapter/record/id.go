@@ -1,4 +1,4 @@
-package flow
+package record
 
 import (
 	"crypto/sha256"
@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // PartID names a split-off part, in the same way on every node: PARENT!STEP.NUMBER. Step is the place of the failed step among the steps
@@ -55,17 +54,20 @@ func NeedsEscape(id string) bool { return strings.Contains(id, "!") && partLike.
 // generatedID matches ids that no sender has chosen: those of files and of messages without an id, and of their parts.
 var generatedID = regexp.MustCompile(`^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}(![0-9.!]+)?$`)
 
-// batchID names a batch of a message that services have split, counted from 1. If a sender chose the message's id, the batch's id has
+// BatchID names a batch of a message that services have split, counted from 1. If a sender chose the message's id, the batch's id has
 // the form of a part's id, so that batch 2 of message 1001 is not taken for message 1001#2.
-func batchID(message string, number int, format ports.FormatVersion) string {
+func BatchID(message string, number int, format ports.FormatVersion) string {
 	switch {
 	case number == 1:
 		return message
-	case format < component.FormatParts, generatedID.MatchString(message):
+	case !AllowsParts(format), generatedID.MatchString(message):
 		return message + "#" + strconv.Itoa(number)
 	}
 	return PartID{Parent: message, Number: number}.String()
 }
+
+// Place is the index of a part in a batch of Total parts.
+type Place struct{ Index, Total int }
 
 // MetaFirstAttempt is the metadata in which a split-off part keeps its FirstAttempt, in the mirror and in the failed-message store.
 const MetaFirstAttempt = "first-attempt"
@@ -75,7 +77,7 @@ const MetaFirstAttempt = "first-attempt"
 type FirstAttempt struct {
 	// Step is the id of the service or producer. MessageID is that of the parent, or of its batch.
 	Step, MessageID string
-	// Place is that of the part in its batch. For a service, Index is Attempt.Before.
+	// Place locates the part in its batch. For a service, Index is Attempt.Before.
 	Place
 }
 
@@ -84,8 +86,8 @@ func (f FirstAttempt) String() string {
 	return fmt.Sprintf("%s %d %d %s", f.Step, f.Index, f.Total, f.MessageID)
 }
 
-// parseFirstAttempt returns nil if the message is not a split-off part with valid metadata.
-func parseFirstAttempt(id, meta string) *FirstAttempt {
+// ParseFirstAttempt returns nil if the message is not a split-off part with valid metadata.
+func ParseFirstAttempt(id, meta string) *FirstAttempt {
 	part, isPart := ParsePartID(id)
 	fields := strings.SplitN(meta, " ", 4)
 	if !isPart || len(fields) != 4 || !strings.HasPrefix(fields[3], part.Parent) {
@@ -99,22 +101,21 @@ func parseFirstAttempt(id, meta string) *FirstAttempt {
 	return &FirstAttempt{Step: fields[0], MessageID: fields[3], Place: Place{Index: int(index), Total: int(total)}}
 }
 
-// repeatsAt reports whether the message is a split-off part that is back at the step which failed it. If a new service has split the
-// part since, its pieces cannot share one key, and the last one that is left keeps its own.
-func (m *Message) repeatsAt(step string) bool {
-	return m.cursor.first != nil && m.cursor.first.Step == step && m.cursor.isWhole() && len(m.payload.sizes) == 1 && m.payload.sizes[0] == 1
-}
-
 // HandledID names a batch that the services of an on-error have made of the batch with this id. number counts from 1.
 func HandledID(id string, number int, format ports.FormatVersion) string {
 	if number == 1 {
 		return id
 	}
-	return batchID(id+"!error", number, format)
+	return BatchID(id+"!error", number, format)
 }
 
 // RestID names the parts with these places in the batch with this id.
 func RestID(id string, places []int) string {
 	sum := sha256.Sum256(fmt.Append(nil, places))
 	return fmt.Sprintf("%s!rest-%x", id, sum[:8])
+}
+
+// PartKey identifies a named part wherever a deployment or an edit moves it. Parts with one PartKey have one key at each receiver.
+func PartKey(occurrence string, name ports.PartName) ports.Digest {
+	return ports.DigestOf(occurrence, name.String())
 }

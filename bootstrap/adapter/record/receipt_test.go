@@ -1,4 +1,4 @@
-package flow
+package record
 
 import (
 	"reflect"
@@ -7,17 +7,17 @@ import (
 )
 
 func TestShortenedReceiptKeepsTheStatus(t *testing.T) {
-	made := reply{Status: 201, Content: []byte(strings.Repeat(replyDetail, 100))}
-	whole := Receipt("digest").withReply(made)
-	if got := whole.reply(); !reflect.DeepEqual(got, &made) {
+	made := Reply{Status: 201, Content: []byte(strings.Repeat(replyDetail, 100))}
+	whole := Receipt("digest").WithReply(made)
+	if got := whole.Reply(); !reflect.DeepEqual(got, &made) {
 		t.Errorf("the whole receipt has %+v", got)
 	}
 	text, _, _ := strings.Cut(string(whole), "\ndetail:") // a stored format, at which the ledger cuts
 	if !whole.KeepsContent() || Receipt(text).KeepsContent() {
 		t.Error("only the whole receipt has content")
 	}
-	made.omit()
-	if short := Receipt(text); !reflect.DeepEqual(short.reply(), &made) || short.failure() != nil || short.Digest() != "digest" {
+	made.Omit()
+	if short := Receipt(text); !reflect.DeepEqual(short.Reply(), &made) || short.Failure() != nil || short.Digest() != "digest" {
 		t.Errorf("the shortened receipt is %q", short)
 	}
 }

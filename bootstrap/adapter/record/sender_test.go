@@ -1,4 +1,4 @@
-package flow
+package record
 
 import (
 	"errors"
@@ -12,19 +12,19 @@ import (
 func TestReceiptKeepsItsSender(t *testing.T) {
 	tag := NewSenderTag(ports.Sender{Login: 1}, "cluster", "id")
 	received := Receipt("digest").WithSender(tag)
-	long := received.withReply(reply{Status: 200, Content: make([]byte, maxReply)})
+	long := received.WithReply(Reply{Status: 200, Content: make([]byte, 2*maxShortReply)})
 	shortened, _, _ := strings.Cut(string(long), replyDetail)
 	refusal := component.Content(errors.New("no"))
 	for receipt, fails := range map[Receipt]bool{
 		received: false, long: false, Receipt(shortened): false,
-		newReceipt("digest", refusal).WithSender(tag): true, newReceipt("digest", errors.New("no")).WithSender(tag): true,
+		NewReceipt("digest", refusal).WithSender(tag): true, NewReceipt("digest", errors.New("no")).WithSender(tag): true,
 	} {
-		if receipt.Sender() != tag || receipt.Digest() != "digest" || (receipt.failure() != nil) != fails {
-			t.Errorf("%q has the sender %q, the digest %q and the failure %v", receipt, receipt.Sender(), receipt.Digest(), receipt.failure())
+		if receipt.Sender() != tag || receipt.Digest() != "digest" || (receipt.Failure() != nil) != fails {
+			t.Errorf("%q has the sender %q, the digest %q and the failure %v", receipt, receipt.Sender(), receipt.Digest(), receipt.Failure())
 		}
 	}
 	// Version 0.5.0 takes any other second line for a failure.
-	if !strings.HasPrefix(string(received), "digest\nreply:") || received.reply() != nil {
+	if !strings.HasPrefix(string(received), "digest\nreply:") || received.Reply() != nil {
 		t.Errorf("a receipt without a result is %q", received)
 	}
 }

@@ -1,4 +1,4 @@
-package flow
+package record
 
 import (
 	"cmp"
@@ -17,9 +17,10 @@ type Envelope struct {
 	Route string `json:"route,omitempty"`
 	// Writers are those of the workflow when it received the message.
 	Writers []ports.Writer `json:"writers,omitempty"`
-	// Layout is the Policy.Layout of that time, if the producer removed duplicates. Only that producer may get the message without a record.
+	// Layout is the ports.Inspection.Layout of the producer at that time, if it removed duplicates. Only that producer may get the message
+	// without a record.
 	Layout string `json:"layout,omitempty"`
-	// Occurrence and Edit are those of ports.KeyScope.
+	// Occurrence distinguishes messages with the same id, and Edit the versions that operators have made of one. Both are in its keys.
 	Occurrence string `json:"occurrence,omitempty"`
 	Edit       string `json:"edit,omitempty"`
 	// EditedAfter is the last service that had finished before that edit.
@@ -33,7 +34,7 @@ type Envelope struct {
 	// Tracked has the ports.ErasureHash of the first business keys. A service may remove them from the content, and a failed message may
 	// outlive its history.
 	Tracked []uint64 `json:"tracked,omitempty"`
-	// Revision is that of the failed message from which a retry has made the payload.
+	// Revision identifies the copy of the failed message from which a retry has made the payload.
 	Revision Revision `json:"revision,omitzero"`
 	// OriginalAt is the step at which the message was stored as it was received. The payload then contains that original.
 	OriginalAt string `json:"originalAt,omitempty"`
@@ -56,7 +57,7 @@ type Uncaught struct {
 	Reason  string `json:"reason"`
 	// Given is the encoded part, with the credentials that the service reads. So only the mirror may have it.
 	Given []byte `json:"given"`
-	// Merged is that of FailedPart. Such a part has neither Service nor Given.
+	// Merged is set if the service has made the part of several. Such a part has neither Service nor Given.
 	Merged bool `json:"merged,omitempty"`
 }
 
@@ -68,7 +69,7 @@ func (e Envelope) WithoutUncaught() Envelope {
 
 // StepBefore returns the last finished service of a message that is about to pass the one with a Station.Name.
 func (e Envelope) StepBefore(name string) (step string, found bool) {
-	route, _ := parseRoute(e.Route) // a damaged one has no such service
+	route, _ := ParseRoute(e.Route) // a damaged one has no such service
 	for _, s := range route.Stations {
 		if s.Name == name {
 			return step, true
@@ -104,8 +105,8 @@ func (p Past) With(later Past) Past {
 
 // PastAfter returns the Past of the message if its attempt ends after this service of its route.
 func (e Envelope) PastAfter(step string) Past {
-	route, _ := parseRoute(e.Route) // a retry reports both errors
-	done, _ := route.after(step)
+	route, _ := ParseRoute(e.Route) // a retry reports both errors
+	done, _ := route.After(step)
 	passed := map[string]string{}
 	for _, s := range route.Stations[:done] {
 		passed[s.Key] = e.Edit
@@ -121,7 +122,8 @@ func (e *Envelope) ApplyEdit(step string, stored, now []ports.Digest, names []po
 	}
 	e.Edit, e.EditedAfter = ports.DigestOf(e.Edit, Combine(now).String()).String(), step
 	for i, name := range names {
-		if name != 0 && (i >= len(stored) || now[i] != stored[i]) {
+		changed := i >= len(stored) || now[i] != stored[i]
+		if changed && name != 0 {
 			names[i] = ports.DigestOf(name.String(), now[i].String())
 		}
 	}
@@ -153,71 +155,3 @@ func (e Envelope) Encode() []byte {
 	data, _ := json.Marshal(e) // it has only strings and numbers
 	return data
 }
-
-// Identity is how a receiver recognises a write.
-type Identity struct {
-	Format ports.FormatVersion
-	Scope  ports.KeyScope
-	// Exact is ports.Call.Exact.
-	Exact bool
-}
-
-// Naming says how the parts that a service makes get their names. The zero value gives none.
-type Naming struct {
-	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
-	ByContent bool
-	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
-	Splits bool
-	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
-	// everything that decides the numbers.
-	Basis string
-}
-
-// keys derives the identities of the writes of one message.
-type keys struct {
-	format ports.FormatVersion
-	scope  ports.KeyScope
-	exact  bool
-	past   Past
-	// otherProducer is set if the producer is not that of Envelope.Layout.
-	otherProducer bool
-}
-
-func newKeys(id string, c *Content) keys {
-	k := keys{format: c.Format, exact: c.Exact, past: c.Envelope.Past}
-	for part, is := ParsePartID(id); is; part, is = ParsePartID(id) {
-		id = part.Parent
-	}
-	if c.Format >= component.FormatKeys {
-		k.scope = ports.KeyScope{MessageID: id, Occurrence: c.Envelope.Occurrence, Edit: c.Envelope.Edit}
-	}
-	return k
-}
-
-// identity returns that of the step with this index.
-func (k keys) identity(route Route, index int) Identity {
-	id := Identity{Format: k.format, Scope: k.scope, Exact: k.exact}
-	if index < len(route.Stations) {
-		id.Scope.Step = route.Stations[index].Key
-	}
-	if edit, passed := k.past.Passed[id.Scope.Step]; passed {
-		id.Scope.Edit, id.Exact = edit, false
-	}
-	return id
-}
-
-// naming returns the Naming of the last of these services.
-func (k keys) naming(route Route, services []Service) Naming {
-	if k.scope.IsZero() || !slices.ContainsFunc(services, varies) {
-		return Naming{ByContent: !k.scope.IsZero(), Splits: route.Stations[len(services)-1].Key == k.past.SplitAt}
-	}
-	basis := []string{k.scope.Edit}
-	for _, s := range services {
-		if !s.writes() { // the address of a server may be corrected
-			basis = append(basis, s.Digest, s.Logic)
-		}
-	}
-	return Naming{Basis: ports.DigestOf(basis...).String()}
-}
-
-func varies(s Service) bool { return s.Varies }

@@ -1,0 +1,78 @@
+package flow
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
+
+// This file derives the keys of the writes of a message; see ports.KeyScope.
+
+// Identity is how a receiver recognises a write.
+type Identity struct {
+	Format ports.FormatVersion
+	Scope  ports.KeyScope
+	// Exact is ports.Call.Exact.
+	Exact bool
+}
+
+// Naming says how the parts that a service makes get their names. The zero value gives none.
+type Naming struct {
+	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
+	ByContent bool
+	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
+	Splits bool
+	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
+	// everything that decides the numbers.
+	Basis string
+}
+
+// keys derives the identities of the writes of one message.
+type keys struct {
+	format ports.FormatVersion
+	scope  ports.KeyScope
+	exact  bool
+	past   record.Past
+	// otherProducer is set if the producer is not that of Envelope.Layout.
+	otherProducer bool
+}
+
+func newKeys(id string, c *Content) keys {
+	k := keys{format: c.Format, exact: c.Exact, past: c.Envelope.Past}
+	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(id) {
+		id = part.Parent
+	}
+	if !record.IsPositional(c.Format) {
+		k.scope = ports.KeyScope{MessageID: id, Occurrence: c.Envelope.Occurrence, Edit: c.Envelope.Edit}
+	}
+	return k
+}
+
+// identity returns that of the step with this index.
+func (k keys) identity(route record.Route, index int) Identity {
+	id := Identity{Format: k.format, Scope: k.scope, Exact: k.exact}
+	if index < len(route.Stations) {
+		id.Scope.Step = route.Stations[index].Key
+	}
+	if edit, passed := k.past.Passed[id.Scope.Step]; passed {
+		id.Scope.Edit, id.Exact = edit, false
+	}
+	return id
+}
+
+// naming returns the Naming of the last of these services.
+func (k keys) naming(route record.Route, services []Service) Naming {
+	if k.scope.IsZero() || !slices.ContainsFunc(services, varies) {
+		return Naming{ByContent: !k.scope.IsZero(), Splits: route.Stations[len(services)-1].Key == k.past.SplitAt}
+	}
+	basis := []string{k.scope.Edit}
+	for _, s := range services {
+		if !s.writes() { // the address of a server may be corrected
+			basis = append(basis, s.Digest, s.Logic)
+		}
+	}
+	return Naming{Basis: ports.DigestOf(basis...).String()}
+}
+
+func varies(s Service) bool { return s.Varies }

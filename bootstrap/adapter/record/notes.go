@@ -1,0 +1,104 @@
+package record
+
+import (
+	"encoding/json"
+	"strconv"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The keys of the engine's notes about a message. Producers choose the keys of their own notes. Every version since 0.4.0 ignores a
+// note whose key it does not know, and removes it when the message has ended.
+const (
+	// ReturnNote holds a Return. It keeps the other notes of its message too.
+	ReturnNote = "(returned)"
+	// WritersNote replaces Envelope.Writers once a message has continued in another version of the adapter file.
+	WritersNote = "(writers)"
+	// AcceptedNote holds the ports.PartWrites of a message that has not been delivered at its first attempt.
+	AcceptedNote = "(accepted)"
+	// RepeatedNote is set for a message that may have sent its split-off parts too. Their own entries cannot record that, because any
+	// change would end a hold.
+	RepeatedNote = "(parts repeated)"
+)
+
+// SkippedNote returns the key of the note that counts the removed services which a message has left out after a step of its route. Without
+// it, the route would not show which step may have the message, and a service that is added later could change or move its parts.
+func SkippedNote(route, step string) string {
+	return "(skipped)" + ports.DigestOf(route, step).String()
+}
+
+// EncodeSkipped returns the text of a SkippedNote.
+func EncodeSkipped(count int) string { return strconv.Itoa(count) }
+
+// ParseSkipped is the inverse of EncodeSkipped. It returns 0 for a missing or damaged note.
+func ParseSkipped(text string) int {
+	count, _ := strconv.Atoi(text)
+	return max(count, 0)
+}
+
+// EncodeWriters returns the text of a WritersNote.
+func EncodeWriters(writers []ports.Writer) string {
+	text, _ := json.Marshal(writers) // it has only strings
+	return string(text)
+}
+
+// ParseWriters is the inverse of EncodeWriters. ok is false for a missing or damaged note.
+func ParseWriters(text string) (writers []ports.Writer, ok bool) {
+	if text == "" || json.Unmarshal([]byte(text), &writers) != nil {
+		return nil, false
+	}
+	return writers, true
+}
+
+// Return is the record of a message that has left the mirror unfinished although it may have had an effect. It gives the next delivery of
+// the id the same keys, and the mark. Other versions read it.
+type Return struct {
+	Format ports.FormatVersion `json:"format"`
+	// Digest is the fingerprint of the delivered content, as its source has computed it.
+	Digest string `json:"digest,omitempty"`
+	// Occurrence, Route, Layout and SplitAt are copied from the Envelope of the last attempt.
+	Occurrence string `json:"occurrence,omitempty"`
+	Route      string `json:"route,omitempty"`
+	Layout     string `json:"layout,omitempty"`
+	SplitAt    string `json:"splitAt,omitempty"`
+	// Whole records whether a receiver may have the message, and Unanswered that a produce has ended without a result.
+	Whole      ports.WriteState `json:"exposure,omitempty"`
+	Unanswered bool             `json:"inDoubt,omitempty"`
+	// Unreached is the number of services at the end of Route that no attempt has called.
+	Unreached int `json:"unreached,omitempty"`
+	// Refused is set if every attempt has ended in a refusal, so that the sender may correct the message.
+	Refused bool `json:"refused,omitempty"`
+}
+
+// String returns the record as the mirror keeps it.
+func (r *Return) String() string {
+	text, _ := json.Marshal(r) // it has only strings and numbers
+	return string(text)
+}
+
+// ParseReturn is the inverse of String, and returns nil for "". A damaged record still marks its message.
+func ParseReturn(text string) *Return {
+	if text == "" {
+		return nil
+	}
+	r := &Return{}
+	if json.Unmarshal([]byte(text), r) != nil {
+		return &Return{Format: component.FormatNewest, Whole: ports.MaybeSent}
+	}
+	return r
+}
+
+// Excludes reports whether the id is taken for content with this digest, because a receiver may have other content under it. r may be nil.
+func (r *Return) Excludes(digest string) bool {
+	return r != nil && !r.Refused && Differ(r.Digest, digest)
+}
+
+// Writes returns the writes of the earlier attempts, for a workflow that now has this route and so many services.
+func (r *Return) Writes(route string, services int) ports.Writes {
+	w := ports.Writes{Whole: r.Whole, Unanswered: r.Unanswered, Services: ports.AllServices}
+	if r.Unreached > 0 && r.Route == route && maintainsUnreached(r.Format) {
+		w.Services = services - r.Unreached
+	}
+	return w
+}
