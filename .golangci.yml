@@ -41,6 +41,8 @@ linters:
             - "**/plugins/lease/*.go"
             - "**/plugins/nats/streamlog/*.go"
             - "**/bootstrap/adapter/flow/*.go"
+            - "**/bootstrap/adapter/payload/*.go"
+            - "**/bootstrap/adapter/record/*.go"
             - "**/bootstrap/role/fitness/*.go"
             - "**/bootstrap/config/release/rollout/*.go"
             - "!$test"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -102,9 +103,9 @@ func (a *Adapter) Resend(ctx context.Context, workflow, original string, payload
 }
 
 // copyOf returns a payload with the metadata of a copy.
-func (r *run) copyOf(payload []byte, id, original string) (_ []byte, err error) {
+func (r *run) copyOf(encoded []byte, id, original string) (_ []byte, err error) {
 	defer ports.Recover("decoding", &err)
-	batches, err := r.Codec.Unmarshal(payload)
+	batches, err := r.Codec.Unmarshal(encoded)
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +114,6 @@ func (r *run) copyOf(payload []byte, id, original string) (_ []byte, err error) 
 		b.SetMeta(ports.MetaResentFrom, original)
 	}
 	format := r.Understood()
-	worker.NameReceived(batches, format)
+	payload.NameReceived(batches, format)
 	return r.Codec.Marshal(batches, format)
 }

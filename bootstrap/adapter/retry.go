@@ -261,7 +261,7 @@ func warningOf(p *flow.Policy, at flow.Bookmark) string {
 func (r *run) loadFailed(ctx context.Context, w *inflight.Waiting) (ports.Failed, error) {
 	if w.Payload != nil {
 		if _, err := r.Store.Get(ctx, w.MessageID); errors.Is(err, ports.ErrNoSuchFailed) {
-			r.keeper.get(w.MessageID).apply(&w.Record) // a returning node may have brought it after the message
+			w.Correct(r.keeper.get(w.MessageID).Correction) // a returning node may have brought it after the message
 			return w.Failed(), nil
 		}
 	}

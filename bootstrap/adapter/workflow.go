@@ -30,6 +30,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services, ByProducer: cfg.Retry.ByProducer},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
 		Imported: b.imported, ReadsAhead: !cfg.Legacy.NoReadAhead, Throttled: cfg.Throttle != spec.Throttle{},
+		RetriesOriginals: !cfg.Legacy.RetriesAtFailedStep,
 	}
 	handlers := append(b.onError(n, cfg.OnError), c.onError...)
 	onErrors := b.addOnErrors(w, handlers)

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -136,7 +136,7 @@ func (r replica) Offer(ctx context.Context, f ports.Failed) error {
 func (e *engine) mirroredCopy(ctx context.Context, id string) (ports.Failed, error) {
 	f, err := e.reconciler.Load().Mirrored(ctx, id)
 	if err == nil {
-		f.Payload, err = worker.Seal(message.Codec{}, f)
+		f.Payload, err = payload.Seal(message.Codec{}, f)
 	}
 	return f, err
 }

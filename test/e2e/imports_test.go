@@ -351,7 +351,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/backup"},
 		// Of cachesync only the table, in tests.
 		ours: []string{
-			"bootstrap/adapter/flow", "bootstrap/adapter/ports", "plugins/component", "plugins/contract", "proto/gen/...", "internal/clusterproto",
+			"bootstrap/adapter/record", "bootstrap/adapter/ports", "plugins/component", "plugins/contract", "proto/gen/...", "internal/clusterproto",
 			"internal/durable", "cachesync/ledger", "cachesync/translate",
 		},
 		why: "a backup depends on no election and no kind of mirror",
@@ -391,7 +391,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/adapter/failedstore"},
 		ours: []string{
-			"bootstrap/adapter/flow", "bootstrap/adapter/ports", "bootstrap/components/files/filename", "bootstrap/components/formats/charset",
+			"bootstrap/adapter/record", "bootstrap/adapter/ports", "bootstrap/components/files/filename", "bootstrap/components/formats/charset",
 			"internal/durable", "proto/gen/...",
 		},
 		third: []string{"github.com/magiconair/properties", "google.golang.org/protobuf/..."},
@@ -409,8 +409,14 @@ var importRules = []importRule{
 		why:      "the model uses the real ledger and the real routing producers, and everything else is its own",
 	},
 	{
+		packages: []string{"bootstrap/adapter/record", "bootstrap/adapter/payload"},
+		ours:     []string{"bootstrap/adapter/record", "bootstrap/adapter/ports", "plugins/component"},
+		std:      append([]string{"context", "sync", "sync/...", "time"}, noIO...),
+		why:      "the encodings and the content of a message are pure, and depend on no decision about it",
+	},
+	{
 		packages: []string{"bootstrap/adapter/flow", "bootstrap/adapter/recovery"},
-		ours:     []string{"bootstrap/adapter/flow", "bootstrap/adapter/ports", "plugins/component"},
+		ours:     []string{"bootstrap/adapter/flow", "bootstrap/adapter/payload", "bootstrap/adapter/record", "bootstrap/adapter/ports", "plugins/component"},
 		std:      append([]string{"context", "sync", "sync/...", "time"}, noIO...),
 		why:      "a core is pure: events in, requests and effects out",
 	},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -52,16 +53,17 @@ func NotTaken(why error) error { return fmt.Errorf("%w (%w)", ports.ErrNotTaken,
 // admission takes a delivery as far as the commit of its reception, or settles it without any work.
 type admission struct{ *Message }
 
-func newAdmission(p *Policy, a Arrival, splits Splits) admission {
-	m := newMessage(p, a.ID, splits)
-	m.origin.open, m.origin.owned, m.entry.receipt, m.payload.fault = a.Open, p.Source.Transient, record.Receipt(a.Digest).WithSender(a.Sender), a.Fault
-	m.origin.anonymous = !a.Identified
+func newAdmission(p *Policy, a Arrival, content *payload.Payload, splits Splits) admission {
+	m := newMessage(p, a.ID, content, splits)
+	m.origin.open, m.origin.owned, m.origin.anonymous = a.Open, p.Source.Transient, !a.Identified
+	m.entry.receipt = record.Receipt(a.Digest).WithSender(a.Sender)
+	m.failures.fault = a.Fault
 	return admission{m}
 }
 
-// Delivered begins with a delivery.
-func Delivered(p *Policy, a Arrival, known *Known) *Message {
-	m := newAdmission(p, a, known.Splits)
+// Delivered begins with a delivery. content is empty until the request Load, as for the other ways to begin.
+func Delivered(p *Policy, a Arrival, content *payload.Payload, known *Known) *Message {
+	m := newAdmission(p, a, content, known.Splits)
 	if a.Redelivered {
 		m.merge(ports.SentElsewhere())
 	}
@@ -73,8 +75,8 @@ func Delivered(p *Policy, a Arrival, known *Known) *Message {
 
 // Untaken begins with a delivery that no worker takes, because the workflow stops. With keep, the source cannot deliver it again, and the
 // mirror gets it.
-func Untaken(p *Policy, a Arrival, why error, keep bool) *Message {
-	m := newAdmission(p, a, nil)
+func Untaken(p *Policy, a Arrival, content *payload.Payload, why error, keep bool) *Message {
+	m := newAdmission(p, a, content, nil)
 	m.origin.owned = keep
 	return m.startWith(func() {
 		if !keep {
@@ -86,7 +88,7 @@ func Untaken(p *Policy, a Arrival, why error, keep bool) *Message {
 				m.leave(why)
 				return
 			}
-			m.loaded(e.Content)
+			m.loaded(&e.Loaded, &m.payload.Envelope, m.payload.Format())
 			m.receiveAtStop(why)
 		})
 	})
@@ -157,8 +159,8 @@ func (a admission) accept() {
 			a.refuse(e.Err)
 			return
 		}
-		a.loaded(e.Content)
-		a.at.route, _, _ = a.policy.Locate(Bookmark{Route: e.Content.Envelope.Route, Failed: true}) // any route can be begun
+		a.loaded(&e.Loaded, &a.payload.Envelope, a.payload.Format())
+		a.at.route, _, _ = a.policy.Locate(Bookmark{Route: a.payload.Envelope.Route, Failed: true}) // any route can be begun
 		a.expose(a.children.check(a.at.route, a.policy))
 		p := a.policy
 		a.entry.unmarkedRepeat = a.writes.Whole == ports.MaybeSent && !p.AllNodes // with all nodes, every retry is marked

@@ -46,5 +46,5 @@ func (c *cursor) reasons(err error) []error {
 // repeatsAt reports whether the message is a split-off part that is back at the step which failed it. If a new service has split the
 // part since, its pieces cannot share one key, and the last one that is left keeps its own.
 func (m *Message) repeatsAt(step string) bool {
-	return m.cursor.first != nil && m.cursor.first.Step == step && m.cursor.isWhole() && len(m.payload.sizes) == 1 && m.payload.sizes[0] == 1
+	return m.cursor.first != nil && m.cursor.first.Step == step && m.cursor.isWhole() && len(m.payload.Shape.Sizes) == 1 && m.payload.Shape.Sizes[0] == 1
 }

@@ -58,7 +58,7 @@ func (d diversion) offer(handlers []Handler, i int, all error) {
 	switch {
 	case h == StoreHandler:
 		d.store(f, next)
-	case h.Original && d.payload.originalLost:
+	case h.Original && !d.payload.Originals.HasForOnError():
 		next(errOriginalLost)
 	default:
 		s := &sending{Message: d.Message, producer: h.ID, onError: h, handler: i, cause: f, refused: func(f *Failure) { next(f) }, taken: func() {
@@ -76,9 +76,9 @@ func (d diversion) handlers() []Handler {
 	p := &d.policy.Errors
 	n := len(p.Handlers)
 	switch {
-	case d.facts.Failing && !d.payload.byReference:
+	case d.facts.Failing && !d.payload.Shape.ByReference:
 		return []Handler{StoreHandler}
-	case d.payload.byReference, d.policy.Endless() && d.origin.isWaitedFor() && !component.IsContent(d.failure.Err):
+	case d.payload.Shape.ByReference, d.policy.Endless() && d.origin.isWaitedFor() && !component.IsContent(d.failure.Err):
 		return nil
 	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && d.origin.isFromStore()):
 		return append(slices.Clone(p.Handlers), StoreHandler)

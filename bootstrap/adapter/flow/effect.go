@@ -12,26 +12,6 @@ type effect struct{}
 
 func (effect) isEffect() {}
 
-// Effects on the payload.
-type (
-	// Remove takes parts out: out of a batch by their indexes, or out of the Draft by their numbers.
-	Remove struct {
-		effect
-		Batch int
-		Parts []int
-	}
-	// Advance makes the snapshot of the last Save the one that Rewind restores. Step is the service that has finished, in Route.
-	Advance struct {
-		effect
-		Step, Route string
-		// PerPart is that of the service.
-		PerPart bool
-	}
-	// ForgetOriginal discards the payload as it was received, because a retry must not begin with that: it contains a part which has been
-	// split off, or its sender has got a response.
-	ForgetOriginal struct{ effect }
-)
-
 // Effects on the table of messages in flight, the source, the store and other messages.
 type (
 	// Rest makes the message wait in the table. The worker adds the times and, unless the status is InStore, the payload.
@@ -43,7 +23,7 @@ type (
 		StoreOnly bool
 	}
 	// PutBack makes a message wait as it did before an operator sent it. Parts is its share of the parts in flight. With AfterServices
-	// the last snapshot replaces the message in the store, as in the request Store.
+	// the last snapshot replaces the message in the store; see mustKeepParts.
 	PutBack struct {
 		effect
 		Writes        ports.Writes
@@ -115,6 +95,10 @@ type (
 		Span         Span
 		Failed, Left bool
 	}
+	// ResultKept reports that the draft of a service has become the payload.
+	ResultKept struct{ effect }
+	// StepFinished reports that the result of a service has become the saved snapshot.
+	StepFinished struct{ effect }
 	// Count adds parts to the account of the workflow.
 	Count struct {
 		effect

@@ -1,11 +1,10 @@
 package flow
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -19,10 +18,9 @@ type Event struct {
 	Err   error
 	Facts Facts
 
-	// Content describes the message after a request that has changed it.
-	Content Content
+	Loaded Loaded
 	// Made is the result of a service.
-	Made Made
+	Made payload.Made
 	// Attempted says that the mirror or the producer was called, whatever the result. OnlyResponded is that of ports.Ledger.
 	Attempted, OnlyResponded bool
 	// Producing says that the mirror has recorded the produce together with the reception.
@@ -84,70 +82,23 @@ type Facts struct {
 	Blocked error
 }
 
-// Content is what the core knows of a payload.
-type Content struct {
-	// Sizes has the number of parts of each batch.
-	Sizes []int
-	// Format, Envelope and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
-	Format       ports.FormatVersion
-	FirstAttempt string
-	Envelope     record.Envelope
-	// Writes is filled by Load with what the notes of the message record.
+// Loaded is what the table, the notes and the source record about a message, beside its payload.
+type Loaded struct {
+	// Writes is what the notes of the message record about its writes.
 	Writes ports.Writes
-	// Earlier is filled by Load if the id went back to its source before.
+	// Earlier is nil unless the id went back to its source before.
 	Earlier *record.Return
-	// Exact says that the message has an id from its sender and is new here, or that an operator has edited it.
+	// Exact is set if the message has an id from its sender and is new here, or if an operator has edited it.
 	Exact bool
-	// Unreadable is filled by the Load of a record. It is the failure of content that its consumer could not read and that nobody has
-	// corrected. ByReference says that the content has stayed in the source.
-	Unreadable  error
-	ByReference bool
-	// OriginalLost says that a record does not contain the message as it was received.
-	OriginalLost bool
-	// UnfinishedParts are the parts that were split off the message of a record, and have not ended.
+
+	// The other fields are set for a record.
+
+	// UnfinishedParts are the parts that were split off the message, and have not ended.
 	UnfinishedParts []record.PartID
-	// Skipped is that of the Bookmark.
+	// Writers are the steps that may have written the message, in any version of the adapter file.
+	Writers []ports.Writer
+	// Skipped is the number of removed services that the message has left out after its last step.
 	Skipped int
-	// Names are those of the parts. Keep and the Load of a record fill them.
-	Names []ports.PartName
-	// ErrorKeys is filled by Keep. It says that the message has ports.MetaErrorStep, which extends its keys.
-	ErrorKeys bool
-}
-
-// Made is what a service has made of a message. It is a draft until Keep.
-type Made struct {
-	Parts int
-	Names []ports.PartName
-	// Failed are the parts that the service has failed, in order.
-	Failed []FailedPart
-}
-
-// Reason joins the failures of the parts.
-func (m *Made) Reason() error {
-	if len(m.Failed) == 1 {
-		return m.Failed[0].Err
-	}
-	all := make([]error, len(m.Failed))
-	for i, p := range m.Failed {
-		all[i] = p.Err
-	}
-	return errors.Join(all...)
-}
-
-// HasMergedFailure reports whether a failed part is Merged.
-func (m *Made) HasMergedFailure() bool {
-	return slices.ContainsFunc(m.Failed, func(p FailedPart) bool { return p.Merged })
-}
-
-// FailedPart is a part that a service or a receiver has failed.
-type FailedPart struct {
-	// Number counts the parts through all batches, from 1.
-	Number int
-	// Index is Attempt.Before of the part for a service, and the index in its batch for a producer.
-	Index int
-	// Merged says that no single part could be retried in its place, so the message fails as a whole.
-	Merged bool
-	Err    error
 }
 
 // Failure is the failure of one step.

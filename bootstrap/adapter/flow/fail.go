@@ -3,7 +3,6 @@ package flow
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
@@ -13,6 +12,8 @@ import (
 
 // failures is what has gone wrong with a message.
 type failures struct {
+	// fault is why the message fails before its first step, as its consumer has reported; nil for a sound one.
+	fault error
 	// failed says that the message has been counted as failed. attempts counts its ways through the steps that no on-error has ended.
 	failed   bool
 	attempts int
@@ -83,7 +84,7 @@ func (m *Message) attemptAgain(failure error) {
 				m.cursor.batch, m.cursor.offset = 0, 0
 			}
 			if m.cursor.partly { // the snapshot has parts that had left the account
-				m.count(PartReceived, max(0, sum(m.payload.sizes[min(m.cursor.batch, len(m.payload.sizes)):])-m.parts))
+				m.count(PartReceived, max(0, m.payload.Shape.Parts(m.cursor.batch)-m.parts))
 			}
 			m.advance()
 		})
@@ -103,7 +104,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	if failed.Attempts += m.failures.earlier; m.origin.order != nil {
 		failed.Attempts = max(failed.Attempts, m.origin.order.Attempts+1)
 	}
-	m.await(Store{Failed: failed, Reason: fmt.Sprint(f.Err), AfterServices: m.mustKeepParts(), Share: m.passedNoEffect()}, func(e Event) {
+	m.await(Store{Failed: failed, Reason: fmt.Sprint(f.Err)}, func(e Event) {
 		switch {
 		case e.Result == OK:
 			m.failures.stored = true
@@ -115,21 +116,6 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 		}
 		m.recordResult(result, func() { m.holdFailed(f, record.Failure{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
 	})
-}
-
-// passedNoEffect reports whether the mirror has the message, and none of its finished services has had an effect.
-func (m *Message) passedNoEffect() bool {
-	return m.entry.isResumable() && !slices.ContainsFunc(m.policy.Services[:m.at.next], Service.changesServer)
-}
-
-// mustKeepParts reports whether a retry from the store has to skip the services. A receiver knows parts by their numbers, and a service with
-// an effect may make or fail other parts next time. An earlier payload also contains the parts that were split off since.
-func (m *Message) mustKeepParts() bool {
-	if len(m.children.known) > 0 {
-		return true
-	}
-	return !m.policy.AllNodes && m.payload.multipart && m.writes.Whole == ports.MaybeSent && m.at.next == len(m.policy.Services) &&
-		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
 }
 
 // holdFailed ends a message that the store has.

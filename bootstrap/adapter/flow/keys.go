@@ -3,6 +3,7 @@ package flow
 import (
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
@@ -17,17 +18,6 @@ type Identity struct {
 	Exact bool
 }
 
-// Naming says how the parts that a service makes get their names. The zero value gives none.
-type Naming struct {
-	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
-	ByContent bool
-	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
-	Splits bool
-	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
-	// everything that decides the numbers.
-	Basis string
-}
-
 // keys derives the identities of the writes of one message.
 type keys struct {
 	format ports.FormatVersion
@@ -38,13 +28,13 @@ type keys struct {
 	otherProducer bool
 }
 
-func newKeys(id string, c *Content) keys {
-	k := keys{format: c.Format, exact: c.Exact, past: c.Envelope.Past}
+func newKeys(id string, e *record.Envelope, format ports.FormatVersion, exact bool) keys {
+	k := keys{format: format, exact: exact, past: e.Past}
 	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(id) {
 		id = part.Parent
 	}
-	if !record.IsPositional(c.Format) {
-		k.scope = ports.KeyScope{MessageID: id, Occurrence: c.Envelope.Occurrence, Edit: c.Envelope.Edit}
+	if !record.IsPositional(format) {
+		k.scope = ports.KeyScope{MessageID: id, Occurrence: e.Occurrence, Edit: e.Edit}
 	}
 	return k
 }
@@ -62,9 +52,9 @@ func (k keys) identity(route record.Route, index int) Identity {
 }
 
 // naming returns the Naming of the last of these services.
-func (k keys) naming(route record.Route, services []Service) Naming {
+func (k keys) naming(route record.Route, services []Service) payload.Naming {
 	if k.scope.IsZero() || !slices.ContainsFunc(services, varies) {
-		return Naming{ByContent: !k.scope.IsZero(), Splits: route.Stations[len(services)-1].Key == k.past.SplitAt}
+		return payload.Naming{ByContent: !k.scope.IsZero(), Splits: route.Stations[len(services)-1].Key == k.past.SplitAt}
 	}
 	basis := []string{k.scope.Edit}
 	for _, s := range services {
@@ -72,7 +62,7 @@ func (k keys) naming(route record.Route, services []Service) Naming {
 			basis = append(basis, s.Digest, s.Logic)
 		}
 	}
-	return Naming{Basis: ports.DigestOf(basis...).String()}
+	return payload.Naming{Basis: ports.DigestOf(basis...).String()}
 }
 
 func varies(s Service) bool { return s.Varies }

@@ -1,8 +1,8 @@
 // Package flow makes every decision about a message: which step comes next, what a failure means, when the source is acknowledged,
 // and whether a receiver may have the message already.
 //
-// It is a pure state machine without I/O, clock, randomness or goroutines, and it never sees a payload. [Message.Step] takes the result
-// of the last request and returns effects and the next request. Package worker carries them out.
+// It is a pure state machine without I/O, clock, randomness or goroutines. [Message.Step] takes the result of the last request, changes
+// the [payload.Payload] of the message in memory, and returns effects and the next request. Package worker carries those out.
 //
 // A Message has the state that lasts, in one type for each subject: its origin, its entry in the mirror, and so on.
 // Each phase of the work is a type with the state that ends with it: admission, serving, sending,
@@ -10,9 +10,9 @@
 package flow
 
 import (
-	"cmp"
 	"fmt"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
@@ -25,10 +25,12 @@ type Message struct {
 	writes ports.Writes
 	// parts is this message's share of the parts in flight, see Fate.
 	parts int
+	// multipart is set once the message has had more than one part.
+	multipart bool
 
 	origin   origin
 	entry    entry
-	payload  payload
+	payload  *payload.Payload
 	at       position
 	cursor   cursor
 	keys     keys
@@ -81,27 +83,6 @@ func (o *origin) sentReply() *record.Reply {
 }
 
 func (o *origin) isFromStore() bool { return o.order != nil && o.order.Stored }
-
-// payload is what the core knows of the content of a message.
-type payload struct {
-	// names are those of the parts, as the last service or the record has them.
-	names []ports.PartName
-	// errorKeys is Content.ErrorKeys.
-	errorKeys bool
-	// sizes has the number of parts of each batch, before any were produced.
-	sizes []int
-	// multipart says that the message has had more than one part.
-	multipart bool
-	// fault is Delivery.Fault or Content.Unreadable.
-	fault error
-	// byReference says that the content has stayed in the source, so no on-error can take the message.
-	byReference, originalLost bool
-}
-
-func (p *payload) load(c *Content) {
-	p.sizes, p.byReference, p.originalLost = c.Sizes, c.ByReference, c.OriginalLost
-	p.multipart, p.fault = p.multipart || sum(c.Sizes) > 1, cmp.Or(p.fault, c.Unreadable)
-}
 
 // ID returns the id of the message.
 func (m *Message) ID() string { return m.id }

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -18,6 +18,8 @@ type walk struct {
 	random *rand.Rand
 	// steps bounds the failures, so that every walk ends.
 	steps int
+	// record is what a message that is not delivered begins with.
+	record *Record
 }
 
 func (w *walk) chance(in int) bool { return w.random.IntN(in) == 0 }
@@ -49,8 +51,7 @@ func (w *walk) failure() error {
 // run takes a message to its end.
 func (w *walk) run(m *Message) Outcome {
 	var settled int
-	var made Made
-	open, sizes := m.origin.open, []int{1}
+	open := m.origin.open
 	for e := (Event{}); ; {
 		before := m.writes.Whole
 		e.Facts = Facts{Format: component.FormatNewest, Standby: w.chance(2), Idempotent: w.chance(2), Dropping: e.Result == DropOrdered}
@@ -66,31 +67,29 @@ func (w *walk) run(m *Message) Outcome {
 			return end.Outcome
 		}
 		e = w.result(request)
+		perform(w.t, m, newFakeBatch(1), w.record)
 		switch r := request.(type) {
 		case Acknowledge:
 			if e.Result == OK {
 				settled++
 			}
 		case Serve:
-			made = Made{Parts: w.random.IntN(4)}
-			for number := 1; number <= made.Parts; number++ {
+			parts, failures := w.random.IntN(4), map[int]error{}
+			for i := range parts {
 				if w.steps < 200 && w.chance(3) {
-					made.Failed = append(made.Failed, FailedPart{Number: number, Err: w.failure()})
+					failures[i] = w.failure()
 				}
 			}
-			e.Made = made
-		case Keep:
-			sizes = slices.Repeat([]int{m.parts}, min(1, m.parts))
+			e.Made = serve(m, r, parts, failures)
 		case SplitOff:
 			if e.Result == OK {
-				w.run(r.Child)
+				w.run(splitOff(w.t, m, r))
 			}
 		case Produce:
 			if e.Attempted = true; m.writes.Whole == ports.MaybeSent && !r.Duplicate {
 				w.t.Fatal("a message that may have been sent has no mark")
 			}
 		}
-		e.Content.Sizes = sizes
 	}
 }
 
@@ -115,7 +114,7 @@ func (w *walk) result(r Request) Event {
 	}
 	result := Result(w.random.IntN(int(NobodyWaits) + 1))
 	switch r.(type) {
-	case Keep, Load, Rewind:
+	case Load, Rewind:
 		return Event{}
 	case Serve, ServePart, Consult, Produce, Store:
 		if w.chance(2) {
@@ -138,15 +137,20 @@ func (w *walk) result(r Request) Event {
 // Whatever the results are, no transition is illegal, the exposure only rises, every span is closed, a delivery is settled once, and a
 // message that is done leaves nothing in the account.
 func TestRandomWalks(t *testing.T) {
-	outcomes := map[OutcomeKind]int{}
+	outcomes, recorded := map[OutcomeKind]int{}, encode(newFakeBatch(1), record.Envelope{})
 	for seed := range uint64(20_000) {
-		w := &walk{t: t, random: rand.New(rand.NewPCG(seed, 0))}
-		p, r := w.policy(), &Record{}
-		r.MessageID, r.Takeovers = "m", 1
+		r := &Record{}
+		r.MessageID, r.Takeovers, r.Payload = "m", 1, recorded
+		w := &walk{t: t, random: rand.New(rand.NewPCG(seed, 0)), record: r}
+		p := w.policy()
+		content := payload.New(&payload.Options{Codec: fakeCodec{}, Rewinds: true, KeepsForOnError: p.Errors.Whole})
 		m := []*Message{
-			Delivered(p, Arrival{ID: "m", Open: true}, &Known{}), Delivered(p, Arrival{ID: "m", Open: true, Digest: "d"}, &Known{}),
-			Replayed(p, r, nil), Retried(p, r, nil, Order{From: OnHold, Release: true}, true),
-			Retried(p, r, nil, Order{From: InStore, Stored: true}, false), Untaken(p, Arrival{ID: "m", Open: true}, ports.ErrStopping, true),
+			Delivered(p, Arrival{ID: "m", Open: true}, content, &Known{}),
+			Delivered(p, Arrival{ID: "m", Open: true, Digest: "d"}, content, &Known{}),
+			Replayed(p, r, content, nil),
+			Retried(p, r, content, nil, Order{From: OnHold, Release: true}, true),
+			Retried(p, r, content, nil, Order{From: InStore, Stored: true}, false),
+			Untaken(p, Arrival{ID: "m", Open: true}, content, ports.ErrStopping, true),
 		}[w.random.IntN(6)]
 		o := w.run(m)
 		if outcomes[o.Kind]++; o.Kind == Done && m.parts != 0 {
@@ -159,7 +163,7 @@ func TestRandomWalks(t *testing.T) {
 }
 
 func TestIllegalResult(t *testing.T) {
-	m := Delivered(&Policy{}, Arrival{ID: "m"}, &Known{})
+	m := Delivered(&Policy{}, Arrival{ID: "m"}, newPayload(), &Known{})
 	m.Step(Event{})
 	effects, request := m.Step(Event{Result: Repeat}) // of Load
 	note, _ := effects[0].(Note)
@@ -170,8 +174,8 @@ func TestIllegalResult(t *testing.T) {
 
 // A new service has split a stored part, and the receiver has taken all pieces but one. That one was sent under a key of its own.
 func TestLastPieceDoesNotTakeTheKeyOfItsPart(t *testing.T) {
-	m := &Message{}
-	m.payload.sizes, m.cursor.first = []int{1}, record.ParseFirstAttempt("1001!2.2", "out 1 3 1001")
+	m := &Message{payload: newPayload()}
+	m.payload.Shape.Sizes, m.cursor.first = []int{1}, record.ParseFirstAttempt("1001!2.2", "out 1 3 1001")
 	if !m.repeatsAt("out") {
 		t.Error("a whole part does not get the key of its first attempt")
 	}

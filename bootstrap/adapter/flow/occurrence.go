@@ -48,19 +48,27 @@ type Reception struct {
 	Earlier *record.Return
 }
 
-// Identify returns the Format, the Envelope and Exact of a delivery.
-func (p *Policy) Identify(r *Reception, facts Facts) Content {
-	c := Content{Format: facts.Format, Earlier: r.Earlier, Envelope: record.Envelope{Route: p.Route.String(), Writers: slices.Concat(p.Writers...)}}
-	e := &c.Envelope
+// Basis is what the keys of a delivery are derived from.
+type Basis struct {
+	Format   ports.FormatVersion
+	Envelope record.Envelope
+	// Exact is set if the message has an id from its sender, and is new here.
+	Exact bool
+}
+
+// Identify returns the basis of the keys of a delivery.
+func (p *Policy) Identify(r *Reception, facts Facts) Basis {
+	b := Basis{Format: facts.Format, Envelope: record.Envelope{Route: p.Route.String(), Writers: slices.Concat(p.Writers...)}}
+	e := &b.Envelope
 	if facts.Idempotent {
 		e.Layout = p.Layout
 	}
 	repeat := r.Earlier != nil && !record.Differ(r.Earlier.Digest, r.Digest)
 	if repeat {
-		c.Format = min(c.Format, r.Earlier.Format) // the last node may have been upgraded since a receiver got the old keys
+		b.Format = min(b.Format, r.Earlier.Format) // the last node may have been upgraded since a receiver got the old keys
 	}
-	if record.IsPositional(c.Format) || r.Generated {
-		return c
+	if record.IsPositional(b.Format) || r.Generated {
+		return b
 	}
 	switch {
 	case repeat && r.Earlier.Occurrence != "": // even if its sender has put a new time into it
@@ -76,6 +84,6 @@ func (p *Policy) Identify(r *Reception, facts Facts) Content {
 	} else if r.HasSplits {
 		e.Route = p.Route.Unrelated(e.Occurrence).String()
 	}
-	c.Exact = r.Chosen && !repeat && !facts.Unmirrored && !r.Redelivered
-	return c
+	b.Exact = r.Chosen && !repeat && !facts.Unmirrored && !r.Redelivered
+	return b
 }

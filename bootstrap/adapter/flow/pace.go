@@ -115,12 +115,12 @@ func (s Service) hasEffect() bool { return s.needsTurn() && !s.LooksUp || s.Chec
 // that its trial involves no other message.
 func (m *Message) IsPreparing() bool {
 	switch r := m.request.(type) {
-	case Load, Turn, Keep, Recall:
+	case Load, Turn, Recall:
 		return !m.failures.suspect
 	case Serve:
 		return !m.policy.Services[r.Service].hasEffect() && !m.policy.Hooked && !m.failures.suspect
 	case Save:
-		return !m.policy.Services[r.Service].hasEffect() && !r.Wait && !m.failures.suspect
+		return !m.policy.Services[r.Service].hasEffect() && !r.Result.Awaited && !m.failures.suspect
 	case Receive:
 		return m.facts.Unmirrored
 	}
@@ -131,7 +131,7 @@ func (m *Message) IsPreparing() bool {
 func (m *Message) JoinsGroup() bool {
 	switch m.request.(type) {
 	case RecordProducing, Produce:
-		return !m.failures.failed && !m.failures.suspect && !m.cursor.alone && !m.payload.byReference
+		return !m.failures.failed && !m.failures.suspect && !m.cursor.alone && !m.payload.Shape.ByReference
 	}
 	return false
 }
@@ -144,12 +144,12 @@ func (m *Message) Produces(limit int) (requests []Produce, all bool) {
 		return nil, false
 	}
 	// A refused part must not fail the later batches, and none of these may contain a part that was split off before.
-	independent := len(m.payload.sizes) > 1 && m.splits() && m.origin.waitsForOnError() && !m.cursor.hadSplits
-	for requests = append(requests, r); independent && len(requests) < limit && r.Batch+1 < len(m.payload.sizes); requests = append(requests, r) {
+	independent := len(m.payload.Shape.Sizes) > 1 && m.splits() && m.origin.waitsForOnError() && !m.cursor.hadSplits
+	for requests = append(requests, r); independent && len(requests) < limit && r.Batch+1 < len(m.payload.Shape.Sizes); requests = append(requests, r) {
 		r.Batch++
 		r.ID = record.BatchID(m.id, r.Batch+1, m.keys.format)
 	}
-	return requests, r.Batch+1 == len(m.payload.sizes)
+	return requests, r.Batch+1 == len(m.payload.Shape.Sizes)
 }
 
 // ConcernsGroup reports whether the result of a write is a failure that another message of its group may have caused.
@@ -187,7 +187,7 @@ func (m *Message) MayOverlap(pace Pace, grouped bool) bool {
 // no service has changed, and a sender that wants nothing of the services.
 func (m *Message) IsRecallable() bool {
 	p := m.policy
-	plainKey := slices.Equal(m.payload.names, []ports.PartName{0}) && !m.keys.scope.IsZero() && !m.payload.errorKeys && len(m.children.known) == 0
+	plainKey := slices.Equal(m.payload.Shape.Names, []ports.PartName{0}) && !m.keys.scope.IsZero() && !m.payload.Shape.ErrorKeys && len(m.children.known) == 0
 	return p.HasLedger && p.ReadsAhead && m.at.affected && plainKey && !m.origin.isFromStore() && !m.failures.failed &&
 		!p.Source.Answered && !p.Responds && !slices.ContainsFunc(p.Services, Service.hasEffect)
 }

@@ -26,6 +26,8 @@ type Policy struct {
 	// Window and ReadsAhead are those of the configuration. Gathers is the trait of the producer.
 	Window, Gathers int
 	ReadsAhead      bool
+	// RetriesOriginals is set if a retry may begin before services that another master has run, or that have failed a part and passed it on.
+	RetriesOriginals bool
 	// Responds says that a step or an on-error may make a response, and Throttled that the workflow has a throttle.
 	Responds, Throttled bool
 	// AllNodes is set for a workflow with nodes: all, also on the master, which retries its failed messages. Such a message fails as a
@@ -200,7 +202,7 @@ func (m *Message) splits() bool {
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat a part with its parent.
 func (m *Message) tracksParts() bool {
-	return len(m.policy.Errors.Handlers) > 0 && !m.payload.byReference && !m.policy.AllNodes && record.AllowsParts(m.facts.Format)
+	return len(m.policy.Errors.Handlers) > 0 && !m.payload.Shape.ByReference && !m.policy.AllNodes && record.AllowsParts(m.facts.Format)
 }
 
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the

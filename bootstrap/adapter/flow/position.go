@@ -69,9 +69,9 @@ func (m *Message) recall(try int) {
 // advance makes the next step.
 func (m *Message) advance() {
 	switch {
-	case m.payload.fault != nil:
-		m.fail(&Failure{Step: m.policy.Consumer, Err: m.payload.fault})
-	case len(m.payload.sizes) == 0:
+	case m.failures.fault != nil:
+		m.fail(&Failure{Step: m.policy.Consumer, Err: m.failures.fault})
+	case len(m.payload.Shape.Sizes) == 0:
 		m.finish(Outcome{Kind: Done})
 	case m.at.next < len(m.policy.Services):
 		serving{Message: m, service: &m.policy.Services[m.at.next]}.run()
@@ -100,7 +100,7 @@ func (m *Message) rewind(then func()) {
 			m.hold(e.Err.Error())
 			return
 		}
-		m.payload.sizes, m.cursor.numbers = e.Content.Sizes, nil
+		m.cursor.numbers = nil
 		then()
 	})
 }

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -45,14 +46,12 @@ type Turn struct{ local }
 
 // Requests about the payload.
 type (
-	// Load takes the payload from the delivery or, with FromRecord, from the record, and makes the first snapshot. It fills Content.
+	// Load fills the payload from the delivery or, with FromRecord, from the record. It fills Loaded.
 	Load struct {
 		local
 		FromRecord bool
 	}
-	// Keep makes the draft of a service the payload. It fills Content.
-	Keep struct{ local }
-	// Rewind restores the payload from the last snapshot, if there is one. It fills Content.
+	// Rewind restores the payload from the last snapshot, if there is one.
 	Rewind struct{ local }
 )
 
@@ -78,15 +77,13 @@ type (
 		Wait    bool
 		Receipt record.Receipt
 	}
-	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. With Wait it waits for
-	// the commit. The snapshot counts from the effect Advance.
+	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. With Result.Awaited it waits
+	// for the commit. The worker sets Result.DroppedCredentials.
 	Save struct {
 		insert
-		Service     int
-		Route       string
-		Whole, Wait bool
-		// Share adds the original, for a failure on another master. Final says that the sender gets values which a retry must not make again.
-		Share, Final bool
+		Service int
+		Whole   bool
+		Result  payload.Result
 	}
 	// RecordProducing commits that a receiver may get the message.
 	RecordProducing struct{ call }
@@ -131,12 +128,12 @@ type (
 		Service  int
 		Attempt  ports.Attempt
 		Identity Identity
-		Naming   Naming
+		Naming   payload.Naming
 	}
 	// ServePart runs a service again for a part that it has failed. With the result OK the new parts take its place in the draft.
 	ServePart struct {
 		Serve
-		Part FailedPart
+		Part payload.FailedPart
 	}
 	// Recall asks the receiver for the key of a resumed message. The result is Repeat if it has that.
 	Recall struct{ Key string }
@@ -164,27 +161,19 @@ type (
 		// Persistent says that the message is tried until it is delivered.
 		Persistent bool
 	}
-	// SplitOff runs the state machine Child to its end for a failed part. The result is Repeat if the id is under way or waiting already.
+	// SplitOff copies a failed part, and runs the state machine of Child to its end. The result is Repeat if the id is under way or waiting
+	// already.
 	SplitOff struct {
 		insert
-		Child *Message
-		Part  FailedPart
-		// Batch is the index of the batch that has the part, or Draft.
-		Batch int
-		// First, if not nil, goes into the metadata of the part. For a batch, the worker adds the place of the part.
-		First *record.FirstAttempt
+		payload.Split
+		Child Child
 	}
-	// Store puts the message into the failed-message store. The worker adds the payload, the times and the names of the workflow.
+	// Store puts the message into the failed-message store. The worker adds the RetryPoint, the times and the names of the workflow.
 	Store struct {
 		call
 		Failed ports.Failed
 		// Reason is the whole text of the error.
 		Reason string
-		// AfterServices says that a retry must repeat no service except the last PerPart ones, also if the store has an earlier payload.
-		// Otherwise the payload is the message as it was received, if that is known.
-		AfterServices bool
-		// Share lets every master begin a retry with the original, even below level 0.5.
-		Share bool
 	}
 	// ReadReply fills Response with the result of Delivery.Reply.
 	ReadReply struct{ local }
@@ -205,9 +194,6 @@ type (
 		MayLeave bool
 	}
 )
-
-// Draft is the value of a field Batch that means the draft of a service.
-const Draft = -1
 
 // PauseKind says what follows a Pause, and so how long it is and what ends it early.
 type PauseKind uint8

@@ -107,7 +107,7 @@ func (s serving) respondsEarly() bool {
 
 // respond sends the response and continues with the next step. From now on the engine has to finish the message.
 func (s serving) respond() {
-	s.emit(ForgetOriginal{}) // an operator's retry must not run this service again either
+	s.payload.Originals.ForgetReceived() // an operator's retry must not run this service again either
 	s.await(Acknowledge{Response: s.facts.Response}, func(Event) {
 		s.origin.open, s.origin.owned, s.origin.replySent = false, true, true
 		s.advance()

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -61,7 +62,7 @@ type scenario struct {
 	arrival  Arrival
 	known    Known
 	envelope record.Envelope
-	// unfinished is Content.UnfinishedParts.
+	// unfinished is Loaded.UnfinishedParts, and names are those of the parts of a record.
 	unfinished []record.PartID
 	names      []ports.PartName
 	// results are the request and the result of each unused "on".
@@ -73,7 +74,7 @@ func play(t *testing.T, commands string) string {
 	t.Helper()
 	s := &scenario{t: t, policy: policyOf(""), facts: Facts{Format: component.FormatNewest}, arrival: Arrival{ID: "m", Parts: 1, Open: true}}
 	s.policy.Source, s.policy.Errors = Source{Redelivers: true}, ErrorPolicy{HasStore: true, UntilSuccess: true, Handlers: []Handler{StoreHandler}}
-	s.known.Record.MessageID, s.known.Record.Payload = "m", []byte("payload")
+	s.known.Record.MessageID = "m"
 	for line := range strings.SplitSeq(commands, "\n") {
 		switch command, rest, _ := strings.Cut(line, " "); command {
 		case "#":
@@ -87,13 +88,13 @@ func play(t *testing.T, commands string) string {
 			s.results = append(s.results, strings.Fields(rest))
 		case "deliver":
 			s.set(rest)
-			s.run(Delivered(s.policy, s.arrival, &s.known), "", s.arrival.Parts)
+			s.run(Delivered(s.policy, s.arrival, newPayload(), &s.known), "")
 		case "replay":
 			s.set(rest)
-			s.run(Replayed(s.policy, &s.known.Record, s.known.Splits), "", s.arrival.Parts)
+			s.run(Replayed(s.policy, &s.known.Record, newPayload(), s.known.Splits), "")
 		case "retry":
 			s.set(rest)
-			s.run(Retried(s.policy, &s.known.Record, s.known.Splits, Order{From: InStore, Stored: true, Attempts: 1}, false), "", s.arrival.Parts)
+			s.run(Retried(s.policy, &s.known.Record, newPayload(), s.known.Splits, Order{From: InStore, Stored: true, Attempts: 1}, false), "")
 		default:
 			t.Fatalf("unknown command: %s", line)
 		}
@@ -137,6 +138,12 @@ func (s *scenario) set(words string) {
 			p.Services[number-1].Checkpoint = true
 		case "varies":
 			p.Services[number-1].Varies = true
+		case "per-part":
+			p.Services[number-1].PerPart = true
+		case "originals":
+			p.RetriesOriginals = true
+		case "passing":
+			p.Errors.Passing = number
 		case "parts":
 			s.arrival.Parts = number
 		case "redelivered":
@@ -167,6 +174,9 @@ func (s *scenario) set(words string) {
 			s.t.Fatalf("unknown word: %s", word)
 		}
 	}
+	recorded := newFakeBatch(s.arrival.Parts)
+	recorded.SetNames(s.names[:min(len(s.names), s.arrival.Parts)])
+	r.Payload = encode(recorded, s.envelope)
 }
 
 var (
@@ -174,52 +184,58 @@ var (
 	outcomeNames = strings.Fields("done repeated on-error stored held dropped returned left")
 )
 
-// run takes a message with so many parts to its end.
-func (s *scenario) run(m *Message, indent string, parts int) {
+// run takes a message to its end.
+func (s *scenario) run(m *Message, indent string) {
 	for e := (Event{}); len(s.trace) < 100; {
-		e.Facts, e.Content = s.facts, Content{Sizes: []int{parts}, Format: s.facts.Format, Envelope: s.envelope, UnfinishedParts: s.unfinished}
-		e.Content.Names = s.names[:min(parts, len(s.names))]
-		e.Made.Names = e.Content.Names
+		e.Facts, e.Loaded = s.facts, Loaded{UnfinishedParts: s.unfinished, Writers: s.envelope.Writers}
 		effects, request := m.Step(e)
 		for _, effect := range effects {
-			if remove, is := effect.(Remove); is && remove.Batch == Draft {
-				parts -= len(remove.Parts)
-			}
 			if text := describeEffect(effect); text != "" {
 				s.trace = append(s.trace, indent+"  "+text)
 			}
 		}
-		text := s.describe(request)
-		if e = (Event{Attempted: true, Made: Made{Parts: parts}}); len(s.results) > 0 && s.results[0][0] == reflect.TypeOf(request).Name() {
-			text += " -> " + s.results[0][1]
-			s.answer(&e, request, s.results[0][1])
-			s.results = s.results[1:]
+		text, result := s.describe(m, request), "ok"
+		if len(s.results) > 0 && s.results[0][0] == reflect.TypeOf(request).Name() {
+			result, s.results = s.results[0][1], s.results[1:]
 		}
 		if text != "" {
-			s.trace = append(s.trace, indent+text)
+			s.trace = append(s.trace, indent+text+when(result != "ok", "-> "+result))
 		}
+		e = Event{Attempted: true}
+		perform(s.t, m, newFakeBatch(s.arrival.Parts), &s.known.Record)
+		failures := s.answer(&e, result)
 		switch r := request.(type) {
+		case Serve:
+			parts := m.payload.Shape.Parts(0)
+			if s.policy.Services[r.Service].Type == "split" {
+				parts = 3
+			}
+			e.Made = serve(m, r, parts, failures)
+		case Produce:
+			if failures != nil {
+				e.Result, e.Err = Failed, &component.PartErrors{Failed: failures}
+			}
 		case SplitOff:
-			s.run(r.Child, indent+"| ", 1)
+			s.run(splitOff(s.t, m, r), indent+"| ")
 		case End:
 			return
 		}
 	}
 }
 
-func (s *scenario) answer(e *Event, r Request, result string) {
+// answer sets a result, or returns the failures of single parts by their indexes.
+func (s *scenario) answer(e *Event, result string) map[int]error {
 	bad := component.Content(errors.New("bad content"))
 	switch result {
 	case "timeout", "full":
 		e.Result, e.Err = Failed, errors.New(result)
 	case "bad-content":
 		e.Result, e.Err = Failed, bad
+	case "ok":
+	case "bad-part-1":
+		return map[int]error{0: bad}
 	case "bad-part-2":
-		if _, serves := r.(Serve); serves {
-			e.Made.Failed = []FailedPart{{Number: 2, Index: 1, Err: bad}}
-		} else {
-			e.Result, e.Err = Failed, &component.PartErrors{Failed: map[int]error{1: bad}}
-		}
+		return map[int]error{1: bad}
 	case "stopped":
 		e.Result, e.Err = Halted, Halt(ports.ErrWorkflowStopping)
 	case "gate-shut":
@@ -235,6 +251,7 @@ func (s *scenario) answer(e *Event, r Request, result string) {
 	default:
 		s.t.Fatalf("unknown result: %s", result)
 	}
+	return nil
 }
 
 func when(condition bool, word string) string {
@@ -245,20 +262,20 @@ func when(condition bool, word string) string {
 }
 
 // describe returns "" for a request that only moves the payload in memory.
-func (s *scenario) describe(request Request) string {
+func (s *scenario) describe(m *Message, request Request) string {
 	name := reflect.TypeOf(request).Name()
 	switch r := request.(type) {
-	case Load, Keep, Rewind:
+	case Load, Rewind:
 		return ""
 	case Serve:
 		service := s.policy.Services[r.Service]
 		return name + " " + service.Digest + when(!service.Pure, "as "+r.Attempt.Step+when(r.Attempt.Repeated, "marked")+when(r.Identity.Scope.Edit != "", "new-key"))
 	case Save:
-		return name + when(r.Whole, "whole") + when(r.Wait, "wait")
+		return name + when(r.Whole, "whole") + when(r.Result.Awaited, "wait") + when(r.Result.WithOriginal, "with-original")
 	case Produce:
-		return name + " " + r.ID + when(r.Cause != nil, "to-on-error") + when(r.Duplicate, "marked") + when(r.Scope.Edit != "", "new-key")
+		return name + " " + r.ID + someParts(m.payload.Batches()[r.Batch]) + when(r.Cause != nil, "to-on-error") + when(r.Duplicate, "marked") + when(r.Scope.Edit != "", "new-key")
 	case Store:
-		return name + " " + r.Failed.MessageID + when(r.Failed.PossibleDuplicate, "marked") + when(r.AfterServices, "after-services")
+		return name + " " + r.Failed.MessageID + when(r.Failed.PossibleDuplicate, "marked") + s.describeRetryPoint(m, &r)
 	case Hold:
 		return name + ": " + r.Reason
 	case Acknowledge:
@@ -269,15 +286,36 @@ func (s *scenario) describe(request Request) string {
 	return name
 }
 
+// someParts lists the parts of a batch that has lost some.
+func someParts(b ports.Batch) string {
+	var numbers []int
+	parts := b.(*fakeBatch).List
+	for _, p := range parts {
+		numbers = append(numbers, p.Number)
+	}
+	return when(len(parts) < parts[0].Total, fmt.Sprint("parts ", numbers))
+}
+
+func (s *scenario) describeRetryPoint(m *Message, r *Store) string {
+	point, err := m.RetryPoint(r, m.children.known)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	batches, err := payload.Decode(fakeCodec{}, point.Payload)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return someParts(batches[0]) + when(point.Step == "", "from-the-start") + when(point.Step != "", "after "+point.Step) +
+		when(!point.Entry.IsEmpty(), "on-every-master")
+}
+
 // describeEffect returns "" for an effect that only reports.
 func describeEffect(effect Effect) string {
 	switch e := effect.(type) {
-	case Begin, Close, Count, Advance:
+	case Begin, Close, Count, ResultKept, StepFinished:
 		return ""
 	case Note:
 		return when(e.Kind == NoteIllegal, "ILLEGAL") + when(e.Kind == NoteLost, "LOST")
-	case Remove:
-		return fmt.Sprint("Remove ", e.Parts)
 	case Rest:
 		return "Rest " + statusNames[e.Status] + when(e.Record.Step != "", "after "+e.Record.Step) + when(e.Record.PossibleDuplicate, "marked")
 	}

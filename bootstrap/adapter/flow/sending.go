@@ -3,6 +3,7 @@ package flow
 import (
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -28,7 +29,7 @@ func (s *sending) isOnError() bool { return s.cause != nil }
 
 // deliver gives the message to the workflow's producer.
 func (m *Message) deliver() {
-	m.checkNumbers(m.payload.names, nil)
+	m.checkNumbers(m.payload.Shape.Names, nil)
 	s := &sending{Message: m, producer: m.policy.Producer, refused: m.fail, taken: func() {
 		m.note(NoteProduced, nil)
 		m.finish(Outcome{Kind: Done})
@@ -56,7 +57,7 @@ func (s *sending) start() {
 		}
 		s.nextBatch()
 	}
-	if !s.entry.needsCommit(s.reach(s.isOnError()), s.payload.multipart) {
+	if !s.entry.needsCommit(s.reach(s.isOnError()), s.multipart) {
 		send(Event{})
 		return
 	}
@@ -70,9 +71,9 @@ func (s *sending) start() {
 
 // nextBatch begins the next batch, without the parts that an earlier attempt has split off.
 func (s *sending) nextBatch() {
-	for ; s.cursor.batch < len(s.payload.sizes); s.cursor.passBatch(s.payload.sizes[s.cursor.batch]) {
+	for ; s.cursor.batch < len(s.payload.Shape.Sizes); s.cursor.passBatch(s.payload.Shape.Sizes[s.cursor.batch]) {
 		if s.cursor.numbers == nil {
-			s.cursor.numberBatch(s.payload.sizes[s.cursor.batch])
+			s.cursor.numberBatch(s.payload.Shape.Sizes[s.cursor.batch])
 		}
 		if !s.isOnError() && s.leaveOut() && len(s.cursor.numbers) == 0 {
 			continue
@@ -106,7 +107,7 @@ func (s *sending) produced() {
 func (s *sending) leaveOut() bool {
 	var known []int
 	for i, number := range s.cursor.numbers {
-		if _, moved := s.movedAt(s.payload.names, number); moved || s.children.known.has(s.at.route.Producer, number) {
+		if _, moved := s.movedAt(s.payload.Shape.Names, number); moved || s.children.known.has(s.at.route.Producer, number) {
 			known = append(known, i)
 		}
 	}
@@ -121,7 +122,7 @@ func (s *sending) removeFromBatch(indexes []int) {
 		return
 	}
 	s.cursor.partly = true
-	s.emit(Remove{Batch: s.cursor.batch, Parts: indexes})
+	s.payload.Remove(s.cursor.batch, indexes)
 	rest := make([]int, 0, len(s.cursor.numbers)-len(indexes))
 	for i, number := range s.cursor.numbers {
 		if _, removed := slices.BinarySearch(indexes, i); !removed {
@@ -132,7 +133,7 @@ func (s *sending) removeFromBatch(indexes []int) {
 }
 
 func (s *sending) batchDone() {
-	s.cursor.passBatch(s.payload.sizes[s.cursor.batch])
+	s.cursor.passBatch(s.payload.Shape.Sizes[s.cursor.batch])
 	s.nextBatch()
 }
 
@@ -157,7 +158,7 @@ func (s *sending) send(try int) {
 
 func (s *sending) sent(e Event, try int) {
 	s.close(Close{Span: SpanTrial})
-	s.attempted, s.onlyResponded = e.Attempted, e.OnlyResponded && s.cursor.isWhole() && len(s.payload.sizes) == 1
+	s.attempted, s.onlyResponded = e.Attempted, e.OnlyResponded && s.cursor.isWhole() && len(s.payload.Shape.Sizes) == 1
 	s.merge(ports.Writes{Here: e.Attempted})
 	s.failures.refused = false
 	s.cursor.alone = e.Err != nil && !component.IsContent(e.Err)
@@ -204,7 +205,7 @@ func (s *sending) doubt() {
 // sortParts handles a batch that the receiver has refused in part. Delivered parts are done, parts whose content is at fault are split
 // off if the policy allows it, and the others stay in the batch.
 func (s *sending) sortParts(f *Failure, try int) {
-	var refused []FailedPart
+	var refused []payload.FailedPart
 	var leaving []int
 	stay := &component.PartErrors{Failed: map[int]error{}}
 	for i, reason := range s.cursor.reasons(f.Err) {
@@ -212,12 +213,12 @@ func (s *sending) sortParts(f *Failure, try int) {
 		case reason == nil:
 			leaving = append(leaving, i)
 		case component.IsContent(reason) && s.splits():
-			leaving, refused = append(leaving, i), append(refused, FailedPart{Number: s.cursor.numbers[i], Index: i, Err: reason})
+			leaving, refused = append(leaving, i), append(refused, payload.FailedPart{Number: s.cursor.numbers[i], Index: i, Err: reason})
 		default:
 			stay.Failed[len(stay.Failed)] = reason
 		}
 	}
-	allRefused := len(refused) == len(s.cursor.numbers) && s.cursor.isWhole() && len(s.payload.sizes) == 1
+	allRefused := len(refused) == len(s.cursor.numbers) && s.cursor.isWhole() && len(s.payload.Shape.Sizes) == 1
 	noneNamed := len(refused) == 0 && len(stay.Failed) == 0
 	if len(leaving) == 0 || allRefused || noneNamed {
 		s.sendFailed(f, try)
@@ -263,9 +264,9 @@ func (s *sending) sendFailed(f *Failure, try int) {
 
 // splitRest splits off every part of the batch, with its own reason or else that of f.
 func (s *sending) splitRest(f *Failure, reasons []error) {
-	rest := make([]FailedPart, len(s.cursor.numbers))
+	rest := make([]payload.FailedPart, len(s.cursor.numbers))
 	for i, number := range s.cursor.numbers {
-		if rest[i] = (FailedPart{Number: number, Index: i, Err: f.Err}); reasons != nil && reasons[i] != nil {
+		if rest[i] = (payload.FailedPart{Number: number, Index: i, Err: f.Err}); reasons != nil && reasons[i] != nil {
 			rest[i].Err = reasons[i]
 		}
 	}
@@ -273,12 +274,13 @@ func (s *sending) splitRest(f *Failure, reasons []error) {
 }
 
 // splitFromBatch splits off parts of the batch, one after the other.
-func (s *sending) splitFromBatch(parts []FailedPart, then func()) {
+func (s *sending) splitFromBatch(parts []payload.FailedPart, then func()) {
 	if len(parts) == 0 {
 		then()
 		return
 	}
-	r := SplitOff{Part: parts[0], Batch: s.cursor.batch, First: &record.FirstAttempt{Step: s.producer, MessageID: record.BatchID(s.id, s.cursor.batch+1, s.keys.format)}}
+	first := &record.FirstAttempt{Step: s.producer, MessageID: record.BatchID(s.id, s.cursor.batch+1, s.keys.format)}
+	r := SplitOff{Split: payload.Split{Part: parts[0], Batch: s.cursor.batch, First: first}}
 	s.split(r, &Failure{Step: s.producer, Err: parts[0].Err}, func() { s.splitFromBatch(parts[1:], then) }, func(f *Failure) {
 		s.closeProduce()
 		s.refused(f)

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -21,11 +22,23 @@ type separation struct {
 	recorded, withdrawn bool
 }
 
+// Child is a part that is about to be split off.
+type Child struct{ message *Message }
+
+// ID returns the id of the part as a message.
+func (c Child) ID() string { return c.message.id }
+
+// With returns the state machine of the part, which has this payload.
+func (c Child) With(content *payload.Payload) *Message {
+	c.message.payload = content
+	return c.message
+}
+
 // split makes a failed part a message of its own, and offers that to the on-errors. gone is called if the part is not the parent's any
 // more, untaken if the parent has failed because it still contains the part.
 func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failure)) {
 	part := newSeparation(m, r.Part.Number, f)
-	r.Child = part.Message
+	r.Child = Child{part.Message}
 	m.await(r, func(e Event) {
 		if e.Result == Failed { // its payload cannot be encoded
 			untaken(failureOf(f.Step, e.Err))
@@ -52,8 +65,8 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 // newSeparation makes a message of a failed part. The mirror gets it first, so that it is not lost with this node.
 func newSeparation(parent *Message, number int, f *Failure) *separation {
 	place, p := record.PartID{Parent: parent.id, Step: parent.at.number(), Number: number}, parent.policy
-	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.origin.waitsForOnError()}
-	s.origin.separation, s.origin.owned, s.parts, s.payload.sizes = s, true, 1, []int{1}
+	s := &separation{Message: newMessage(p, place.String(), nil, nil), place: place, failure: f, patient: parent.origin.waitsForOnError()}
+	s.origin.separation, s.origin.owned, s.parts = s, true, 1
 	s.at, s.keys, s.writes.Services = parent.at, parent.keys, parent.writes.Services
 	if parent.writes.Whole == ports.MaybeSent || ports.IsInconclusive(f.Err) {
 		s.expose(ports.MaybeSent)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -61,23 +62,20 @@ func (s serving) retryOrFail(f *Failure) {
 
 // review decides about the draft of a service: which parts are left out, whether the message has failed as a whole, and which parts are
 // separated from it.
-func (s serving) review(made Made) {
-	s.payload.multipart = s.payload.multipart || made.Parts > 1
+func (s serving) review(made payload.Made) {
+	s.multipart = s.multipart || made.Parts > 1
 	s.checkNumbers(made.Names, made.Failed)
 	s.splitMoved(made.Names)
 	if known := s.children.known.upTo(s.at.number(), made.Parts); len(known) > 0 {
 		s.resize(made.Parts)
 		s.count(PartRepeated, len(known))
-		s.emit(Remove{Batch: Draft, Parts: known})
-		s.emit(ForgetOriginal{})
+		s.payload.Draft.RemoveSplitOff(known...)
 		made.Parts -= len(known)
-		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.children.known.has(s.at.number(), p.Number) })
+		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p payload.FailedPart) bool { return s.children.known.has(s.at.number(), p.Number) })
 	}
-	if len(made.Failed) > 0 && (!s.splits() || made.HasMergedFailure() || len(made.Failed) == made.Parts && oneKind(made.Failed)) {
-		s.await(Keep{}, func(e Event) { // an on-error gets the parts as the service left them
-			s.payload.sizes = e.Content.Sizes
-			s.retryOrFail(&Failure{Step: s.service.ID, Err: made.Reason()})
-		})
+	if s.failsAsWhole(&made) {
+		s.keepDraft() // an on-error gets the parts as the service left them
+		s.retryOrFail(&Failure{Step: s.service.ID, Err: made.Reason()})
 		return
 	}
 	s.resize(made.Parts)
@@ -87,16 +85,27 @@ func (s serving) review(made Made) {
 	s.separate(made.Failed, 0)
 }
 
+// failsAsWhole reports whether the service has failed parts that cannot be separated from the others.
+func (s serving) failsAsWhole(made *payload.Made) bool {
+	if len(made.Failed) == 0 {
+		return false
+	}
+	allAlike := len(made.Failed) == made.Parts && oneKind(made.Failed)
+	return !s.splits() || made.HasMergedFailure() || allAlike
+}
+
 // oneKind reports whether a retry can help either all failed parts or none.
-func oneKind(failed []FailedPart) bool {
-	return !slices.ContainsFunc(failed, func(p FailedPart) bool { return component.IsContent(p.Err) != component.IsContent(failed[0].Err) })
+func oneKind(failed []payload.FailedPart) bool {
+	return !slices.ContainsFunc(failed, func(p payload.FailedPart) bool {
+		return component.IsContent(p.Err) != component.IsContent(failed[0].Err)
+	})
 }
 
 // separate takes the failed parts out of the draft, one after the other. A part for which a retry succeeds keeps its place, and the
 // others are split off. partTry counts the retries of the first part.
-func (s serving) separate(failed []FailedPart, partTry int) {
+func (s serving) separate(failed []payload.FailedPart, partTry int) {
 	if len(failed) == 0 {
-		s.keep()
+		s.save()
 		return
 	}
 	part := &failed[0]
@@ -114,39 +123,54 @@ func (s serving) separate(failed []FailedPart, partTry int) {
 		})
 		return
 	}
-	r := SplitOff{Part: *part, Batch: Draft}
+	r := SplitOff{Split: payload.Split{Part: *part, Batch: payload.InDraft}}
 	if !s.service.Pure {
 		r.First = &record.FirstAttempt{Step: s.at.name(), MessageID: s.id, Place: record.Place{Index: part.Index}}
 	}
 	s.split(r, f, func() {
-		s.emit(Remove{Batch: Draft, Parts: []int{part.Number}})
-		s.emit(ForgetOriginal{})
+		s.payload.Draft.RemoveSplitOff(part.Number)
 		s.separate(failed[1:], 0)
 	}, s.retryOrFail)
 }
 
-// keep makes the draft the payload, and records it in the mirror.
-func (s serving) keep() {
-	s.await(Keep{}, func(e Event) {
-		s.payload.sizes, s.payload.names, s.payload.errorKeys = e.Content.Sizes, e.Content.Names, e.Content.ErrorKeys
-		s.resize(sum(s.payload.sizes))
-		if len(s.payload.sizes) == 0 { // the mirror only needs to record that it is done
-			s.close(Close{Span: SpanTrial})
-			s.advance()
-			return
-		}
-		r := Save{Service: s.at.next, Route: s.at.route.String(), Whole: s.entry.payload != payloadCurrent}
-		r.Wait = s.service.Checkpoint || s.respondsEarly() || s.precedesEffect()
-		passed, answers := s.policy.Services[:s.at.next+1], s.policy.Source.EarlyResponse && s.facts.Response != nil
-		r.Share = !answers && !slices.ContainsFunc(passed, Service.changesServer)
-		r.Final = answers && slices.ContainsFunc(passed, func(s Service) bool { return s.Varies || s.Affects })
-		made, receipt := s.origin.reply, s.entry.receipt
-		if made == nil && s.facts.Response != nil && s.origin.senderError == nil {
-			made = s.newReply(s.facts.Response)
-			receipt = s.result(made)
-		}
-		s.recordResult(receipt, func() { s.await(r, func(e Event) { s.saved(e, r.Wait, made) }) })
+func (s serving) keepDraft() {
+	s.payload.Keep()
+	s.emit(ResultKept{})
+}
+
+// save makes the draft the payload, and records it in the mirror.
+func (s serving) save() {
+	s.keepDraft()
+	s.resize(s.payload.Shape.Parts(0))
+	if len(s.payload.Shape.Sizes) == 0 { // the mirror only needs to record that it is done
+		s.close(Close{Span: SpanTrial})
+		s.advance()
+		return
+	}
+	r := Save{Service: s.at.next, Whole: s.entry.payload != payloadCurrent, Result: s.describeResult()}
+	made, receipt := s.origin.reply, s.entry.receipt
+	if made == nil && s.facts.Response != nil && s.origin.senderError == nil {
+		made = s.newReply(s.facts.Response)
+		receipt = s.result(made)
+	}
+	s.recordResult(receipt, func() {
+		s.await(r, func(e Event) { s.saved(e, r.Result, made) })
 	})
+}
+
+// describeResult decides how the result of the service is recorded.
+func (s serving) describeResult() payload.Result {
+	passed := s.policy.Services[:s.at.next+1]
+	answersSender := s.policy.Source.EarlyResponse && s.facts.Response != nil
+	return payload.Result{
+		Step:         s.service.ID,
+		Route:        s.at.route.String(),
+		Awaited:      s.service.Checkpoint || s.respondsEarly() || s.precedesEffect(),
+		WithOriginal: s.sharesOriginal(passed, answersSender),
+		PassesErrors: s.at.next < s.policy.Errors.Passing,
+		Final:        answersSender && slices.ContainsFunc(passed, func(s Service) bool { return s.Varies || s.Affects }),
+		PerPart:      s.service.PerPart,
+	}
 }
 
 // precedesEffect reports whether the next service has an effect, and would get other content or parts if the next master made them again.
@@ -155,13 +179,14 @@ func (s serving) precedesEffect() bool {
 	return len(rest) > 0 && rest[0].Affects && (s.parts > 1 || slices.ContainsFunc(passed, varies))
 }
 
-func (s serving) saved(e Event, waited bool, made *record.Reply) {
+func (s serving) saved(e Event, result payload.Result, made *record.Reply) {
 	switch e.Result {
 	case Failed:
 		s.retryOrFail(failureOf(s.service.ID, e.Err))
 		return
 	case Refused:
-		if s.entry.payload = payloadRefused; s.service.Checkpoint {
+		s.entry.payload = payloadRefused
+		if s.service.Checkpoint {
 			refused := &component.ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", e.Err)}
 			s.retryOrFail(failureOf(s.service.ID, refused))
 			return
@@ -174,14 +199,16 @@ func (s serving) saved(e Event, waited bool, made *record.Reply) {
 			s.emit(ForgetCorrection{})
 		}
 	}
-	s.emit(Advance{Step: s.service.ID, Route: s.at.route.String(), PerPart: s.service.PerPart})
+	s.payload.Advance(result)
+	s.emit(StepFinished{})
 	s.close(Close{Span: SpanTrial})
 	s.at.pass()
-	s.entry.uncommitted, s.origin.reply = !waited, made
+	s.entry.uncommitted, s.origin.reply = !result.Awaited, made
 	if s.service.Checkpoint && s.isOnFirstPass() { // an earlier master began no later service before this checkpoint was committed
 		s.writes.Services = s.at.next
 	}
-	if s.origin.responded = s.facts.Response != nil; waited && s.entry.payload == payloadCurrent && s.respondsEarly() {
+	s.origin.responded = s.facts.Response != nil
+	if result.Awaited && s.entry.payload == payloadCurrent && s.respondsEarly() {
 		s.respond()
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
@@ -150,7 +151,7 @@ func (c *children) check(route record.Route, p *Policy) (e ports.WriteState) {
 
 // checkNumbers is called with the parts of the next step, before any is left out. An earlier step may have split off other parts than in
 // the attempt that has recorded the numbers. If the keys show that, the remaining steps are renumbered.
-func (m *Message) checkNumbers(names []ports.PartName, failed []FailedPart) {
+func (m *Message) checkNumbers(names []ports.PartName, failed []payload.FailedPart) {
 	if len(m.children.known) == 0 || !m.hasShifted(names, failed) {
 		return
 	}
@@ -164,23 +165,8 @@ func (m *Message) unusedNumber(cause string) int {
 	return record.Route{Producer: slices.Max(append(slices.Collect(maps.Keys(m.children.known)), m.at.route.Producer))}.UnusedNumber(cause)
 }
 
-// Rewound returns the envelope for the remaining parts of the message, as they were after an earlier step of a recorded route. If parts
-// were split off since, the others have moved up, so the following steps get new numbers.
-func (m *Message) Rewound(e record.Envelope, route, step string) record.Envelope {
-	r, _ := record.ParseRoute(route) // the message has passed this step of this route
-	next, _ := r.After(step)
-	e.Route, e.Lacks = route, slices.Clone(e.Lacks)
-	for _, s := range m.at.route.Stations[:m.at.next] {
-		kept := slices.ContainsFunc(r.Stations[:next], func(before record.Station) bool { return before.Number == s.Number })
-		if len(m.children.known[s.Number].numbers) > 0 && !kept {
-			e.Route, e.Lacks = r.Renumber(next, m.unusedNumber(route)).String(), append(e.Lacks, s.Number)
-		}
-	}
-	return e
-}
-
 // hasShifted reports whether a recorded number of the next step means another part, or a failed part was split off at a later step.
-func (m *Message) hasShifted(names []ports.PartName, failed []FailedPart) bool {
+func (m *Message) hasShifted(names []ports.PartName, failed []payload.FailedPart) bool {
 	step, byKey := m.at.number(), m.children.known.Keys()
 	keyAt := func(number int) ports.Digest { return record.PartKey(m.keys.scope.Occurrence, names[number-1]) }
 	for number := 1; number <= len(names) && len(byKey) > 0; number++ {
@@ -189,7 +175,7 @@ func (m *Message) hasShifted(names []ports.PartName, failed []FailedPart) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(failed, func(p FailedPart) bool { return p.Number <= len(names) && byKey[keyAt(p.Number)].Step > step })
+	return slices.ContainsFunc(failed, func(p payload.FailedPart) bool { return p.Number <= len(names) && byKey[keyAt(p.Number)].Step > step })
 }
 
 // movedAt returns the split-off part that has a number among some names, if its recorded number may no longer apply.

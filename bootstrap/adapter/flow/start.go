@@ -1,10 +1,12 @@
 package flow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -25,8 +27,8 @@ type Order struct {
 const reasonNoSource = "the message is a streamed file, and that file is gone or has changed; " +
 	"the message continues if the file returns unchanged, otherwise drop it"
 
-func newMessage(p *Policy, id string, splits Splits) *Message {
-	m := &Message{id: id, policy: p, origin: origin{resends: p.Source.Waits() && !p.Source.Transient}}
+func newMessage(p *Policy, id string, content *payload.Payload, splits Splits) *Message {
+	m := &Message{id: id, policy: p, payload: content, origin: origin{resends: p.Source.Waits() && !p.Source.Transient}}
 	m.effects = make([]Effect, 0, 4)
 	if m.at.route, m.children.known = p.Route, splits; len(splits) > 0 {
 		m.expose(ports.InDoubt)
@@ -34,27 +36,30 @@ func newMessage(p *Policy, id string, splits Splits) *Message {
 	return m
 }
 
-// loaded counts the parts of the payload that are not in the account yet.
-func (m *Message) loaded(c Content) {
-	m.payload.load(&c)
-	m.merge(c.Writes)
-	m.keys, m.payload.names, m.children.lacks = newKeys(m.id, &c), c.Names, c.Envelope.Lacks
-	if c.Earlier != nil {
-		m.inherit(c.Earlier, &c.Envelope)
+// loaded takes the keys of the message from its envelope, and counts the parts that are not in the account yet.
+func (m *Message) loaded(l *Loaded, envelope *record.Envelope, format ports.FormatVersion) {
+	parts := m.payload.Shape.Parts(0)
+	m.multipart = m.multipart || parts > 1
+	m.failures.fault = cmp.Or(m.failures.fault, m.payload.Shape.Unreadable)
+	m.merge(l.Writes)
+	m.keys = newKeys(m.id, envelope, format, l.Exact)
+	m.children.lacks = envelope.Lacks
+	if l.Earlier != nil {
+		m.inherit(l.Earlier, envelope)
 	}
-	m.count(PartReceived, max(0, sum(c.Sizes)-m.parts))
+	m.count(PartReceived, max(0, parts-m.parts))
 }
 
 // Replayed begins with a record whose source will not deliver the message again.
-func Replayed(p *Policy, r *Record, splits Splits) *Message {
-	m := newMessage(p, r.MessageID, splits)
+func Replayed(p *Policy, r *Record, content *payload.Payload, splits Splits) *Message {
+	m := newMessage(p, r.MessageID, content, splits)
 	m.origin.owned = true
 	return m.startWith(func() { m.resume(r) })
 }
 
 // Retried begins with a record that an operator has sent. open says that a delivery of the message is parked.
-func Retried(p *Policy, r *Record, splits Splits, order Order, open bool) *Message {
-	m := newMessage(p, r.MessageID, splits)
+func Retried(p *Policy, r *Record, content *payload.Payload, splits Splits, order Order, open bool) *Message {
+	m := newMessage(p, r.MessageID, content, splits)
 	m.origin.order, m.origin.open, m.parts = &order, open, r.Parts
 	m.origin.owned = !open || p.Source.forgets() // a sender that repeated a held message may be gone by now
 	return m.startWith(func() {
@@ -97,37 +102,44 @@ func (m *Message) resume(r *Record) {
 	}
 	m.entry, m.parts = entryOf(r), r.Parts
 	m.at.step, m.at.resumed, m.children.diverted = r.Step, true, r.diverted
-	m.payload.multipart, m.failures.suspect = r.Step != "", m.policy.IsSuspect(r)
-	m.await(Load{FromRecord: true}, func(e Event) {
-		m.loaded(e.Content)
-		m.failures.earlier = e.Content.Envelope.Revision.Attempts
-		m.resumeDoubt(r, &e.Content.Envelope)
-		m.resumeReply(r)
-		if fault := e.Content.Envelope.Fault; fault != "" && r.Step == "" && !m.origin.isFromStore() && !record.IsPart(m.id) {
-			m.payload.fault = component.Content(errors.New(fault))
-		}
-		switch err := m.locate(r, &e.Content); {
-		case err != nil:
-			m.hold(err.Error())
-			return
-		case e.Result == Failed:
-			m.hold(e.Err.Error())
-			return
-		case e.Content.ByReference && !m.origin.open:
-			m.hold(reasonNoSource)
-			return
-		}
-		if err := m.checkEdit(&e.Content); err != nil {
-			m.store(&Failure{Step: m.policy.Consumer, Err: err}, func(error) { m.hold(err.Error()) })
-			return
-		}
-		m.cursor.first = record.ParseFirstAttempt(m.id, e.Content.FirstAttempt)
-		if m.failures.suspect {
-			m.emit(AwaitStandby{})
-		}
-		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.writes.Whole.Marks(true)})
-		m.work()
-	})
+	m.multipart, m.failures.suspect = r.Step != "", m.policy.IsSuspect(r)
+	m.await(Load{FromRecord: true}, func(e Event) { m.resumeLoaded(r, e) })
+}
+
+// resumeLoaded continues with the payload of a record. It holds a message that cannot continue.
+func (m *Message) resumeLoaded(r *Record, e Event) {
+	envelope, format := &m.payload.Envelope, m.payload.Format()
+	if e.Result == Failed { // nothing in the payload can be trusted
+		envelope, format = &record.Envelope{}, component.FormatInitial
+	}
+	m.loaded(&e.Loaded, envelope, format)
+	m.failures.earlier = envelope.Revision.Attempts
+	m.resumeDoubt(r, envelope)
+	m.resumeReply(r)
+	if envelope.Fault != "" && r.Step == "" && !m.origin.isFromStore() && !record.IsPart(m.id) {
+		m.failures.fault = component.Content(errors.New(envelope.Fault))
+	}
+	switch err := m.locate(r, envelope, &e.Loaded); {
+	case err != nil:
+		m.hold(err.Error())
+		return
+	case e.Result == Failed:
+		m.hold(e.Err.Error())
+		return
+	case m.payload.Shape.ByReference && !m.origin.open:
+		m.hold(reasonNoSource)
+		return
+	}
+	if err := m.checkEdit(e.Loaded.UnfinishedParts); err != nil {
+		m.store(&Failure{Step: m.policy.Consumer, Err: err}, func(error) { m.hold(err.Error()) })
+		return
+	}
+	m.cursor.first = record.ParseFirstAttempt(m.id, m.payload.Batches()[0].Meta(record.MetaFirstAttempt))
+	if m.failures.suspect {
+		m.emit(AwaitStandby{})
+	}
+	m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.writes.Whole.Marks(true)})
+	m.work()
 }
 
 // isResumedByOperator reports whether an operator has retried or released a record, on this master or an earlier one.
@@ -136,23 +148,23 @@ func (m *Message) isResumedByOperator(r *Record) bool {
 }
 
 // locate finds the next step of a record in the workflow as it is now.
-func (m *Message) locate(r *Record, c *Content) (err error) {
+func (m *Message) locate(r *Record, envelope *record.Envelope, l *Loaded) (err error) {
 	p, failed := m.policy, m.origin.order != nil && m.origin.order.From == InStore
-	b := Bookmark{Route: c.Envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r), Positional: record.IsPositional(c.Format)}
-	b.Skipped = c.Skipped
+	b := Bookmark{Route: envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r), Positional: record.IsPositional(m.keys.format)}
+	b.Skipped = l.Skipped
 	if m.at.route, m.at.next, err = p.Locate(b); err != nil {
 		return err
 	}
 	if err := p.CheckImported(b); err != nil {
 		return err
 	}
-	if path := p.Rekeyed(c.Envelope.Writers, b); path != "" {
+	if path := p.Rekeyed(l.Writers, b); path != "" {
 		if !m.isResumedByOperator(r) {
 			return errors.New(RekeyedReason(path))
 		}
 		m.expose(ports.MaybeSent)
 	}
-	if m.keys.otherProducer = b.Route != "" && c.Envelope.Layout != p.Layout; m.keys.otherProducer && c.Envelope.Layout != "" && m.writes.Unanswered {
+	if m.keys.otherProducer = b.Route != "" && envelope.Layout != p.Layout; m.keys.otherProducer && envelope.Layout != "" && m.writes.Unanswered {
 		m.expose(ports.MaybeSent)
 	}
 	if b.Route != p.Route.String() { // the table has counted other services
@@ -162,9 +174,9 @@ func (m *Message) locate(r *Record, c *Content) (err error) {
 	m.at.affected = slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	// An edit may have moved other parts to the known positions, so the steps get new numbers. The next service records them. That also
 	// holds when a takeover has interrupted the retry; a message that was stored with such parts has the mark.
-	editedHere := c.Envelope.Edit != "" && c.Envelope.EditedAfter == r.Step
+	editedHere := envelope.Edit != "" && envelope.EditedAfter == r.Step
 	if editedHere && len(m.children.known) > 0 && (failed || r.Writes().Whole == ports.MaybeSent) {
-		m.at.route = m.at.route.Renumber(m.at.next, m.at.route.UnusedNumber(c.Envelope.Edit))
+		m.at.route = m.at.route.Renumber(m.at.next, m.at.route.UnusedNumber(envelope.Edit))
 	}
 	m.expose(m.children.check(m.at.route, p))
 	m.keys.exact = m.keys.exact || failed && (r.Writes().Whole < ports.MaybeSent || !slices.ContainsFunc(p.Services, varies))
@@ -183,24 +195,18 @@ func (m *Message) checkUnnamed(b Bookmark) error {
 
 // checkEdit refuses an edited message that would send a part which is still a message of its own. The two copies may have
 // different keys, and the part would follow without a mark.
-func (m *Message) checkEdit(c *Content) error {
+func (m *Message) checkEdit(unfinished []record.PartID) error {
+	names := m.payload.Shape.Names
 	leftOut := map[record.PartID]bool{}
-	for i := range c.Names {
-		part, found := m.movedAt(c.Names, i+1)
+	for i := range names {
+		part, found := m.movedAt(names, i+1)
 		leftOut[part] = found
 	}
-	for _, part := range c.UnfinishedParts {
-		if c.Envelope.Edit != "" && slices.Contains(m.children.renumbered, part.Step) && !leftOut[part] {
+	for _, part := range unfinished {
+		if m.payload.Envelope.Edit != "" && slices.Contains(m.children.renumbered, part.Step) && !leftOut[part] {
 			return fmt.Errorf("the part %s was split off this message, which cannot leave it out after an edit; "+
 				"first drop that part if the message still contains it, otherwise retry it", part)
 		}
 	}
 	return nil
-}
-
-func sum(sizes []int) (n int) {
-	for _, size := range sizes {
-		n += size
-	}
-	return n
 }

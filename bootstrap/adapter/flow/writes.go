@@ -26,7 +26,7 @@ func (m *Message) isOnFirstPass() bool {
 // reach is the state after a produce that may have arrived. A receiver identifies parts by their numbers, which can differ when a
 // message starts over, so it only recognises the repeat of a message with one part.
 func (m *Message) reach(toOnError bool) ports.WriteState {
-	if m.facts.Idempotent && !m.payload.multipart && !m.keys.otherProducer && !toOnError {
+	if m.facts.Idempotent && !m.multipart && !m.keys.otherProducer && !toOnError {
 		return ports.InDoubt
 	}
 	return ports.MaybeSent

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
@@ -29,9 +30,9 @@ func (t *task) askAgents(from int, first bool, step *Step) flow.Event {
 		if s.Hook == nil || i == 0 && !first {
 			continue
 		}
-		t.content.unshare()
+		t.payload.Unshare()
 		at := profiler.MessagePoint{Kind: s.Probe.Event.StepType, ID: s.ID, WorkflowID: w.Config.ID, MessageID: t.id}
-		for _, batch := range t.content.batches[from:] {
+		for _, batch := range t.payload.Batches()[from:] {
 			if err := t.loop.showToAgents(s.Hook, at, batch); err != nil {
 				return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err, ByAgent: true}))
 			}
@@ -63,7 +64,7 @@ func (l *Loop) approver(outer *Step, messageID string) ports.Approver {
 }
 
 // processApproved is process in a context with an approver. A halt fails the whole service, even if a catch inside it has removed the error.
-func processApproved(ctx context.Context, s ports.Service, r flow.Serve, batches []ports.Batch, shared bool) (draft, error) {
+func processApproved(ctx context.Context, s ports.Service, r flow.Serve, batches []ports.Batch, shared bool) (payload.Draft, error) {
 	approve := ports.ApproverOf(ctx)
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -75,7 +76,7 @@ func processApproved(ctx context.Context, s ports.Service, r flow.Serve, batches
 		return err
 	}), s, r, batches, shared)
 	if ctx.Err() != nil {
-		return draft{}, context.Cause(ctx)
+		return payload.Draft{}, context.Cause(ctx)
 	}
 	return made, err
 }

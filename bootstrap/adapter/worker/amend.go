@@ -45,7 +45,7 @@ func (t *task) amendOutcome(ctx context.Context, request flow.Request) flow.Even
 	case flow.Insert:
 		e := r.Record.Entry
 		if t.parent != nil {
-			e.WorkflowID, e.Payload, e.Received = l.Workflow.Config.ID, t.content.saved.encoded, t.progress.received()
+			e.WorkflowID, e.Payload, e.Received = l.Workflow.Config.ID, t.payload.Saved().Encoded(), t.progress.received()
 		}
 		if t.retry != nil && t.retry.Was.StoreOnly && !l.term.Unmirrored { // a crash must not leave the entry without its step or its exposure
 			if done, _, err := writer.InsertFailed(ctx, e); done || err != nil {

@@ -33,7 +33,7 @@ func (t *task) changes() []cluster.Op {
 }
 
 func (t *task) reception() cluster.Op {
-	e := cluster.Entry{MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, Payload: t.content.saved.encoded, Receipt: string(t.firstReceipt())}
+	e := cluster.Entry{MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, Payload: t.payload.Saved().Encoded(), Receipt: string(t.firstReceipt())}
 	return ports.Received(ports.Entry{Entry: e})
 }
 

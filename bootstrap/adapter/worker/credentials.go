@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -61,16 +62,13 @@ func (c *Credentials) dropUnread(step int, batches ...ports.Batch) (dropped bool
 	return dropped
 }
 
-// metaCredentials is credential.MetaKey.
-const metaCredentials = "http_server_credentials"
-
 // checkCredentials fails if a step would read one of these names, and the message was stored without that credential.
 func (t *task) checkCredentials(read map[string]bool, batches ...ports.Batch) error {
 	if t.whole().record == nil || len(read) == 0 {
 		return nil
 	}
 	for _, b := range batches {
-		marks, _ := url.ParseQuery(b.Meta(metaCredentials))
+		marks, _ := url.ParseQuery(b.Meta(payload.MetaCredentials))
 		for name := range marks {
 			if read[strings.ToLower(name)] && marks.Get(name) == "" && b.Meta(name) == "" {
 				return component.Content(fmt.Errorf("the step reads %s, a credential of the sender, which was not stored; "+

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
@@ -15,26 +16,26 @@ const (
 )
 
 // filteredText describes the parts that the current service has removed from a message of which other parts continue.
-func (r *trail) filteredText(c *content, filtered int) string {
+func (r *trail) filteredText(p *payload.Payload, filtered int) string {
 	text := fmt.Sprintf("%d filtered", filtered)
-	if keys := r.filteredKeys(c); keys != "" {
+	if keys := r.filteredKeys(p); keys != "" {
 		return text + ": " + keys
 	}
 	return text
 }
 
 // filteredKeys returns the business keys that the message had before the current service, and no longer has; "" if that is not known.
-func (r *trail) filteredKeys(c *content) string {
-	if r.tracker == nil || r.found == 0 || c.saved.none() || r.given > maxComparedParts || len(c.saved.encoded) > maxComparedBytes {
+func (r *trail) filteredKeys(p *payload.Payload) string {
+	if r.tracker == nil || r.found == 0 || p.Saved().IsEmpty() || r.given > maxComparedParts || len(p.Saved().Encoded()) > maxComparedBytes {
 		return ""
 	}
 	defer func() { _ = recover() }() // the history must not fail a message
-	given, err := c.savedBatches()
+	given, err := p.SavedBatches()
 	if err != nil {
 		return ""
 	}
 	before, _ := r.tracker.Keys(given, 0)
-	after, _ := r.tracker.Keys(c.draft.batches, 0)
+	after, _ := r.tracker.Keys(p.Draft.Batches(), 0)
 	return missingValues(before, after)
 }
 

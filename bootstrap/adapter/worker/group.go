@@ -67,7 +67,7 @@ func (t *task) fits(pace flow.Pace) bool { return !pace.Selective || len(t.loneB
 func (t *task) loneBatches() []int {
 	if t.lone == nil {
 		t.lone = []int{}
-		for i, b := range t.content.batches {
+		for i, b := range t.payload.Batches() {
 			if !t.loop.Workflow.Ledger.Recognises(b) {
 				t.lone = append(t.lone, i)
 			}
@@ -90,15 +90,15 @@ func (t *task) groupable(pace flow.Pace) int {
 // joinsGroup reports whether nothing but the commit of its produce has to precede the next write of the task.
 func (t *task) joinsGroup() bool {
 	w := t.loop.Workflow
-	return t.message.JoinsGroup() && len(t.written) == 0 && !t.hasAccepted() && len(t.newWriters(len(w.Services))) == 0 &&
-		t.newSkips(len(w.Services)) == 0 && t.checkCredentials(w.Credentials.readBy[w.Producer.ID], t.content.batches...) == nil
+	return t.message.JoinsGroup() && len(t.written) == 0 && !t.hasAccepted() && t.deploymentNotes().areCurrent(len(w.Services)) &&
+		t.checkCredentials(w.Credentials.readBy[w.Producer.ID], t.payload.Batches()...) == nil
 }
 
 // notesFirst reports whether the task is about to make its only write, before which the producer will commit a note.
 func (t *task) notesFirst() bool {
 	l := t.loop
 	return l.Workflow.Ledger.NotesFirst && !l.term.Unmirrored && record.AllowsMarks(l.term.Understood()) && t.joinsGroup() &&
-		t.record == nil && len(t.content.batches) == 1 && !l.term.notes.hasAny(t.id) && t.interruption().Result == flow.OK
+		t.record == nil && len(t.payload.Batches()) == 1 && !l.term.notes.hasAny(t.id) && t.interruption().Result == flow.OK
 }
 
 // recruit runs the services of the tasks that are ready, and appends them. It stops after the first that needs anything but a grouped
@@ -108,7 +108,7 @@ func (w *worker) recruit(group []*task, pace flow.Pace) (_ []*task, members int)
 	if pool := w.loop.Workflow.Config.Pool; pool > 1 {
 		room = min(room, 1+w.loop.queue.len()/pool)
 	}
-	for batches := len(group[0].content.batches); len(group) < room && batches < maxGroup && bytes < maxGroupBytes && time.Since(began) < maxPreparation; {
+	for batches := len(group[0].payload.Batches()); len(group) < room && batches < maxGroup && bytes < maxGroupBytes && time.Since(began) < maxPreparation; {
 		t, _ := w.loop.queue.pop(true)
 		if t == nil {
 			break
@@ -119,7 +119,7 @@ func (w *worker) recruit(group []*task, pace flow.Pace) (_ []*task, members int)
 			t.advance()
 		}
 		w.putDown(t)
-		if group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.content.batches); !t.isEnding() && (!t.joinsGroup() || !t.fits(pace)) {
+		if group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.payload.Batches()); !t.isEnding() && (!t.joinsGroup() || !t.fits(pace)) {
 			return group, len(group) - 1
 		}
 	}

@@ -83,9 +83,9 @@ func (t *task) setScope() {
 	switch {
 	case t.worker.scope == nil:
 		return
-	case t.delivery != nil && t.record == nil && t.content.batches != nil: // loadDelivery has looked
-	case len(t.content.batches) > 0:
-		t.findParent(t.content.batches[0])
+	case t.delivery != nil && t.record == nil && t.payload.Batches() != nil: // loadDelivery has looked
+	case len(t.payload.Batches()) > 0:
+		t.findParent(t.payload.Batches()[0])
 	case t.delivery != nil && t.delivery.Batch != nil:
 		t.findParent(t.delivery.Batch)
 	}

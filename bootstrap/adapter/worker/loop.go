@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
@@ -28,8 +29,7 @@ type Loop struct {
 	stopReceiving           context.CancelFunc
 	// committing outlasts a ctx that ends alone, so that the outcome of a commit is known. deferring adds Call.Deferring.
 	committing, deferring context.Context
-	// rewinds is Workflow.mayRewind.
-	rewinds bool
+	payloads              payload.Options
 	// slots is nil unless the producer gathers messages into batches.
 	slots *gatherSlots
 	queue *queue
@@ -60,7 +60,16 @@ type Loop struct {
 
 // NewLoop prepares a workflow's work in a term. The caller calls Cancel in the end.
 func NewLoop(t *Term, w *Workflow) *Loop {
-	l := &Loop{Workflow: w, term: t, rewinds: w.mayRewind(), finished: make(chan struct{})}
+	l := &Loop{Workflow: w, term: t, finished: make(chan struct{})}
+	l.payloads = payload.Options{
+		Codec:           t.Codec,
+		Mirrored:        !t.Unmirrored,
+		Limit:           t.MaxMirrored,
+		Encodes:         !t.Unmirrored || w.Config.Metrics.Slices > 0,
+		Rewinds:         w.mayRewind(),
+		KeepsForOnError: w.KeepsOriginal,
+		OnErrorReads:    w.Credentials.readOnError,
+	}
 	l.writer, l.lateWriter = Writer{mirror: t.Mirror, halted: l.halted, log: w.Log}, t.Writer(w.Log)
 	l.ctx, l.cancel = context.WithCancelCause(t.Work)
 	l.receiving, l.stopReceiving = context.WithCancel(l.ctx)

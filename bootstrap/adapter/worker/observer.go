@@ -35,7 +35,7 @@ func receivedTrace(d *ports.Delivery) component.TraceContext {
 func (t *task) joinTrace() {
 	w := t.loop.Workflow
 	if w.Tracer != nil && t.watch.Span == (profiler.Span{}) {
-		t.watch.Span = w.Step.Probe.Within(cmp.Or(profiler.ParseTraceParent(t.content.envelope.Trace.Parent), w.Tracer.Trace(t.id)))
+		t.watch.Span = w.Step.Probe.Within(cmp.Or(profiler.ParseTraceParent(t.payload.Envelope.Trace.Parent), w.Tracer.Trace(t.id)))
 	}
 }
 
@@ -53,7 +53,7 @@ func (t *task) observed(ctx context.Context, step *Step, lap stats.Lap) context.
 	if step.HookedInside {
 		ctx = ports.WithApprover(ctx, t.loop.approver(step, t.id))
 	}
-	return observer{watch: t.watch, steps: step.Nested, trace: t.content.envelope.Trace, times: t.nested}.within(ctx, lap.Span)
+	return observer{watch: t.watch, steps: step.Nested, trace: t.payload.Envelope.Trace, times: t.nested}.within(ctx, lap.Span)
 }
 
 // observer implements ports.Observer for the steps inside one span. It does not refer to its task, which it may outlive.

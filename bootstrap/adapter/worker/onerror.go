@@ -6,45 +6,12 @@ import (
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
-// This file has what an on-error can have beside its producer: the original message, and services.
-
-// keepOriginal encodes a message that no service has changed yet, if an on-error wants it. From now on it is a part of every encoded
-// snapshot, so the next master has it too.
-func (c *content) keepOriginal(w *Workflow) (err error) {
-	if !w.KeepsOriginal {
-		return nil
-	}
-	from := c.saved
-	if b := c.batches[0].Copy(); b.DropCredentials(w.Credentials.readOnError) || from.none() {
-		from = snapshot{batches: []ports.Batch{b}}
-	}
-	c.forOnError, err = c.encode(from)
-	return err
-}
-
-// loadOriginal is keepOriginal for the payload of a record. It returns false if that does not contain the original.
-func (c *content) loadOriginal(w *Workflow, payload []byte) (found bool) {
-	switch {
-	case !w.KeepsOriginal:
-	case c.step == "" && c.keepOriginal(w) == nil:
-	default:
-		c.forOnError = c.term.Codec.Original(payload)
-	}
-	return c.forOnError != nil
-}
-
-// originalBatch returns a new copy of the message as it was received.
-func (c *content) originalBatch() (ports.Batch, error) {
-	batches, err := c.decode(snapshot{encoded: c.forOnError})
-	if err != nil {
-		return nil, fmt.Errorf("the original: %w", err)
-	}
-	return batches[0], nil
-}
+// This file runs the services of an on-error.
 
 // serveAndProduce takes a copy of a batch through the services of an on-error, and gives the result to its producer. The mirror records
 // none of this: if it is repeated, it begins with the first service.
@@ -56,7 +23,7 @@ func (p *write) serveAndProduce(ctx context.Context, given ports.Batch) error {
 			return err
 		}
 		start := p.watch.Start(&s.Probe)
-		r := flow.Serve{Identity: p.order.Identity, Naming: byNumber(p.order.Format, s.ID)}
+		r := flow.Serve{Identity: p.order.Identity, Naming: payload.ByNumber(p.order.Format, s.ID)}
 		r.Attempt = ports.Attempt{MessageID: p.order.ID, Step: s.ID, Repeated: p.order.Duplicate, Term: p.loop.term.name}
 		r.Identity.Scope = r.Identity.Scope.Within(s.ID)
 		made, err := process(p.observed(ctx, &s.Step, start), s.Service, r, batches, false)
@@ -66,7 +33,7 @@ func (p *write) serveAndProduce(ctx context.Context, given ports.Batch) error {
 		if p.watch.Stop(&s.Probe, start, err != nil); err != nil {
 			return fmt.Errorf("%s: %w", s.ID, err)
 		}
-		batches = made.batches
+		batches = made.Batches()
 	}
 	id := idAfterServices(p.order.ID, given, batches)
 	for i, b := range batches {

@@ -12,15 +12,11 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	counts := t.loop.Workflow.Stats
 	switch r := request.(type) {
 	case flow.Load:
-		defer t.showBookmark()
-		defer t.joinTrace()
 		return t.load(r)
 	case flow.Turn:
 		return flow.Event{}
-	case flow.Keep:
-		return t.content.keep()
 	case flow.Rewind:
-		return t.content.rewind()
+		return failed(t.payload.Rewind())
 
 	case flow.ReadReceipt:
 		defer counts.Waited(stats.WaitMirror, stats.Now())
@@ -66,14 +62,6 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 func (t *task) apply(effect flow.Effect) {
 	l, table := t.loop, t.loop.term.Table
 	switch e := effect.(type) {
-	case flow.Remove:
-		t.content.remove(e)
-	case flow.Advance:
-		t.content.advance(e)
-		t.showBookmark()
-	case flow.ForgetOriginal:
-		t.content.original = snapshot{}
-
 	case flow.Rest:
 		t.rest(&e)
 	case flow.PutBack:
@@ -95,7 +83,7 @@ func (t *task) apply(effect flow.Effect) {
 		if e.Undo {
 			table.EditSplits(t.id, (*flow.Splits).Remove)
 		} else {
-			table.AddPart(t.id, record.FailedStep{ID: e.Step, Part: t.content.envelope.Part})
+			table.AddPart(t.id, record.FailedStep{ID: e.Step, Part: t.payload.Envelope.Part})
 		}
 	case flow.SplitAgain:
 		table.AddPart(e.Part.String(), e.By)
@@ -120,6 +108,8 @@ func (t *task) apply(effect flow.Effect) {
 		t.beginSpan(e)
 	case flow.Close:
 		t.closeSpan(e)
+	case flow.StepFinished:
+		t.progress.showBookmark(t.payload)
 	case flow.Count:
 		l.Workflow.Stats.Count(e.Fate, e.Parts)
 	case flow.Note:

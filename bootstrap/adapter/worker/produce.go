@@ -52,7 +52,7 @@ func (t *task) produce(r *flow.Produce) (e flow.Event) {
 		e = t.interruptionOr(produceFailure(p.err))
 	}
 	if only := t.loop.Workflow.Ledger.OnlyResponded; only != nil && r.Cause == nil && t.loop.Workflow.Policy.Responds {
-		e.OnlyResponded = only(t.content.batches[r.Batch])
+		e.OnlyResponded = only(t.payload.Batches()[r.Batch])
 	}
 	e.Attempted = true
 	return e
@@ -163,11 +163,11 @@ func produceFailure(err error) flow.Event {
 // label returns the batch of a produce with the metadata that the engine sets.
 func (p *write) label() (b ports.Batch, err error) {
 	if p.order.Cause != nil {
-		p.content.unshare() // the metadata for the on-error must not get into the snapshot
+		p.payload.Unshare() // the metadata for the on-error must not get into the snapshot
 	}
 	if !p.order.Original {
-		b = p.content.batches[p.order.Batch]
-	} else if b, err = p.content.originalBatch(); err != nil {
+		b = p.payload.Batches()[p.order.Batch]
+	} else if b, err = p.payload.Originals.ForOnError(); err != nil {
 		return nil, err
 	}
 	if p.order.Place != nil {
@@ -197,7 +197,7 @@ func (p *write) produceAlone(ctx context.Context, b ports.Batch) error {
 	read := p.loop.Workflow.Credentials.readBy[p.producer.ID]
 	if p.order.Cause != nil {
 		read = p.loop.Workflow.Credentials.readOnError
-	} else if err := p.noteWriters(len(p.loop.Workflow.Services)); err != nil {
+	} else if err := p.deploymentNotes().update(len(p.loop.Workflow.Services)); err != nil {
 		return err
 	}
 	if err := p.checkCredentials(read, b); err != nil {
@@ -218,7 +218,7 @@ func (p *write) timedOut(limit time.Duration) error {
 		late = fmt.Errorf("%w: no connection: %w", late, why)
 	}
 	parts, named := errors.AsType[*component.PartErrors](p.err)
-	if !named || len(parts.Failed) >= p.content.batches[p.order.Batch].Parts() {
+	if !named || len(parts.Failed) >= p.payload.Batches()[p.order.Batch].Parts() {
 		return late
 	}
 	for i, reason := range parts.Failed { // the receiver has the others

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
@@ -99,9 +100,7 @@ func (p *progress) received() time.Time {
 	return time.Time{}
 }
 
-func (t *task) showBookmark() {
-	t.progress.bookmark.Store(&flow.Bookmark{Route: t.content.envelope.Route, Step: t.content.step})
-}
+func (p *progress) showBookmark(content *payload.Payload) { p.bookmark.Store(new(bookmarkOf(content))) }
 
 // Digest implements inflight.Owner. An ending message has none: its sender may correct it before the claim is released.
 func (t *task) Digest() string {

@@ -40,8 +40,9 @@ func (t *Term) IsReturned(id string) bool {
 
 // rememberReturned performs flow.RememberReturned.
 func (t *task) rememberReturned(e *flow.RememberReturned) {
-	term, envelope := t.loop.term, &t.content.envelope
-	if t.anonymous || t.content.batches == nil && t.content.saved.none() {
+	term, envelope := t.loop.term, &t.payload.Envelope
+	loaded := t.payload.Batches() != nil || !t.payload.Saved().IsEmpty()
+	if t.anonymous || !loaded {
 		return
 	}
 	e.Occurrence, e.Layout, e.SplitAt = envelope.Occurrence, envelope.Layout, envelope.SplitAt

@@ -3,19 +3,21 @@ package worker
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // serve performs flow.Serve.
 func (t *task) serve(r flow.Serve) flow.Event {
-	w, c := t.loop.Workflow, &t.content
+	w, content := t.loop.Workflow, t.payload
 	s, pure := &w.Services[r.Service], w.Policy.Services[r.Service].Pure
 	first := r.Service == 0 && w.Step.Hook != nil
 	// A pure service does no harm on a node that has just lost its role, so it skips the gate, which has to read the clock.
@@ -27,21 +29,22 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	if e := t.askAgents(0, first, &s.Step); e.Result != flow.OK {
 		return e
 	}
-	if err := t.checkCredentials(w.Credentials.readBy[s.ID], c.batches...); err != nil {
+	if err := t.checkCredentials(w.Credentials.readBy[s.ID], content.Batches()...); err != nil {
 		return failed(&flow.Failure{Step: s.ID, Err: err})
 	}
-	if err := t.noteWriters(r.Service); err != nil {
+	if err := t.deploymentNotes().update(r.Service); err != nil {
 		return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err}))
 	}
 	t.progress.setStep(&s.ID)
 	t.serveStart = t.watch.Start(&s.Probe)
-	undivided := r.Naming.ByContent && c.batches[0].Name(0) == 0
-	made, err := t.process(r, c.batches, c.shared)
+	undivided := r.Naming.ByContent && content.Batches()[0].Name(0) == 0
+	made, err := t.process(r, content.Batches(), content.IsShared())
 	if undivided && made.Parts > 1 {
-		c.envelope.SplitAt = r.Identity.Scope.Step
+		content.Envelope.SplitAt = r.Identity.Scope.Step
 	}
-	if c.draft = made; err == nil && w.Policy.Errors.Passing > 0 && w.Config.Services[r.Service].Errors == ports.ErrorsStrict {
-		c.trackUncaught(r.Attempt.Step, r.Service < w.Policy.Errors.Passing)
+	content.SetDraft(made)
+	if err == nil && w.Policy.Errors.Passing > 0 && w.Config.Services[r.Service].Errors == ports.ErrorsStrict {
+		content.Draft.TrackUncaught(r.Attempt.Step, r.Service < w.Policy.Errors.Passing)
 	}
 	if r.Service < w.Policy.Errors.Passing {
 		made.Failed = nil // failed parts continue with their errors on them
@@ -61,7 +64,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 }
 
 // process runs a service of the workflow. A pure one gets no Attempt.
-func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft, error) {
+func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (payload.Draft, error) {
 	w := t.loop.Workflow
 	if r.Attempt.Term = t.loop.term.name; w.Policy.Services[r.Service].Pure {
 		r.Attempt = ports.Attempt{}
@@ -79,18 +82,46 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (draft,
 	return process(ctx, s.Service, r, batches, shared)
 }
 
+// process runs a service over every batch, or over copies if a snapshot shares the batches. r.Attempt is zero for a pure service.
+func process(ctx context.Context, s ports.Service, r flow.Serve, batches []ports.Batch, shared bool) (d payload.Draft, err error) {
+	defer func() {
+		if fault := recover(); fault != nil {
+			d, err = payload.Draft{}, &component.ContentError{Err: fmt.Errorf("panicked: %v", fault)}
+		}
+	}()
+	return payload.Process(batches, s.Merges(), r.Naming, func(b ports.Batch, names []ports.PartName, before int) ([]ports.Batch, error) {
+		if shared {
+			b = b.Copy()
+		}
+		batchCtx := ctx
+		if r.Attempt.MessageID != "" {
+			batchCtx = ports.WithCall(ctx, func(c *ports.Call) {
+				identify(c, r.Identity)
+				c.Attempt = r.Attempt
+				c.Attempt.Before, c.Attempt.Scope, c.Attempt.Names = r.Attempt.Before+before, r.Identity.Scope, names
+			})
+		}
+		made, err := s.Process(batchCtx, b)
+		return made, cmp.Or(err, ctx.Err()) // an interrupted service may have turned that into a result, or filtered the message
+	})
+}
+
+func identify(c *ports.Call, id flow.Identity) {
+	c.Format, c.Exact = func() ports.FormatVersion { return id.Format }, id.Exact
+}
+
 // servePart performs flow.ServePart.
 func (t *task) servePart(r flow.ServePart) flow.Event {
 	if e := t.interruption(); e.Result != flow.OK {
 		return e
 	}
 	r.Attempt.Before += r.Part.Index
-	part := []ports.Batch{t.content.failedPart(r.Part.Number)}
+	part := []ports.Batch{t.payload.Draft.FailedPart(r.Part.Number)}
 	start := stats.Now()
 	made, err := t.process(r.Serve, part, false)
 	t.loop.Workflow.Services[r.Service].Probe.Timing.Add(stats.Now()-start, err != nil || len(made.Failed) > 0)
 	if err == nil && len(made.Failed) == 0 {
-		t.content.draft.replace(r.Part.Number, made.batches)
+		t.payload.Draft.Replace(r.Part.Number, made.Batches())
 		return flow.Event{}
 	}
 	if err == nil {
@@ -101,30 +132,22 @@ func (t *task) servePart(r flow.ServePart) flow.Event {
 
 // save performs flow.Save.
 func (t *task) save(r flow.Save) flow.Event {
-	l, c, s := t.loop, &t.content, &t.loop.Workflow.Policy.Services[r.Service]
-	// The store keeps no credentials, so an operator's retry cannot begin before the step that has checked them.
-	if l.Workflow.Credentials.dropUnread(r.Service+1, c.batches...) {
-		c.original = snapshot{}
-		defer func() { c.partOriginals = partOriginals{snapshot: c.latest, step: s.ID, route: r.Route} }()
-	}
-	if r.Service >= l.Workflow.Policy.Errors.Passing { // its failed parts have been split off
-		c.uncaught = nil
-	} else if r.Final {
-		delete(c.uncaught, allParts)
-	}
-	switch err := c.takeSnapshot(r, t.carried(r)); {
+	l, s := t.loop, &t.loop.Workflow.Policy.Services[r.Service]
+	r.Result.DroppedCredentials = l.Workflow.Credentials.dropUnread(r.Service+1, t.payload.Batches()...)
+	encoded, err := t.payload.TakeSnapshot(r.Result)
+	switch {
 	case errors.Is(err, ports.ErrPayloadTooLarge):
 		return flow.Event{Result: flow.Refused, Err: fmt.Errorf("the result has more than %d bytes with the metadata of its parts", l.term.MaxMirrored)}
 	case err != nil || l.term.Unmirrored:
 		return failed(err)
 	}
-	op := ports.Stepped(t.id, s.ID, c.latest.encoded)
-	if !r.Whole && len(t.deferred) == 0 && bytes.Equal(op.Payload, c.saved.encoded) {
+	op := ports.Stepped(t.id, s.ID, encoded)
+	if !r.Whole && len(t.deferred) == 0 && bytes.Equal(op.Payload, t.payload.Saved().Encoded()) {
 		op.Payload = nil
 	}
 	looksAhead := t.record != nil && s.LooksUp && l.disjoint.Load() && !t.message.IsRecallable() // its group commits only deferred changes
 	switch {
-	case r.Wait || looksAhead || len(op.Payload) > maxGroupBytes: // the mirror may refuse a large one
+	case r.Result.Awaited || looksAhead || len(op.Payload) > maxGroupBytes: // the mirror may refuse a large one
 		defer l.Workflow.Stats.Waited(stats.WaitMirror, stats.Now())
 		l.sendDeferred(t)
 		result, err := l.writer.Try(l.ctx, op)
@@ -142,7 +165,7 @@ func (t *task) save(r flow.Save) flow.Event {
 // splitOff performs flow.SplitOff.
 func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	l, id := t.loop, r.Child.ID()
-	if r.Batch == flow.Draft && t.place != nil && l.blocked.Load() { // the next start would replay the part before the earlier messages
+	if r.Batch == payload.InDraft && t.place != nil && l.blocked.Load() { // the next start would replay the part before the earlier messages
 		return t.interruption()
 	}
 	claim, _ := l.term.Table.TryClaim(id)
@@ -153,44 +176,20 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	if l.term.Table.Get(id).Status != flow.NotWaiting {
 		return flow.Event{Result: flow.Repeat}
 	}
-	var part ports.Batch
-	var name ports.PartName
-	if r.Batch == flow.Draft {
-		part, name = t.content.failedPart(r.Part.Number), t.content.draft.Names[r.Part.Number-1]
-	} else {
-		batch := t.content.batches[r.Batch]
-		r.First.Index, r.First.Total = batch.Place(r.Part.Index)
-		part, name = batch.Part(r.Part.Index), batch.Name(r.Part.Index)
-	}
-	step, envelope := t.content.step, t.content.envelope
-	u, found := envelope.Uncaught[part.Name(0)]
-	if !found {
-		u, found = t.content.uncaught[name]
-	}
-	if envelope.Uncaught = nil; found {
-		envelope.Uncaught = map[ports.PartName]record.Uncaught{part.Name(0): u}
-	}
-	if r.First != nil {
-		part.SetMeta(record.MetaFirstAttempt, r.First.String())
-	}
-	part.SetMeta(ports.MetaMessageID, id)
-	child := l.newTask(id)
-	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, step
-	child.content.envelope = envelope
-	if child.content.envelope.Part = 0; name != 0 {
-		child.content.envelope.Part = record.PartKey(t.content.envelope.Occurrence, name)
-	}
-	child.watch.Inherit(&t.watch)
-	child.content.envelope.Tracked = withKeys(t.content.envelope.Tracked, t.trail.keysOf(part.Name(0)))
-	child.progress.setReceived(t.progress.received())
-	if err := child.content.begin(part, t.content.format); err != nil {
+	part, content := t.payload.CopyPart(r.Split, id)
+	content.Envelope.Tracked = withKeys(content.Envelope.Tracked, t.trail.keysOf(part.Name(0)))
+	if err := content.BeginPart(part); err != nil {
 		return failed(err)
 	}
+	child := l.newTask(id, content)
+	child.worker, child.claim, child.parent = t.worker, claim, t
+	child.watch.Inherit(&t.watch)
+	child.progress.setReceived(t.progress.received())
 	l.term.notes.keepFor(id)
 	if table := t.message.Writes().Parts; r.First != nil && table != nil { // a part that a pure service has failed reads its parent's note
 		child.noteAccepted(table, table.Part(part, 0))
 	}
-	child.start(r.Child)
+	child.start(r.Child.With(content))
 	child.run()
 	l.sendDeferred(child)
 	return flow.Event{}

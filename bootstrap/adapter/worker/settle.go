@@ -1,9 +1,7 @@
 package worker
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -17,34 +15,30 @@ import (
 
 // store performs flow.Store.
 func (t *task) store(r *flow.Store) flow.Event {
-	l, c, f := t.loop, &t.content, r.Failed
+	l, f := t.loop, r.Failed
 	if err := l.halted(); err != nil {
 		return halted(err)
 	}
+	point, err := t.message.RetryPoint(r, l.term.Table.Splits(t.id))
+	if err != nil {
+		return failed(fmt.Errorf("the failed-message store cannot have it: %w", err))
+	}
+	f.Step, f.Payload = point.Step, point.Payload
 	f.Channel, f.Workflow, f.Term = l.Workflow.Channel, l.Workflow.Config.ID, l.term.name
 	f.Received, f.Failed = t.progress.received(), time.Now()
 	if t.record != nil {
 		f.Edited = t.record.Failed().Edited
 	}
-	stored := *c
-	stored.envelope.Uncaught = nil
-	from, step := t.retryPoint(r, &stored.envelope)
-	f.Step = step
-	var err error
-	if f.Payload, err = stored.encode(from); err != nil || f.Payload == nil {
-		return failed(fmt.Errorf("the failed-message store cannot have it: %w", cmp.Or(err, errors.New("it is not known any more what it was"))))
-	}
-	f.Payload = c.withPast(f.Payload)
-	if _, err = l.term.StoreFailed(l.ctx, f); err != nil {
-		c.unstored = &f
+	if _, err := l.term.StoreFailed(l.ctx, f); err != nil {
+		t.unstored = &f
 		if why := l.halted(); why != nil {
 			return halted(why)
 		}
 		return failed(fmt.Errorf("the failed-message store could not take it: %w", err))
 	}
-	share := !l.Workflow.Config.Legacy.RetriesAtFailedStep || r.Share && step == "" || len(c.envelope.Uncaught) > 0
-	if c.unstored = nil; share && step != c.step && !l.term.Unmirrored {
-		t.mirrorRetryPoint(&f)
+	t.unstored = nil
+	if !point.Entry.IsEmpty() { // the commit of the hold covers it
+		t.deferred = append(t.deferred, ports.Stepped(t.id, point.Entry.Step, point.Entry.Encoded()))
 	}
 	return flow.Event{}
 }
@@ -64,18 +58,15 @@ func (t *task) removeStored() {
 
 // rest performs flow.Rest.
 func (t *task) rest(e *flow.Rest) {
-	l, c := t.loop, &t.content
+	l := t.loop
 	w := inflight.Waiting{Record: e.Record, Status: e.Status, StoreOnly: e.StoreOnly}
 	if w.WorkflowID, w.Received = l.Workflow.Config.ID, t.progress.received(); t.record != nil {
 		w.Arrival = t.record.Arrival
 	}
-	from := c.saved
-	if from.none() { // it has passed all services, and the producer changes nothing
-		from.batches = c.batches
-	}
 	if e.Status == flow.InStore {
-		if w.Changed = time.Now(); c.unstored != nil {
-			w.Payload, w.Step = c.unstored.Payload, c.unstored.Step
+		w.Changed = time.Now()
+		if t.unstored != nil {
+			w.Payload, w.Step = t.unstored.Payload, t.unstored.Step
 		} else if t.retry != nil && !w.HasFailed() { // the retry has ended in a hold
 			w.Payload, w.Step = t.retry.Was.Payload, t.retry.Was.Step
 		}
@@ -83,7 +74,7 @@ func (t *task) rest(e *flow.Rest) {
 		return
 	}
 	var err error
-	if w.Payload, err = c.encode(from); err != nil {
+	if w.Payload, err = t.payload.Encode(); err != nil {
 		l.Workflow.Log.Error("a message cannot be encoded, and starts from the beginning if it is delivered again", "message-id", t.id, "error", err)
 	}
 	l.term.Table.Put(w)
@@ -116,12 +107,12 @@ func (t *task) putBack(e flow.PutBack) {
 	was := t.retry.Was
 	was.Interrupted, was.Parts = true, e.Parts
 	was.Merge(e.Writes)
-	if step := t.content.step; was.Status == flow.OnHold && step != "" && step != was.Step {
+	if step := t.payload.Saved().Step; was.Status == flow.OnHold && step != "" && step != was.Step {
 		was.Step = step
 		t.rest(&flow.Rest{Record: was.Record, Status: flow.OnHold})
 		return
 	}
-	if e.AfterServices && t.record.Step != t.content.step {
+	if e.AfterServices && t.record.Step != t.payload.Saved().Step {
 		if err := t.storeProgress(&was); err != nil {
 			t.loop.Workflow.Log.Error("the failed-message store could not record that a retry has sent parts; "+
 				"retry the message before this node stops, or they may get other keys", "message-id", t.id, "error", err)
@@ -133,11 +124,11 @@ func (t *task) putBack(e flow.PutBack) {
 // storeProgress counts an interrupted retry as an attempt, and stores its last snapshot although the workflow stops. If the gate has shut,
 // the next master continues from the mirror.
 func (t *task) storeProgress(w *inflight.Waiting) (err error) {
-	term, c := t.loop.term, &t.content
-	w.Step, w.Reason = c.step, t.record.Reason
+	term := t.loop.term
+	w.Step, w.Reason = t.payload.Saved().Step, t.record.Reason
 	record.CountAttempt(&w.Entry.Entry)
 	w.Merge(ports.Writes{Whole: ports.MaybeSent})
-	if w.Payload, err = c.encode(c.saved); err == nil && term.Store != nil && term.Gate.Check() == nil {
+	if w.Payload, err = t.payload.Encode(); err == nil && term.Store != nil && term.Gate.Check() == nil {
 		ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
 		defer cancel()
 		_, err = term.StoreWaiting(ctx, w, t.loop.Workflow.Channel)
@@ -149,5 +140,5 @@ func (t *task) storeProgress(w *inflight.Waiting) (err error) {
 func (t *task) reportDrop() {
 	order, w, writes := t.dropping(), t.loop.Workflow, t.message.Writes()
 	order.Result = &inflight.Dropped{Workflow: w.Config.ID, PossibleDuplicate: writes.Here || writes.Whole == ports.MaybeSent && order.FinishedBy == ""}
-	order.Log(w.Log, t.id, order.Result.PossibleDuplicate, "step", t.content.step)
+	order.Log(w.Log, t.id, order.Result.PossibleDuplicate, "step", t.payload.Saved().Step)
 }

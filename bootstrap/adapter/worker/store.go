@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/recovery"
 )
@@ -35,7 +36,7 @@ func (t *Term) StoreFailed(ctx context.Context, f ports.Failed) (ports.Failed, e
 		other.Payload = recovery.Stamp(t.Codec, other.Payload, other.Revision())
 	}
 	f.Step, f.Edited, f.Payload = other.Step, time.Time{}, other.Payload
-	if f.Payload, err = Seal(t.Codec, f); err == nil {
+	if f.Payload, err = payload.Seal(t.Codec, f); err == nil {
 		err = put(ctx, f)
 	}
 	if err != nil || change == recovery.Update {
@@ -61,7 +62,7 @@ func (t *Term) copyOf(f ports.Failed) *recovery.Copy {
 	return c
 }
 
-// asOriginal returns a message as it was received, if mirrorRetryPoint has put that into its payload.
+// asOriginal returns a message as it was received, if flow.RetryPoint.Entry has put that into its payload.
 func (t *Term) asOriginal(f ports.Failed) ports.Failed {
 	if original := t.Codec.Original(f.Payload); original != nil && t.copyOf(f).StartsOver() {
 		f.Payload, f.Step = original, ""

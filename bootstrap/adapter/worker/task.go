@@ -6,6 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
@@ -61,11 +62,13 @@ type task struct {
 	returned bool
 	// resumes says that Loop.resuming counts it.
 	resumes bool
+	// unstored is the message as the store has failed to take it, or nil.
+	unstored *ports.Failed
 	// provisional says that it is a suspect whose trials are a flow.ProvisionalTrial.
 	provisional bool
 
 	source   source
-	content  content
+	payload  *payload.Payload
 	progress progress
 	spans
 	queued
@@ -84,16 +87,15 @@ type spans struct {
 	endTrial                            func()
 }
 
-func (l *Loop) newTask(id string) *task {
-	t := &task{id: id, loop: l, source: source{loop: l, id: id}}
+func (l *Loop) newTask(id string, content *payload.Payload) *task {
+	t := &task{id: id, loop: l, payload: content, source: source{loop: l, id: id}}
 	t.watch = stats.NewStopwatch(id, l.term.name)
-	t.content = content{term: l.term, encodes: !l.term.Unmirrored || l.Workflow.Config.Metrics.Slices > 0, rewinds: true}
 	return t
 }
 
 func (l *Loop) deliveryTask(d *ports.Delivery) *task {
-	t := l.newTask(d.MessageID)
-	t.delivery, t.digest, t.source.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
+	t := l.newTask(d.MessageID, payload.New(&l.payloads))
+	t.delivery, t.digest, t.source.settle = d, d.Digest, d.Settle
 	t.memory, t.sender = d.Memory, l.senderOf(d)
 	if d.Amendable {
 		t.source.settle = l.failingAmendments(d)
@@ -105,7 +107,7 @@ func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 }
 
 func (l *Loop) replayTask(r Replay) *task {
-	t := l.newTask(r.Record.MessageID)
+	t := l.newTask(r.Record.MessageID, payload.New(&l.payloads))
 	t.claim, t.record, t.digest = r.Claim, &r.Record, record.Receipt(r.Record.Receipt).Digest()
 	t.original, t.sender.tag = r.Original, record.Receipt(r.Record.Receipt).Sender()
 	return t
@@ -155,9 +157,9 @@ func (t *task) awaitClaim(w *worker) bool {
 // size returns about how many bytes the message has now.
 func (t *task) size() (bytes int64) {
 	switch {
-	case !t.inQueue && t.content.batches != nil:
-		if bytes = int64(t.content.size()); bytes == 0 {
-			for _, b := range t.content.batches {
+	case !t.inQueue && t.payload.Batches() != nil:
+		if bytes = int64(t.payload.EncodedSize()); bytes == 0 {
+			for _, b := range t.payload.Batches() {
 				bytes += b.Size()
 			}
 		}
@@ -188,9 +190,9 @@ func (t *task) begin() bool {
 	switch {
 	case t.retry != nil:
 		t.source.settle, t.retryID = table.Unpark(t.id), rand.Text()
-		t.start(flow.Retried(policy, t.record, table.Splits(t.id), t.retry.Order, t.source.settle != nil))
+		t.start(flow.Retried(policy, t.record, t.payload, table.Splits(t.id), t.retry.Order, t.source.settle != nil))
 	case t.delivery == nil:
-		t.start(flow.Replayed(policy, t.record, table.Splits(t.id)))
+		t.start(flow.Replayed(policy, t.record, t.payload, table.Splits(t.id)))
 	case t.rejectIfReused(): // the first message may have failed since the feeder has asked
 		return false
 	default:
@@ -198,7 +200,7 @@ func (t *task) begin() bool {
 		if known.Continues() {
 			t.record = new(known.Record)
 		}
-		t.start(flow.Delivered(policy, t.arrival(), &known))
+		t.start(flow.Delivered(policy, t.arrival(), t.payload, &known))
 	}
 	return true
 }
@@ -277,7 +279,7 @@ func (t *task) release() {
 		t.loop.resuming.end()
 	}
 	t.memory.Release()
-	t.work.End(t.content.size())
+	t.work.End(t.payload.EncodedSize())
 	if end, _ := t.request.(flow.End); t.retry != nil {
 		t.retry.Outcome <- end.Outcome
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -53,7 +54,7 @@ func openTrail(t *task) *trail {
 	switch {
 	case t.parent != nil:
 		received.Step, received.Parts, received.Related = "", 1, subject.Parent
-		r.describe(t.content.batches)
+		r.describe(t.payload.Batches())
 	case t.original != "":
 		received.Step, received.Related = "", t.original
 	case t.delivery != nil && t.delivery.Batch != nil:
@@ -156,14 +157,14 @@ func (r *trail) recordRequest(t *task) {
 	switch request := t.request.(type) {
 	case flow.Serve:
 		r.given = 0
-		for _, b := range t.content.batches {
+		for _, b := range t.payload.Batches() {
 			r.given += b.Parts()
 		}
 		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID})
 	case flow.ServePart:
 		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID, Detail: fmt.Sprintf("part %d", request.Part.Number)})
 	case flow.Produce:
-		r.recordStart(t.worker, ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.content.batches[request.Batch].Parts(), Duplicate: request.Duplicate})
+		r.recordStart(t.worker, ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.payload.Batches()[request.Batch].Parts(), Duplicate: request.Duplicate})
 	case flow.End:
 		r.recordEnd(t, request.Outcome)
 	}
@@ -193,12 +194,8 @@ func (r *trail) recordResult(t *task, e *flow.Event) {
 	case flow.Load:
 		if request.FromRecord && e.Result == flow.OK && t.delivery == nil {
 			r.uncertain = t.record.Step != ""
-			r.describe(t.content.batches)
+			r.describe(t.payload.Batches())
 		}
-	case flow.Keep:
-		known := len(r.keys)
-		r.findKeys(t.content.batches)
-		t.content.envelope.Tracked = withKeys(t.content.envelope.Tracked, r.keys[known:])
 	case flow.Serve, flow.ServePart, flow.Produce:
 		r.recordStep(t, e)
 		r.afterParts(t, e)
@@ -214,7 +211,7 @@ func (r *trail) recordStep(t *task, e *flow.Event) {
 	}
 	if serve, is := t.request.(flow.Serve); is && e.Result == flow.OK && e.Made.Parts > 0 && e.Made.Parts < r.given &&
 		!t.loop.Workflow.Policy.Services[serve.Service].Merges {
-		event.Detail = strings.TrimPrefix(event.Detail+"; "+r.filteredText(&t.content, r.given-e.Made.Parts), "; ")
+		event.Detail = strings.TrimPrefix(event.Detail+"; "+r.filteredText(t.payload, r.given-e.Made.Parts), "; ")
 	}
 	if e.Result == flow.DropOrdered {
 		event.Err = errDropped
@@ -234,13 +231,17 @@ func (r *trail) recordEffect(t *task, effect flow.Effect) {
 		return
 	}
 	switch e := effect.(type) {
+	case flow.ResultKept:
+		known := len(r.keys)
+		r.findKeys(t.payload.Batches())
+		t.payload.Envelope.Tracked = withKeys(t.payload.Envelope.Tracked, r.keys[known:])
 	case flow.Count:
 		r.fates[e.Fate] += int32(e.Parts)
 	case flow.Rest:
 		r.held = e.Status == flow.OnHold
 	case flow.Begin:
-		if e.Span == flow.SpanWork && t.loop.Workflow.Config.History == spec.HistoryPayloads && t.content.step == "" && t.retry == nil {
-			r.keepPayload(&t.content)
+		if e.Span == flow.SpanWork && t.loop.Workflow.Config.History == spec.HistoryPayloads && t.payload.Saved().Step == "" && t.retry == nil {
+			r.keepPayload(t.payload, t.loop.term.Codec)
 		}
 	case flow.Note:
 		switch e.Kind {
@@ -264,20 +265,16 @@ func (r *trail) recordEffect(t *task, effect flow.Effect) {
 }
 
 // keepPayload records the message as it was received, without the credentials of its sender.
-func (r *trail) keepPayload(c *content) {
-	from := c.saved
-	if from.none() {
-		from.batches = c.batches
-	}
-	payload, err := c.encode(from)
+func (r *trail) keepPayload(p *payload.Payload, codec ports.Codec) {
+	encoded, err := p.Encode()
 	if err == nil {
-		payload, err = c.term.Codec.WithoutCredentials(payload)
+		encoded, err = codec.WithoutCredentials(encoded)
 	}
 	if err != nil {
 		r.Add(ports.Event{Kind: ports.EventNote, Detail: "the payload is not kept", Err: err})
 		return
 	}
-	r.Keep(payload)
+	r.Keep(encoded)
 }
 
 func (r *trail) recordEnd(t *task, o flow.Outcome) {
@@ -328,7 +325,7 @@ func (t *Term) RecordEnd(m *flow.Record, tracker ports.Tracker, outcome ports.Ou
 	}
 	r := trail{Trail: t.Recorder.Open(subject), tracker: tracker, uncertain: m.Step != ""}
 	if len(m.Payload) > 0 && len(m.Payload) <= maxDescribed {
-		batches, _ := (&content{term: t, saved: snapshot{encoded: m.Payload}}).savedBatches() // then it has no description
+		batches, _ := payload.Decode(t.Codec, m.Payload) // then it has no description
 		r.describe(batches)
 	}
 	r.Add(ports.Event{Kind: ports.EventReceived, Rebuilt: true})

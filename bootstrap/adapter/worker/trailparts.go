@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -36,7 +37,7 @@ func newPartTrail(t *task) *partTrail {
 	case t.loop.Workflow.Config.Consumer.Track == nil:
 		return nil
 	case t.parent != nil:
-		return &partTrail{own: t.content.batches[0].Name(0)}
+		return &partTrail{own: t.payload.Batches()[0].Name(0)}
 	}
 	return &partTrail{unnamed: t.delivery != nil && t.delivery.Batch != nil && t.delivery.Batch.Parts() > 1}
 }
@@ -61,7 +62,7 @@ func (p *partTrail) swapAnswers(next map[ports.PartName][]ports.Answer) (last ma
 
 // followed returns the names of parts; nil if they are too many, or if one has no name.
 func followed(batches ...ports.Batch) []ports.PartName {
-	if names := namesOf(batches...); len(names) <= maxFollowed && !slices.Contains(names, 0) {
+	if names := payload.NamesOf(batches...); len(names) <= maxFollowed && !slices.Contains(names, 0) {
 		return names
 	}
 	return nil
@@ -75,18 +76,18 @@ func (r *trail) beforeParts(t *task) {
 	}
 	switch p.given = nil; request := t.request.(type) {
 	case flow.Serve:
-		p.given = followed(t.content.batches...)
+		p.given = followed(t.payload.Batches()...)
 	case flow.Produce:
 		if request.Cause == nil && p.delivered < maxFollowed {
-			p.given = followed(t.content.batches[request.Batch])
+			p.given = followed(t.payload.Batches()[request.Batch])
 		}
 		if p.given != nil {
 			p.swapAnswers(map[ports.PartName][]ports.Answer{})
 		}
 	}
-	if p.given != nil && p.unnamed && t.content.step == "" {
+	if p.given != nil && p.unnamed && t.payload.Saved().Step == "" {
 		p.unnamed, r.found = false, 0
-		r.findKeys(t.content.batches)
+		r.findKeys(t.payload.Batches())
 	}
 }
 
@@ -100,7 +101,7 @@ func (r *trail) afterParts(t *task, e *flow.Event) {
 	if serve, is := t.request.(flow.Serve); !is {
 		results = p.deliveredParts(e)
 	} else if e.Result == flow.OK && e.Made.Parts < len(p.given) {
-		results = removedParts(p.given, namesOf(t.content.draft.batches...), t.loop.Workflow.Policy.Services[serve.Service].Merges)
+		results = removedParts(p.given, t.payload.Draft.Names, t.loop.Workflow.Policy.Services[serve.Service].Merges)
 	}
 	for i := range results {
 		results[i].Step = r.running.Step
@@ -131,7 +132,7 @@ func removedParts(given, made []ports.PartName, merges bool) (results []ports.Pa
 	result := ports.PartResult{Outcome: ports.OutcomeFiltered}
 	if merges && len(made) == 1 {
 		result = ports.PartResult{MergedInto: made[0]}
-	} else if merges || !isSubsequence(made, given) {
+	} else if merges || !payload.IsSubsequence(made, given) {
 		return nil
 	}
 	for _, result.Part = range given {

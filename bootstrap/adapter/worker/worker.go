@@ -271,7 +271,7 @@ func (w *worker) attach(t *task) bool {
 		t.work, t.workStart = w.loop.Workflow.Stats.Begin(), t.watch.Start(&w.loop.Workflow.Step.Probe)
 	}
 	if t.worker = w; t.claim == nil && !t.awaitClaim(w) {
-		t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), w.loop.stopping(), false))
+		t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), t.payload, w.loop.stopping(), false))
 		t.run()
 		return false
 	}
@@ -337,6 +337,6 @@ func (w *worker) leave(t *task) {
 		why = flow.NotTaken(why)
 	}
 	t.worker = w
-	t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), why, keep))
+	t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), t.payload, why, keep))
 	t.run()
 }

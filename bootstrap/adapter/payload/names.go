@@ -1,17 +1,28 @@
-package worker
+package payload
 
 import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 )
 
 // This file gives parts the names that their keys are made of; see ports.KeyScope.
 
-func namesOf(batches ...ports.Batch) (names []ports.PartName) {
+// Naming specifies how the parts that a service makes get their names. The zero value gives none.
+type Naming struct {
+	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
+	ByContent bool
+	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
+	Splits bool
+	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
+	// everything that decides the numbers.
+	Basis string
+}
+
+// NamesOf returns the name of each part.
+func NamesOf(batches ...ports.Batch) (names []ports.PartName) {
 	for _, b := range batches {
 		for i := range b.Parts() {
 			names = append(names, b.Name(i))
@@ -20,7 +31,8 @@ func namesOf(batches ...ports.Batch) (names []ports.PartName) {
 	return names
 }
 
-func digestsOf(batches ...ports.Batch) (digests []ports.Digest) {
+// DigestsOf returns the digest of the content of each part.
+func DigestsOf(batches ...ports.Batch) (digests []ports.Digest) {
 	for _, b := range batches {
 		for i := range b.Parts() {
 			digests = append(digests, b.Digest(i))
@@ -38,14 +50,14 @@ func setNames(batches []ports.Batch, names []ports.PartName) {
 
 // nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
 // A merged part is named after all given parts.
-func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flow.Naming) {
-	if rule == (flow.Naming{}) {
+func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming) {
+	if rule == (Naming{}) {
 		return
 	}
-	names := namesOf(made...)
+	names := NamesOf(made...)
 	merged := merges && len(names) < len(given)
 	splits := rule.Splits && slices.Equal(given, []ports.PartName{0})
-	if !merged && !splits && isSubsequence(names, given) {
+	if !merged && !splits && IsSubsequence(names, given) {
 		return
 	}
 	heirs, all := map[ports.PartName]int{}, record.Combine(given)
@@ -56,8 +68,9 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flo
 		heirs[names[i]]++
 	}
 	var contents []ports.Digest
-	if rule.ByContent && (splits || len(heirs) < len(names)) {
-		contents = digestsOf(made...)
+	hasSiblings := splits || len(heirs) < len(names)
+	if rule.ByContent && hasSiblings {
+		contents = DigestsOf(made...)
 	}
 	equal := map[[2]ports.Digest]int{} // equal parts are no duplicates, so they are numbered
 	for i, parent := range names {
@@ -74,7 +87,8 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule flo
 	setNames(made, names)
 }
 
-func isSubsequence(some, all []ports.PartName) bool {
+// IsSubsequence reports whether removing names from all can leave some.
+func IsSubsequence(some, all []ports.PartName) bool {
 	for _, name := range all {
 		if len(some) > 0 && some[0] == name {
 			some = some[1:]
@@ -83,15 +97,15 @@ func isSubsequence(some, all []ports.PartName) bool {
 	return len(some) == 0
 }
 
-// byNumber returns the Naming for parts whose order is the same in every attempt.
-func byNumber(format ports.FormatVersion, basis string) flow.Naming {
+// ByNumber returns the Naming for parts whose order is the same in every attempt.
+func ByNumber(format ports.FormatVersion, basis string) Naming {
 	if record.IsPositional(format) {
-		return flow.Naming{}
+		return Naming{}
 	}
-	return flow.Naming{Basis: basis}
+	return Naming{Basis: basis}
 }
 
 // NameReceived names the parts of a new message.
 func NameReceived(batches []ports.Batch, format ports.FormatVersion) {
-	nameParts([]ports.PartName{0}, batches, false, byNumber(format, "received"))
+	nameParts([]ports.PartName{0}, batches, false, ByNumber(format, "received"))
 }

@@ -2,74 +2,13 @@ package worker
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"slices"
-	"strconv"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
-
-// knownWriters returns the steps that may have written the message.
-func (t *task) knownWriters() (writers []ports.Writer) {
-	if note := (messageNotes{t}).Get(record.WritersNote); note == "" || json.Unmarshal([]byte(note), &writers) != nil {
-		return t.content.envelope.Writers
-	}
-	return writers
-}
-
-// newWriters returns those of a step that a resumed message has not met. step is an index of flow.Policy.Writers.
-func (t *task) newWriters(step int) []ports.Writer {
-	if t.record == nil || t.content.envelope.Route == "" {
-		return nil
-	}
-	known := t.knownWriters()
-	return slices.DeleteFunc(slices.Clone(t.loop.Workflow.Policy.Writers[step]), func(w ports.Writer) bool {
-		return slices.ContainsFunc(known, func(k ports.Writer) bool { return w.SameKeys(k, record.IsPositional(t.content.format)) })
-	})
-}
-
-// skippedNote returns the key of the note with flow.Bookmark.Skipped. Without it, the recorded route would not show which step may have
-// the message, and a service that is added later could change or move its parts.
-func (t *task) skippedNote() string {
-	return "(skipped)" + ports.DigestOf(t.content.envelope.Route, t.content.step).String()
-}
-
-func (t *task) notedSkips() int {
-	count, _ := strconv.Atoi(messageNotes{t}.Get(t.skippedNote())) // 0 without a note
-	return max(count, 0)
-}
-
-// newSkips returns what the skippedNote has to say before a step gets a resumed message, or 0 if it needs no change.
-func (t *task) newSkips(step int) int {
-	if t.record == nil {
-		return 0
-	}
-	if count := t.loop.Workflow.Policy.Skipped(flow.Bookmark{Route: t.content.envelope.Route, Step: t.content.step}, step); count > t.notedSkips() {
-		return count
-	}
-	return 0
-}
-
-// noteWriters records the newWriters before they write, so that the next version of the file detects a change of their keys too.
-// It also records the newSkips.
-func (t *task) noteWriters(step int) error {
-	if count := t.newSkips(step); count > 0 {
-		if err := (messageNotes{t}).Set(t.skippedNote(), strconv.Itoa(count)); err != nil {
-			return err
-		}
-	}
-	added := t.newWriters(step)
-	if len(added) == 0 {
-		return nil
-	}
-	text, _ := json.Marshal(slices.Concat(t.knownWriters(), added)) // it has only strings
-	return messageNotes{t}.Set(record.WritersNote, string(text))
-}
 
 // skipsAccepted reports whether an attempt leaves out accepted writes. A sender that gets an answer needs all writes again, because any of
 // them may make that answer.
@@ -80,7 +19,7 @@ func (t *task) skipsAccepted() bool {
 // recordsParts reports whether the message has a ports.PartWrites.
 func (t *task) recordsParts() bool {
 	w := t.loop.Workflow
-	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && !record.IsPositional(t.content.format)
+	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && !record.IsPositional(t.payload.Format())
 }
 
 // notedWrites returns what the notes of the message record of its table.
@@ -90,7 +29,7 @@ func (t *task) notedWrites() (w ports.Writes) {
 		w = ports.SentElsewhere()
 	}
 	if t.recordsParts() {
-		w.Parts = ports.ParsePartWrites(t.content.envelope.Occurrence, notes.Get(record.AcceptedNote))
+		w.Parts = ports.ParsePartWrites(t.payload.Envelope.Occurrence, notes.Get(record.AcceptedNote))
 	}
 	return w
 }
@@ -145,10 +84,10 @@ func (t *Term) offerNotes(ops []cluster.Op) {
 // recordAccepted records the result of a write after which the message may still fail.
 func (p *write) recordAccepted() {
 	some, named := errors.AsType[*component.PartErrors](p.err)
-	if p.partWrites() == nil || p.order.Cause != nil || named && len(some.Failed) == 0 || p.err == nil && p.order.Batch == len(p.content.batches)-1 {
+	if p.partWrites() == nil || p.order.Cause != nil || named && len(some.Failed) == 0 || p.err == nil && p.order.Batch == len(p.payload.Batches())-1 {
 		return
 	}
-	b, writer := p.content.batches[p.order.Batch], ports.DigestOf(p.loop.Workflow.Policy.Layout)
+	b, writer := p.payload.Batches()[p.order.Batch], ports.DigestOf(p.loop.Workflow.Policy.Layout)
 	for i := 0; i < b.Parts() && p.partWrites().Len() < ports.MaxRecordedParts; i++ {
 		if ports.FailureAt(p.err, i) == nil {
 			p.partWrites().Raise(p.partWrites().Part(b, i), ports.WriterOf(b.Digest(i), writer), ports.Accepted)

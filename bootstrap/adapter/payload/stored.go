@@ -1,0 +1,94 @@
+package payload
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
+
+// This file encodes the version of a failed message that an operator's retry begins with.
+
+// ForStore encodes a version of the message with this id, and adds what this attempt has done since. envelope is used unless the version is
+// encoded already.
+func (p *Payload) ForStore(version Snapshot, envelope *record.Envelope, id string) ([]byte, error) {
+	if version.rebuilt {
+		first := p.batches[0].Meta(record.MetaFirstAttempt)
+		for _, b := range version.batches {
+			b.SetMeta(ports.MetaMessageID, id)
+			if first != "" {
+				b.SetMeta(record.MetaFirstAttempt, first)
+			}
+		}
+	}
+	encoded, err := p.encoder.encode(version, envelope)
+	if err != nil {
+		return nil, err
+	}
+	if encoded == nil {
+		return nil, errors.New("it is not known any more what it was")
+	}
+	codec := p.encoder.Codec
+	e, damage := record.ParseEnvelope(codec.Envelope(encoded))
+	if damage == nil && !record.IsPositional(p.encoder.format) { // a retry reports damage
+		e.Past, e.Tracked, e.Uncaught = p.Envelope.PastAfter(p.saved.Step), p.Envelope.Tracked, nil
+		encoded = codec.WithEnvelope(slices.Clip(encoded), e.Encode())
+	}
+	return encoded, nil
+}
+
+// ForHeldEntry returns what the entry of the message needs, so that a retry on another master begins with the result of ForStore, which
+// has passed a step. It is empty if the mirror has that already, or cannot take it.
+func (p *Payload) ForHeldEntry(stored []byte, step string) Snapshot {
+	entry := Snapshot{Step: step, encoded: stored}
+	if step == "" { // no change leads an entry back to the start
+		entry = p.savedWithOriginal(stored)
+	}
+	tooLarge := p.encoder.Limit > 0 && int64(len(entry.encoded)) > p.encoder.Limit
+	if tooLarge || bytes.Equal(entry.encoded, p.saved.encoded) {
+		return Snapshot{}
+	}
+	return entry
+}
+
+// savedWithOriginal returns the saved snapshot with the stored message as its original; see record.Envelope.OriginalAt.
+func (p *Payload) savedWithOriginal(stored []byte) Snapshot {
+	original, err := p.encoder.Codec.WithoutCredentials(stored)
+	if err != nil || p.saved.encoded == nil {
+		return Snapshot{}
+	}
+	if len(p.Envelope.Uncaught) > 0 { // the failed service has yet to read the credentials, and the entry has lost them since
+		original = stored
+	}
+	if p.encoder.forOnError != nil && !bytes.Equal(original, stored) {
+		return Snapshot{}
+	}
+	envelope := p.Envelope
+	envelope.OriginalAt = p.saved.Step
+	batches := slices.Clip(p.saved.encoded[:len(p.saved.encoded)-p.saved.appended])
+	return Snapshot{Step: p.saved.Step, encoded: p.encoder.complete(batches, original, envelope.Encode())}
+}
+
+// Seal returns the payload of a failed message as the store keeps it: without credentials, and with the digests of its parts, unless it has
+// them from an earlier time in a store.
+func Seal(codec ports.Codec, f ports.Failed) ([]byte, error) {
+	sealed, err := codec.WithoutCredentials(f.Payload)
+	if err != nil {
+		return nil, err
+	}
+	e, damage := record.ParseEnvelope(codec.Envelope(sealed))     // a retry reports damage
+	if e.OriginalAt != "" || e.HasOriginal || e.Uncaught != nil { // a retry begins with the files, which an operator may edit
+		e.OriginalAt, e.HasOriginal, e.Uncaught = "", false, nil
+		sealed = codec.WithEnvelope(slices.Clip(sealed), e.Encode())
+	}
+	needsDigests := damage == nil && e.Stored == nil && !record.IsPositional(codec.Format(sealed))
+	if needsDigests {
+		if batches, damage := codec.Unmarshal(sealed); damage == nil {
+			e.Past, e.Stored = e.PastAfter(f.Step), DigestsOf(batches...)
+			sealed = codec.WithEnvelope(slices.Clip(sealed), e.Encode())
+		}
+	}
+	return sealed, nil
+}

@@ -1,0 +1,80 @@
+package worker
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
+
+// deploymentNotes are the notes of a message that continues in another version of the adapter file. They record what its envelope cannot
+// show: which new steps may have written it, and which removed services it has left out. A step is an index of flow.Policy.Writers.
+type deploymentNotes struct {
+	notes   messageNotes
+	policy  *flow.Policy
+	payload *payload.Payload
+	// resumed is false for a new delivery, which needs no such notes.
+	resumed bool
+}
+
+func (t *task) deploymentNotes() deploymentNotes {
+	return deploymentNotes{notes: messageNotes{t}, policy: &t.loop.Workflow.Policy, payload: t.payload, resumed: t.record != nil}
+}
+
+// knownWriters returns the steps that may have written the message.
+func (d deploymentNotes) knownWriters() []ports.Writer {
+	if writers, noted := record.ParseWriters(d.notes.Get(record.WritersNote)); noted {
+		return writers
+	}
+	return d.payload.Envelope.Writers
+}
+
+// newWriters returns the writers of a step that the message has not met.
+func (d deploymentNotes) newWriters(step int) []ports.Writer {
+	if !d.resumed || d.payload.Envelope.Route == "" {
+		return nil
+	}
+	known, positional := d.knownWriters(), record.IsPositional(d.payload.Format())
+	return slices.DeleteFunc(slices.Clone(d.policy.Writers[step]), func(w ports.Writer) bool {
+		return slices.ContainsFunc(known, func(k ports.Writer) bool { return w.SameKeys(k, positional) })
+	})
+}
+
+func (d deploymentNotes) skippedKey() string {
+	return record.SkippedNote(d.payload.Envelope.Route, d.payload.Saved().Step)
+}
+
+// skipped returns the recorded flow.Bookmark.Skipped.
+func (d deploymentNotes) skipped() int { return record.ParseSkipped(d.notes.Get(d.skippedKey())) }
+
+// newSkips returns what skipped has to be before a step gets the message, or 0 if it needs no change.
+func (d deploymentNotes) newSkips(step int) int {
+	if !d.resumed {
+		return 0
+	}
+	if count := d.policy.Skipped(bookmarkOf(d.payload), step); count > d.skipped() {
+		return count
+	}
+	return 0
+}
+
+// areCurrent reports whether a step may get the message without an update.
+func (d deploymentNotes) areCurrent(step int) bool {
+	return len(d.newWriters(step)) == 0 && d.newSkips(step) == 0
+}
+
+// update commits the notes before a step gets the message, so that the next version of the file detects a change of its keys too.
+func (d deploymentNotes) update(step int) error {
+	if count := d.newSkips(step); count > 0 {
+		if err := d.notes.Set(d.skippedKey(), record.EncodeSkipped(count)); err != nil {
+			return err
+		}
+	}
+	added := d.newWriters(step)
+	if len(added) == 0 {
+		return nil
+	}
+	return d.notes.Set(record.WritersNote, record.EncodeWriters(slices.Concat(d.knownWriters(), added)))
+}

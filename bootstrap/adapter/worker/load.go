@@ -1,0 +1,108 @@
+package worker
+
+import (
+	"errors"
+
+	"github.com/google/uuid"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// This file fills the payload of a task, and collects what the table and the notes record about its message.
+
+// load performs flow.Load.
+func (t *task) load(r flow.Load) flow.Event {
+	load := t.loadDelivery
+	if r.FromRecord {
+		load = t.loadRecord
+	}
+	loaded, err := load()
+	t.joinTrace()
+	t.progress.showBookmark(t.payload)
+	if err != nil {
+		return failed(err)
+	}
+	loaded.Writes = t.notedWrites()
+	return flow.Event{Loaded: loaded}
+}
+
+func (t *task) loadDelivery() (loaded flow.Loaded, err error) {
+	defer ports.Recover("reading of the delivery", &err)
+	w, term, d := t.loop.Workflow, t.loop.term, t.delivery
+	if d.Batch == nil {
+		return loaded, errors.New("the delivery has no content")
+	}
+	t.findParent(d.Batch) // before the id of the sender is replaced
+	d.Batch.SetMeta(ports.MetaMessageID, t.id)
+	w.Credentials.dropUnread(0, d.Batch)
+
+	reception := flow.Reception{
+		Digest:      t.digest,
+		Amendable:   d.Amendable,
+		Redelivered: d.Redelivered,
+		Cluster:     term.Cluster(),
+		Earlier:     t.earlier(),
+		Generated:   len(t.id) == 36 && uuid.Validate(t.id) == nil,
+		Chosen:      t.digest != "" || w.Config.Consumer.MessageID != nil,
+		Content:     func() ports.Digest { return record.Combine(payload.DigestsOf(d.Batch)) },
+	}
+	reception.HasSplits, _ = term.Table.HasSplits(t.id)
+	basis := w.Policy.Identify(&reception, t.facts())
+
+	envelope := &t.payload.Envelope
+	*envelope = basis.Envelope
+	if component.IsContent(d.Fault) && !w.Policy.Source.Redelivers && d.Batch.Unreadable() == nil {
+		envelope.Fault = redact.ErrorText(d.Fault)
+	}
+	envelope.Trace = receivedTrace(d)
+	if t.trail != nil {
+		envelope.Tracked = withKeys(nil, t.trail.keys)
+	}
+	return flow.Loaded{Earlier: reception.Earlier, Exact: basis.Exact}, t.payload.Receive(d.Batch, basis.Format)
+}
+
+func (t *task) loadRecord() (flow.Loaded, error) {
+	w, table := t.loop.Workflow, t.loop.term.Table
+	t.progress.setReceived(t.record.Received)
+	edit, err := t.payload.Resume(t.record.Payload, t.record.Step, table.Splits(t.id).Keys())
+	if err != nil {
+		return flow.Loaded{}, err
+	}
+	t.setScope()
+
+	at := bookmarkOf(t.payload)
+	at.Released = t.retry != nil
+	at.Failed = t.retry != nil && t.retry.Order.From == flow.InStore
+	if twice := w.Policy.Lookalike(at); twice != "" {
+		w.Log.Warn("a message passes "+twice, "message-id", t.id)
+	}
+	for _, part := range edit.Ignored {
+		part.Parent = t.id
+		w.Log.Warn("an edited part is left out, because it was split off; correct that message instead", "message-id", t.id, "part", part.String())
+	}
+
+	notes := t.deploymentNotes()
+	return flow.Loaded{
+		Earlier:         t.earlier(),
+		Exact:           edit.Found,
+		UnfinishedParts: table.UnfinishedParts(t.id),
+		Writers:         notes.knownWriters(),
+		Skipped:         notes.skipped(),
+	}, nil
+}
+
+// bookmarkOf returns the place of a message after its last finished service.
+func bookmarkOf(p *payload.Payload) flow.Bookmark {
+	return flow.Bookmark{Route: p.Envelope.Route, Step: p.Saved().Step}
+}
+
+// RouteOf returns the flow.Bookmark.Route of an encoded message. A damaged envelope is reported when the message is loaded.
+func (t *Term) RouteOf(encoded []byte) string {
+	e, _ := record.ParseEnvelope(t.Codec.Envelope(encoded))
+	return e.Route
+}
