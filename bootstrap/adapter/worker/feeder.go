@@ -26,10 +26,6 @@ type feeder struct {
 	random *bufio.Reader
 	// arrival is when the last message came in. No two have the same time, so that it gives their order.
 	arrival time.Time
-	// left is set when no worker has taken a delivery, because the workflow stops.
-	left bool
-	// lastAdmitted is task.admitted of the last delivery that was handed out, or nil.
-	lastAdmitted <-chan struct{}
 }
 
 // run hands the replays to the workers, then the consumer's deliveries. It returns true at the end of the input.
@@ -44,7 +40,7 @@ func (f *feeder) run(replays []Replay) (endOfInput bool) {
 
 func (f *feeder) feed() (endOfInput bool) {
 	l, w := f.loop, f.loop.Workflow
-	ahead := ports.WithCall(l.receiving, func(c *ports.Call) { c.Ahead, c.InOrder = l.queue.largest, w.Config.Pool == 1 })
+	ahead := ports.WithCall(l.receiving, func(c *ports.Call) { c.Ahead, c.InOrder = l.queue.largest, l.order.isKept() })
 	w.Stats.SetPace(l.pace())
 	for failed := 0; ; {
 		if err := l.halted(); err != nil {
@@ -61,7 +57,8 @@ func (f *feeder) feed() (endOfInput bool) {
 		delivery, err := f.receive(ctx)
 		switch {
 		case err == nil:
-			if failed = 0; !f.dispatch(delivery) {
+			failed = 0
+			if !f.dispatch(delivery) {
 				return false
 			}
 		case errors.Is(err, component.ErrEndOfInput):
@@ -153,52 +150,32 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	l.term.Table.Arrive(t.id)
 	l.Workflow.Stats.Queue(1)
 	defer l.Workflow.Stats.Queue(-1)
-	overtakes := f.left && l.Workflow.Config.Pool == 1
 	ctx := l.ctx
 	if l.Workflow.Policy.Source.Transient { // its message may be left as soon as waiting ones may
 		ctx = l.waiting
-		if l.Workflow.Config.Pool == 1 && !l.term.Unmirrored {
-			t.admitted = make(chan struct{})
-		}
 	}
-	if admitted := t.admitted; !overtakes && f.handOut(ctx, t) {
-		f.lastAdmitted = admitted
+	admitted := l.order.trackAdmission()
+	t.admitted = admitted
+	if l.order.mayHandOut() && f.handOut(ctx, t) {
+		l.order.handedOut(admitted)
 		return true
 	}
-	f.left = true
-	f.awaitAdmitted()
+	l.order.deliveryLeft()
 	l.withWorker(func(w *worker) { w.leave(t) })
 	return false
-}
-
-// awaitAdmitted waits until the mirror has the deliveries that were handed out: the next master resumes messages in the order of the mirror.
-// It gives up after half the time of drain, because a loss is worse than a wrong order.
-func (f *feeder) awaitAdmitted() {
-	if f.lastAdmitted == nil {
-		return
-	}
-	ctx, cancel := outlasting(f.loop.ctx, f.loop.term.Grace/8)
-	defer cancel()
-	select {
-	case <-f.lastAdmitted:
-	case <-ctx.Done():
-	}
-	f.lastAdmitted = nil
 }
 
 // handOut waits until the task has a place in the window, or a worker. It returns false if ctx ends first.
 func (f *feeder) handOut(ctx context.Context, t *task) bool {
 	l, w := f.loop, f.loop.Workflow
 	pace := w.Policy.Admit(l.pace(), t.anonymous, t.delivery != nil && t.delivery.Ungrouped)
-	resumes := w.Config.Pool == 1 && (t.record != nil || l.term.Table.Get(t.id).Status == flow.Awaited)
-	if resumes {
-		l.resuming.active.Add(1)
-	}
-	if w.Stats.SetPace(pace); !pace.ReadsAhead {
+	resumes := l.order.beginResumption(t)
+	w.Stats.SetPace(pace)
+	if !pace.ReadsAhead {
 		if resumes { // the previous master may have read ahead, and the source cannot redeliver those messages while the feeder waits
-			defer l.resuming.end()
+			defer l.order.endResumption()
 		}
-		return l.queue.handOver(ctx, t, w.Config.Pool)
+		return l.order.awaitWindow(ctx) && l.queue.handOver(ctx, t, w.Config.Pool)
 	}
 	place := l.queue.enter(ctx, t.size())
 	return place != nil && f.readAhead(t, place, resumes) //nolint:contextcheck // ctx only bounds the wait for a place
@@ -207,9 +184,11 @@ func (f *feeder) handOut(ctx context.Context, t *task) bool {
 // readAhead claims the id, and passes the task to the stage of receptions. It returns false if receiving ends first.
 func (f *feeder) readAhead(t *task, place *place, resumes bool) bool {
 	l, unfinished := f.loop, t.dequeue()
-	if t.place, t.resumes = place, resumes; !unfinished {
-		if l.queue.leave(t); resumes {
-			l.resuming.end()
+	t.place, t.resumes = place, resumes
+	if !unfinished {
+		l.queue.leave(t)
+		if resumes {
+			l.order.endResumption()
 		}
 		return true
 	}

@@ -33,6 +33,7 @@ type Loop struct {
 	// slots is nil unless the producer gathers messages into batches.
 	slots *gatherSlots
 	queue *queue
+	order *order
 	// receptions and ends take the first and the last commit of a message that is read ahead off the workers.
 	receptions, ends stage
 	// injected has the tasks that do not come from the feeder: retries and releases of operators, and late replays.
@@ -41,15 +42,10 @@ type Loop struct {
 	givingUp chan struct{}
 	// lastOffered keeps released messages in order: it is closed when a worker has the latest one; nil if none was released.
 	lastOffered atomic.Pointer[chan struct{}]
-	resuming    resumptions
-	// blocked is set when a workflow with a pool of one has left a message. To keep the order it leaves all later messages too.
-	blocked atomic.Bool
 	// disjoint is the latest flow.Conditions.Disjoint.
 	disjoint atomic.Bool
 	// begun counts the messages whose steps have begun.
 	begun atomic.Int64
-	// lastQueued is the id of the latest task that was put into a queue.
-	lastQueued atomic.Pointer[string]
 	// produceFailures counts the messages in a row that the producer has not taken. broken is why the workflow has to be restarted.
 	produceFailures atomic.Int64
 	broken          atomic.Pointer[error]
@@ -90,6 +86,7 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 	}
 	smallest := max(w.Config.Window, w.Config.Pool+w.Policy.Gathers) // or workers would be idle, and batches never full
 	l.queue, l.injected = newQueue(smallest, max(smallest, cmp.Or(w.Config.Window, maxAutomatic))), make(chan *task)
+	l.order = newOrder(l)
 	l.receptions.perform, l.ends.perform = l.admit, l.finish
 	l.givingUp = make(chan struct{}, 1)
 	return l

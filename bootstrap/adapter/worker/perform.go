@@ -69,7 +69,7 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.Park:
 		settle := t.source.takeSettle()
 		if t.delivery != nil && t.delivery.Parked != nil {
-			settle = l.resuming.countUntil(settle)
+			settle = l.order.parked(settle)
 			t.delivery.Parked()
 		}
 		table.Park(t.id, l.Workflow.Config.ID, settle)
@@ -135,8 +135,8 @@ func (t *task) closeSpan(e flow.Close) {
 	switch e.Span {
 	case flow.SpanWork:
 		t.stopWork(e.Failed)
-		if e.Left && l.Workflow.Config.Pool == 1 && l.receiving.Err() != nil {
-			l.blocked.Store(true)
+		if e.Left {
+			l.order.messageLeft()
 		}
 	case flow.SpanProduce:
 		t.watch.Stop(&t.producer.Probe, t.produceStart, e.Failed)

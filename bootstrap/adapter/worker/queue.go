@@ -93,10 +93,8 @@ func (q *queue) len() int {
 // handOver waits until a worker has a task that is not read ahead. If ctx ends first, it takes the task back and returns false. With a
 // pool of several, one task may stay in the queue, so that a worker that finishes a message need not wait for the consumer.
 func (q *queue) handOver(ctx context.Context, t *task, pool int) (taken bool) {
-	if pool == 1 && !q.await(ctx, func() bool { return q.used == 0 }) { // or it would overtake the messages in the window
-		return false
-	}
-	if q.push(t); q.await(ctx, func() bool { return len(q.tasks) < min(pool, 2) }) {
+	q.push(t)
+	if q.await(ctx, func() bool { return len(q.tasks) < min(pool, 2) }) {
 		return true
 	}
 	q.change(func() {
@@ -104,6 +102,11 @@ func (q *queue) handOver(ctx context.Context, t *task, pool int) (taken bool) {
 		q.tasks = slices.DeleteFunc(q.tasks, func(other *task) bool { return other == t })
 	})
 	return taken
+}
+
+// awaitEmptyWindow waits until no task has a place. It returns false if ctx ends first.
+func (q *queue) awaitEmptyWindow(ctx context.Context) bool {
+	return q.await(ctx, func() bool { return q.used == 0 })
 }
 
 // enter waits for a place. It returns nil if ctx ends first.

@@ -17,14 +17,15 @@ type queued struct {
 	idle    chan struct{}
 	// obeyed says that an order has ended the task. It has released everything but its place.
 	obeyed bool
-	// predecessor is the id of the message that was queued before this one, or nil.
+	// predecessor is the id of the message that this one must not overtake, or nil.
 	predecessor *string
 }
 
 // enqueue is called before a task with a claim is put into a queue.
 func (t *task) enqueue() {
-	if t.inQueue = true; t.idle == nil {
-		t.idle, t.predecessor = make(chan struct{}, 1), t.loop.lastQueued.Swap(new(t.id))
+	t.inQueue = true
+	if t.idle == nil {
+		t.idle, t.predecessor = make(chan struct{}, 1), t.loop.order.enqueued(t.id)
 	}
 	t.awaitOrders()
 }
@@ -60,9 +61,7 @@ func (t *task) obey() {
 		return
 	}
 	if !t.obeyed && t.isOrdered() {
-		if t.predecessor != nil && t.loop.Workflow.Config.Pool == 1 {
-			t.loop.term.predecessors.set(t.id, *t.predecessor)
-		}
+		t.loop.order.takenOut(t.id, t.predecessor)
 		t.loop.withWorker(func(w *worker) { t.obeyed = w.obey(t) })
 	}
 	if t.obeyed {

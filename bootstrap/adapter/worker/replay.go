@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -64,7 +61,8 @@ func (l *Loop) Inject(ctx context.Context, r *Retry) error {
 	t := l.replayTask(r.Replay)
 	t.retry = r
 	injected := l.injected
-	if !r.Order.Release && !l.awaitPredecessors(ctx, t.id) || l.receiving.Err() != nil { // a worker may still be free
+	inTurn := r.Order.Release || l.order.awaitPredecessors(ctx, t.id)
+	if !inTurn || l.receiving.Err() != nil { // a worker may still be free
 		injected = nil
 	}
 	select {
@@ -129,55 +127,15 @@ func (l *Loop) awaitSource(ctx context.Context) {
 			return
 		}
 	}
-	for rest, since := delay, time.Now(); rest > 0; rest = delay - min(time.Since(since), l.resuming.idle()) {
+	for rest, since := delay, time.Now(); rest > 0; rest = delay - min(time.Since(since), l.order.sourceIdle()) {
 		if !wait.Sleep(ctx, min(rest, time.Second)) {
 			return
 		}
-		if rescanned == nil && l.mayBeBlocked() {
+		if rescanned == nil && l.order.mayBlockSource() {
 			since = time.Now()
 		}
 	}
 	l.ReplayLater(l.giveUpWaiting(reason)...)
-}
-
-// mayBeBlocked reports whether the awaited messages of an ordered window may be behind a held one. That is known only when the source has
-// delivered the held message, for which it needs a connection.
-func (l *Loop) mayBeBlocked() bool {
-	w := l.Workflow
-	return w.Config.Pool == 1 && (l.pace().ReadsAhead || w.Policy.Pace(flow.Conditions{Grouping: ports.Appends}).RunsAhead) &&
-		l.term.Table.Count(w.Config.ID, flow.OnHold) > 0 && w.Consumer.Unconnected() != nil
-}
-
-// resumptions tracks the resumed messages in the window of an ordered workflow, and the held ones that block their source. While they
-// wait, for a receiver or an operator, the source cannot deliver the awaited messages behind them, and a replay of those would overtake them.
-type resumptions struct {
-	active atomic.Int64
-	ended  atomic.Pointer[time.Time]
-}
-
-// countUntil counts a parked delivery until the returned function has settled it.
-func (r *resumptions) countUntil(settle inflight.Settle) inflight.Settle {
-	r.active.Add(1)
-	return func(ctx context.Context, failure error) error {
-		defer r.end()
-		return settle(ctx, failure)
-	}
-}
-
-func (r *resumptions) end() {
-	r.ended.Store(new(time.Now()))
-	r.active.Add(-1)
-}
-
-// idle returns for how long there has been none.
-func (r *resumptions) idle() time.Duration {
-	if r.active.Load() > 0 {
-		return 0
-	}
-	if ended := r.ended.Load(); ended != nil {
-		return time.Since(*ended)
-	}
-	return math.MaxInt64
 }
 
 // giveUpWaiting claims the awaited messages that have not arrived, in their order. Should the source deliver one after all, the mirror

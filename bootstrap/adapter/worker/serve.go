@@ -165,7 +165,7 @@ func (t *task) save(r flow.Save) flow.Event {
 // splitOff performs flow.SplitOff.
 func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	l, id := t.loop, r.Child.ID()
-	if r.Batch == payload.InDraft && t.place != nil && l.blocked.Load() { // the next start would replay the part before the earlier messages
+	if r.Batch == payload.InDraft && t.place != nil && l.order.isBlocked() { // the next start would replay the part before the earlier messages
 		return t.interruption()
 	}
 	claim, _ := l.term.Table.TryClaim(id)

@@ -36,7 +36,7 @@ type task struct {
 	// request is what the message waits for, and steps counts its requests.
 	request flow.Request
 	steps   int
-	// admitted, if not nil, is closed when the mirror has the message or will not get it. See feeder.awaitAdmitted.
+	// admitted, if not nil, is closed when the mirror has the message or will not get it. See order.trackAdmission.
 	admitted chan struct{}
 	// place is nil unless the task is read ahead. memory is its reservation while no worker has it.
 	place  *place
@@ -60,7 +60,7 @@ type task struct {
 	anonymous, offered bool
 	// returned says that its notes are kept for the next delivery of the id.
 	returned bool
-	// resumes says that Loop.resuming counts it.
+	// resumes is set if order.beginResumption has counted it.
 	resumes bool
 	// unstored is the message as the store has failed to take it, or nil.
 	unstored *ports.Failed
@@ -276,7 +276,7 @@ func (t *task) release() {
 		t.claim.Release()
 	}
 	if t.resumes {
-		t.loop.resuming.end()
+		t.loop.order.endResumption()
 	}
 	t.memory.Release()
 	t.work.End(t.payload.EncodedSize())
@@ -305,7 +305,7 @@ func (t *task) facts() flow.Facts {
 		Response: t.source.response.get(), Failing: t.failing() != nil,
 	}
 	f.SentElsewhere = f.SentElsewhere || t.mayPrecedeRestore()
-	if l.blocked.Load() {
+	if l.order.isBlocked() {
 		f.Blocked = l.stopping()
 	}
 	return f
@@ -331,7 +331,7 @@ func (t *task) ownInterruption() flow.Event {
 	switch {
 	case t.dropping() != nil:
 		return flow.Event{Result: flow.DropOrdered}
-	case t.place != nil && t.loop.blocked.Load(): // it has begun before the earlier message was left
+	case t.place != nil && t.loop.order.isBlocked(): // it has begun before the earlier message was left
 		return halted(t.loop.stopping())
 	case t.isRevoked():
 		return halted(flow.Halt(ports.ErrRevoked))
