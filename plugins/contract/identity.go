@@ -26,7 +26,7 @@ import (
 const EnvHostCertificate = "PLUGIN_CLIENT_CERT"
 
 // NewIdentity creates what go-plugin's AutoMTLS would: a certificate for one run of a plugin, also as PEM, and a TLS configuration that
-// presents it and trusts no peer yet. The key uses P-256, because the first use of go-plugin's P-521 costs 7 ms.
+// presents it and trusts no peer yet. The key uses P-256: gRPC libraries on BoringSSL, such as Python's, refuse go-plugin's P-521.
 func NewIdentity() (config *tls.Config, certificate string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -4,21 +4,33 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
+	"google.golang.org/grpc/status"
 
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 	profilerv1 "github.com/understudy-ha/understudy/proto/gen/understudy/profiler/v1"
 )
 
+// reflectionV1Alpha is the only version of reflection that some gRPC libraries serve, such as Python's. Its messages are those of v1.
+const reflectionV1Alpha = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
+
 // Served asks a plugin which of our services it has: some of ServiceAgent, ServiceFailover, ServiceCacheSync, ServiceComponents.
 // It asks gRPC's own server reflection, which go-plugin turns on and which every gRPC implementation has.
 func Served(ctx context.Context, conn grpc.ClientConnInterface, plugin string) ([]string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answer, err := listServices(ctx, conn)
+	answer, err := listServices(ctx, conn, reflectionv1.ServerReflection_ServerReflectionInfo_FullMethodName)
+	if status.Code(err) == codes.Unimplemented {
+		answer, err = listServices(ctx, conn, reflectionV1Alpha)
+	}
+	if status.Code(err) == codes.Unimplemented {
+		return nil, fmt.Errorf("plugin %s: list services: %w: enable gRPC server reflection, v1 or v1alpha", plugin, ErrNotServed)
+	}
 	if err != nil {
 		return nil, fromStatus(ctx, plugin, "list services", err)
 	}
@@ -40,19 +52,19 @@ func Served(ctx context.Context, conn grpc.ClientConnInterface, plugin string) (
 	return served, nil
 }
 
-func listServices(ctx context.Context, conn grpc.ClientConnInterface) (*reflectionv1.ListServiceResponse, error) {
-	stream, err := reflectionv1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
+func listServices(ctx context.Context, conn grpc.ClientConnInterface, method string) (*reflectionv1.ListServiceResponse, error) {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
 		return nil, err
 	}
-	err = stream.Send(&reflectionv1.ServerReflectionRequest{
+	err = stream.SendMsg(&reflectionv1.ServerReflectionRequest{
 		MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{},
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, io.EOF) { // After EOF, RecvMsg returns the reason.
 		return nil, err
 	}
-	r, err := stream.Recv()
-	if err != nil {
+	var r reflectionv1.ServerReflectionResponse
+	if err := stream.RecvMsg(&r); err != nil {
 		return nil, err
 	}
 	if refused := r.GetErrorResponse(); refused != nil {

@@ -78,29 +78,20 @@ func (l *Library) Launch(ctx context.Context, name string) (*Plugin, error) {
 }
 
 func (l *Library) clientConfig(process *process) (*plugin.ClientConfig, error) {
-	identity, certificate, err := contract.NewIdentity()
+	config, environment, err := contract.NewClientConfig(process.name)
 	if err != nil {
 		return nil, err
 	}
-	return &plugin.ClientConfig{
-		HandshakeConfig:  contract.Handshake(),
-		VersionedPlugins: contract.VersionedPlugins(process.name),
-		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
-		GRPCDialOptions:  contract.DialOptions(),
-		TLSConfig:        identity,
-		SkipHostEnv:      true,
-		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: l.sockets.path},
-		// The loader's own timeout must expire first; it covers more than the handshake.
-		StartTimeout: l.options.StartTimeout + time.Minute,
-		RunnerFunc: func(_ hclog.Logger, cmd *exec.Cmd, _ string) (runner.Runner, error) {
-			process.prepare(append(cmd.Env, contract.EnvHostCertificate+"="+certificate), l.level())
-			return process, nil
-		},
-		// The loader logs the relevant events itself.
-		Logger:     hclog.NewNullLogger(),
-		SyncStdout: &lineLog{log: process.output.log, stream: "stdout"},
-		SyncStderr: &lineLog{log: process.output.log, stream: "stderr"},
-	}, nil
+	config.UnixSocketConfig = &plugin.UnixSocketConfig{TempDir: l.sockets.path}
+	// The loader's own timeout must expire first; it covers more than the handshake.
+	config.StartTimeout = l.options.StartTimeout + time.Minute
+	config.RunnerFunc = func(_ hclog.Logger, cmd *exec.Cmd, _ string) (runner.Runner, error) {
+		process.prepare(append(environment, cmd.Env...), l.level())
+		return process, nil
+	}
+	config.SyncStdout = &lineLog{log: process.output.log, stream: "stdout"}
+	config.SyncStderr = &lineLog{log: process.output.log, stream: "stderr"}
+	return config, nil
 }
 
 // shake starts the process, performs the handshake and queries the plugin's services.

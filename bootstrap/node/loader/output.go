@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+
+	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 const (
@@ -58,7 +60,8 @@ func (o *output) readStdout(r io.Reader) {
 		}
 		// An error means that go-plugin has given up. The line is truncated, because go-plugin would not read the rest of a longer one, and
 		// this write would block forever.
-		_, _ = o.helloWriter.Write(append(line[:min(len(line), bufio.MaxScanTokenSize/2)], '\n'))
+		hello := string(line[:min(len(line), bufio.MaxScanTokenSize/2)])
+		_, _ = io.WriteString(o.helloWriter, contract.NormalizeHandshake(hello)+"\n")
 		o.end()
 	})
 }

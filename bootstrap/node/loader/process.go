@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -59,36 +60,17 @@ func newProcess(name, path string, logger *slog.Logger) *process {
 	}
 }
 
-// prepare sets the command up. environment holds go-plugin's variables for the plugin.
+// prepare sets the command up. environment holds the variables of the contract and of go-plugin.
 func (p *process) prepare(environment []string, level slog.Level) {
 	cmd := exec.Command(p.path, p.arguments...)
-	cmd.Env = append(inherited(), environment...)
-	cmd.Env = append(cmd.Env,
-		contract.EnvParentWatch+"=stdin",
-		contract.EnvLogLevel+"="+contract.LevelName(level),
-	)
+	cmd.Env = slices.Concat(environment, []string{
+		contract.EnvParentWatch + "=stdin",
+		contract.EnvLogLevel + "=" + contract.LevelName(level),
+	})
 	cmd.SysProcAttr = processAttributes()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cmd = cmd
-}
-
-// inherited lists the host's environment variables that a plugin gets: the basic system variables, and those of the Go runtime. The others
-// may hold secrets.
-func inherited() []string {
-	var out []string
-	for _, entry := range os.Environ() {
-		key, _, _ := strings.Cut(entry, "=")
-		switch strings.ToUpper(key) {
-		case "PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR", "TEMP", "TMP", "SYSTEMROOT", "WINDIR",
-			"SSL_CERT_FILE", "SSL_CERT_DIR",
-			// The address of the Kubernetes API server is not a secret.
-			"KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT",
-			"GODEBUG", "GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GOTRACEBACK", "GOCOVERDIR":
-			out = append(out, entry)
-		}
-	}
-	return out
 }
 
 // Start implements runner.Runner.

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
 
 	"github.com/understudy-ha/understudy/internal/componentrpc"
@@ -56,12 +55,14 @@ func startPlugin(t testing.TB, spec component.Spec) *process {
 		t.Fatalf("make a folder for the plugin's socket: %v", err)
 	}
 	p := &process{command: exec.Command(binary, "-test.run=^$"), exited: make(chan struct{})}
-	p.command.Env = append(os.Environ(), envPlugin+"=1", "GORACE=halt_on_error=1", plugin.EnvUnixSocketDir+"="+sockets)
-	client := plugin.NewClient(&plugin.ClientConfig{
-		Cmd: p.command, SkipHostEnv: true, HandshakeConfig: contract.Handshake(), VersionedPlugins: contract.VersionedPlugins(spec.Name),
-		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC}, GRPCDialOptions: contract.DialOptions(),
-		Logger: hclog.NewNullLogger(), Stderr: &p.output, SyncStdout: &p.output, SyncStderr: &p.output,
-	})
+	config, environment, err := contract.NewClientConfig(spec.Name)
+	if err != nil {
+		t.Fatalf("prepare the connection to the plugin: %v", err)
+	}
+	p.command.Env = slices.Concat(os.Environ(), environment, []string{envPlugin + "=1", "GORACE=halt_on_error=1", plugin.EnvUnixSocketDir + "=" + sockets})
+	config.Cmd = p.command
+	config.Stderr, config.SyncStdout, config.SyncStderr = &p.output, &p.output, &p.output
+	client := plugin.NewClient(config)
 	t.Cleanup(func() {
 		client.Kill()
 		_ = os.RemoveAll(sockets)

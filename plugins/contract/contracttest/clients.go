@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
+	"github.com/hashicorp/go-plugin/runner"
 
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -56,29 +57,15 @@ func Launch(t testing.TB, path string) Clients {
 	return dispense(t, rpc, path)
 }
 
-// newClient prepares the start of a binary. The test's cleanup kills it.
+// newClient starts a binary, and returns a client that connects to it as a node does. The test's cleanup kills it.
 func newClient(t testing.TB, path string) *plugin.Client {
 	t.Helper()
 	// Its folders are removed after what is said to be cleaned up from here on: the plugin may write there until it is killed.
 	t.TempDir()
-	sockets, err := os.MkdirTemp("", "us") //nolint:usetesting // the path must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(sockets) }) // A killed plugin leaves its socket.
-	command := exec.Command(path)
-	command.Env = []string{"PLUGIN_UNIX_SOCKET_DIR=" + sockets}
-	client := plugin.NewClient(&plugin.ClientConfig{
-		HandshakeConfig:  contract.Handshake(),
-		VersionedPlugins: contract.VersionedPlugins(path),
-		Cmd:              command,
-		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
-		GRPCDialOptions:  contract.DialOptions(),
-		AutoMTLS:         true,
-		StartTimeout:     time.Minute,
-		Logger:           hclog.NewNullLogger(),
-		Stderr:           &logWriter{t},
-	})
+	p := begin(t, path, os.Environ()...) // A test may configure its plugin with t.Setenv.
+	p.config.UnixSocketConfig = &plugin.UnixSocketConfig{TempDir: p.sockets}
+	p.config.RunnerFunc = func(hclog.Logger, *exec.Cmd, string) (runner.Runner, error) { return started{p}, nil }
+	client := plugin.NewClient(p.config)
 	t.Cleanup(client.Kill)
 	return client
 }

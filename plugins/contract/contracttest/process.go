@@ -8,9 +8,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/go-plugin"
 
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -107,31 +110,31 @@ type rawProcess struct {
 	stdin   io.WriteCloser
 	hello   string
 	sockets string
+	// config has the only key that the process accepts.
+	config *plugin.ClientConfig
 	// ended is closed when standard output has come to its end.
 	ended chan struct{}
 }
 
-// begin starts the plugin and reads its handshake. The test's cleanup kills it.
-func begin(t *testing.T, path string) *rawProcess {
+// begin starts the plugin with a node's environment, after any further variables, and reads its handshake. The test's cleanup kills it.
+func begin(t testing.TB, path string, further ...string) *rawProcess {
 	t.Helper()
 	sockets, err := os.MkdirTemp("", "us") //nolint:usetesting // the path must be short
 	if err != nil {
 		t.Fatal(err)
 	}
 	handshake := contract.Handshake()
-	_, certificate, err := contract.NewIdentity()
+	config, environment, err := contract.NewClientConfig(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &rawProcess{command: exec.Command(path), sockets: sockets, ended: make(chan struct{})}
-	p.command.Env = []string{
-		"PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(), "SYSTEMROOT=" + os.Getenv("SYSTEMROOT"),
+	p := &rawProcess{command: exec.Command(path), config: config, sockets: sockets, ended: make(chan struct{})}
+	p.command.Env = slices.Concat(further, environment, []string{
 		handshake.MagicCookieKey + "=" + handshake.MagicCookieValue,
 		"PLUGIN_PROTOCOL_VERSIONS=" + strconv.Itoa(contract.ProtocolVersion),
 		"PLUGIN_UNIX_SOCKET_DIR=" + sockets, "PLUGIN_MIN_PORT=10000", "PLUGIN_MAX_PORT=25000",
-		contract.EnvHostCertificate + "=" + certificate,
 		contract.EnvParentWatch + "=stdin", contract.EnvLogLevel + "=info",
-	}
+	})
 	p.command.Stderr = &logWriter{t}
 	stdout, err := p.command.StdoutPipe()
 	if err != nil {
