@@ -88,8 +88,9 @@ func (p Process) dispatch(ctx context.Context) error {
 		_, err := fmt.Fprintf(p.Stdout, "%s %s (%s %s/%s)\n", p.Name, p.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		return err
 	case args.Help:
-		_, err := fmt.Fprint(p.Stdout, p.named(helpText(p.commandTree(args)))) //nolint:contextcheck // commands get ctx from ExecuteContext
-		return err
+		return p.help(args, nil) //nolint:contextcheck // no command is run
+	case args.Command == helpCommand:
+		return p.help(args, args.Rest) //nolint:contextcheck // no command is run
 	case args.PluginDebug != "":
 		return p.pluginDebug(args)
 	case args.Command == healthCommand:
@@ -115,13 +116,18 @@ func (p Process) subcommand(ctx context.Context, args Args) error {
 	root := p.commandTree(args) //nolint:contextcheck // commands get ctx from ExecuteContext
 	root.SetArgs(append([]string{args.Command}, args.Rest...))
 	if cmd, _, err := root.Find([]string{args.Command}); err != nil || cmd == root {
-		var names []string
-		for _, c := range root.Commands() {
-			names = append(names, c.Name())
-		}
-		return usageError{fmt.Errorf("unknown command %q; there are: %s\n%s", args.Command, strings.Join(names, ", "), Usage)}
+		return unknownCommand(root, args.Command)
 	}
 	return root.ExecuteContext(ctx)
+}
+
+// unknownCommand is the error for a name that is none of the program's commands.
+func unknownCommand(root *cobra.Command, name string) error {
+	var names []string
+	for _, c := range root.Commands() {
+		names = append(names, c.Name())
+	}
+	return usageError{fmt.Errorf("unknown command %q; there are: %s\n%s", name, strings.Join(names, ", "), Usage)}
 }
 
 // commandTree is the program with all its subcommands, for the node that args mean. Help, manual pages and completions are made from it.

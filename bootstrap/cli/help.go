@@ -24,7 +24,7 @@ const (
 func (p Process) newRoot() *cobra.Command {
 	root := &cobra.Command{Use: p.Name, SilenceUsage: true, SilenceErrors: true, DisableFlagParsing: true, ValidArgsFunction: completeStart}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.SetHelpCommand(&cobra.Command{Hidden: true}) // COMMAND --help does it
+	root.SetHelpCommand(&cobra.Command{Hidden: true}) // see helpCommand
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
@@ -38,6 +38,24 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 		c.GroupID = title
 		root.AddCommand(c)
 	}
+}
+
+// helpCommand is not in the command tree, because it describes the options of a start as well.
+const helpCommand = "help"
+
+// help describes the command that words name, as its --help does, or else the program.
+func (p Process) help(args Args, words []string) error {
+	root := p.commandTree(args)
+	if len(words) == 0 || words[0] == helpCommand || strings.HasPrefix(words[0], "-") {
+		_, err := fmt.Fprint(p.Stdout, p.named(helpText(root)))
+		return err
+	}
+	cmd, _, err := root.Find(words)
+	if err != nil || cmd == root {
+		return unknownCommand(root, words[0])
+	}
+	cmd.InitDefaultHelpFlag()
+	return cmd.Help()
 }
 
 // helpText is what -help prints.
@@ -56,7 +74,7 @@ func helpText(root *cobra.Command) string {
 			}
 		}
 	}
-	b.WriteString("\nCOMMAND --help has more; most take -o json.\n" + environmentText + "\n" + exitCodesText + "\n")
+	b.WriteString("\nhelp COMMAND or COMMAND --help has more; most take -o json.\n" + environmentText + "\n" + exitCodesText + "\n")
 	return b.String()
 }
 

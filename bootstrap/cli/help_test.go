@@ -39,6 +39,32 @@ func TestOptionsOfTheHelp(t *testing.T) {
 	}
 }
 
+// help prints what -help does, and help COMMAND what COMMAND --help does.
+func TestHelpCommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	same := map[string]string{"help": "-help", "help help": "-help", "help --help": "-help", "help handover node-2": "handover --help"}
+	var visit func(c *cobra.Command)
+	visit = func(c *cobra.Command) {
+		for _, sub := range c.Commands() {
+			path := strings.TrimPrefix(sub.CommandPath(), "understudy ")
+			same["help "+path] = path + " --help"
+			visit(sub)
+		}
+	}
+	visit(Process{Name: "understudy"}.commandTree(Args{}))
+	for line, other := range same {
+		_, want, _ := runAs(t, "understudy", strings.Fields(other)...)
+		code, out, errs := runAs(t, "understudy", strings.Fields(line)...)
+		if code != exitOK || out == "" || out != want {
+			t.Errorf("%s: exit code %d\n%s%s\nwant:\n%s", line, code, out, errs, want)
+		}
+	}
+	code, _, errs := runAs(t, "", "help", "nothing")
+	if code != exitUsage || !strings.Contains(errs, `unknown command "nothing"`) {
+		t.Errorf("help nothing: exit code %d: %s", code, errs)
+	}
+}
+
 // The manual page has every command, and every option of it.
 func TestManualIsComplete(t *testing.T) {
 	code, page, errs := runAs(t, "understudy", "manual")
