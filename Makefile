@@ -125,12 +125,22 @@ demo: dist ## three nodes, one killed and one stopped while 2000 files flow; KEE
 	@$(GO_BUILD) -o dist/e2e/demo$(EXE) ./test/e2e/demo
 	@dist/e2e/demo$(EXE) -dist dist -dir dist/demo $(if $(KEEP),-keep)
 
-NODE ?= 1
+NODE         ?= 1
+CONSOLE_PORT ?= $(shell expr 9179 + $(NODE) 2>/dev/null || echo 9179)
 .PHONY: run
-run: dist ## one node to play with: drop a file into dist/in, see dist/out; make run NODE=2 elsewhere joins
+run: dist ## one node with its console: drop a file into dist/in, see dist/out; make run NODE=2 elsewhere joins; CONSOLE_PORT=9180
 	@echo "node-$(NODE): dist/in -> dist/out, ends with Ctrl-C"
+	@echo "console: http://127.0.0.1:$(CONSOLE_PORT)/ui/"
 	@mkdir -p dist/in
-	@cd dist && exec bin/bootstrap$(EXE) -Dnode.id=node-$(NODE) -Ddata.dir=data/node-$(NODE) bootstrap.properties
+	@cd dist && exec bin/bootstrap$(EXE) -Dnode.id=node-$(NODE) -Ddata.dir=data/node-$(NODE) -Dmanagement.listen=127.0.0.1:$(CONSOLE_PORT) bootstrap.properties
+
+INSTALL_DIR = $(or $(GOBIN),$(shell go env GOBIN),$(shell go env GOPATH | cut -d: -f1)/bin)
+.PHONY: install
+install: ## install bootstrap, which contains its main plugins, into ~/go/bin or GOBIN=elsewhere
+	@$(BUILD_ENV) packaging/compile ./bootstrap
+	$(GO_BUILD) -o "$(INSTALL_DIR)/" ./bootstrap
+	@echo "installed $(INSTALL_DIR)/bootstrap$(EXE)"
+	@[ "$$(command -v bootstrap)" -ef "$(INSTALL_DIR)/bootstrap$(EXE)" ] || echo 'To run it by name: export PATH="$(INSTALL_DIR):$$PATH"'
 
 .PHONY: picture
 picture: dist ## take the README's screenshot of the web page again; needs Chromium

@@ -2,6 +2,7 @@ package docs_test
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -120,7 +121,11 @@ scp() { cp "$1" "../${2%:}"; }
 
 func shell(t *testing.T, dir, line string) (string, error) {
 	t.Helper()
-	cmd := exec.CommandContext(within(t), "bash", "-c", prelude+line)
+	return shellUntil(within(t), dir, line)
+}
+
+func shellUntil(ctx context.Context, dir, line string) (string, error) {
+	cmd := exec.CommandContext(ctx, "bash", "-c", prelude+line)
 	cmd.Dir, cmd.WaitDelay = dir, time.Second
 	// On a new machine, the vet of a go test would first analyse every dependency, which takes minutes.
 	cmd.Env = append(cmd.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -vet=off")

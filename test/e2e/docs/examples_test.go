@@ -3,7 +3,7 @@
 //   - console: each line that begins with a prompt is run by bash, in the folder of a node of one cluster of three. The prompt says where:
 //     node-1$, master$, standby$, or $ for any node. A line of output that the page shows must begin with a word that the command has printed,
 //     and a command must succeed, unless the page shows its error. etcdctl has a server of its own. An example with a name needs another
-//     setting than that cluster: see recipes_test.go.
+//     setting than that cluster: see recipes_test.go, and clone_test.go for those that run in a clone.
 //   - properties and yaml: bootstrap -configcheck finds nothing wrong with them. A part of an adapter file is completed. What is named
 //     adapter.yaml is what the cluster runs from then on.
 //   - go: it is written into the node's folder under its name, for the commands that follow.
@@ -67,7 +67,12 @@ func runner(b block) func(*stage, *testing.T, block) {
 	}
 	runners := map[string]func(*stage, *testing.T, block){
 		"console":                       (*stage).onCluster,
-		"console checkout":              (*stage).inCheckout,
+		"console checkout":              (*stage).runFirstScreen,
+		"console takeover":              (*stage).watchTakeover,
+		"console agent":                 (*stage).runHoldAgent,
+		"console python":                (*stage).runPythonAgent,
+		"console module":                (*stage).checkModule,
+		"go agents/*/*.go":              (*stage).writeIntoClone,
 		"console dist":                  (*stage).inDist,
 		"console init":                  (*stage).onNewMachines,
 		"console kubernetes":            (*stage).inKubernetes,

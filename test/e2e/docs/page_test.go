@@ -79,6 +79,17 @@ func (p page) blocks() (blocks []block) {
 	return blocks
 }
 
+// block returns the example with a name.
+func (p page) block(t *testing.T, name string) block {
+	t.Helper()
+	blocks := p.blocks()
+	i := slices.IndexFunc(blocks, func(b block) bool { return b.name == name })
+	if i < 0 {
+		t.Fatalf("%s has no example with the name %s", p.name, name)
+	}
+	return blocks[i]
+}
+
 // prose is the page without its examples.
 func (p page) prose() string {
 	var prose strings.Builder

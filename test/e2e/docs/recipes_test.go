@@ -1,10 +1,9 @@
 package docs_test
 
-// The examples here need another setting than the running cluster: a checkout, new machines, Kubernetes. Each ends with a look at what its
+// The examples here need another setting than the running cluster: the folder dist, new machines, Kubernetes. Each ends with a look at what its
 // page promises.
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -16,43 +15,6 @@ import (
 	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/internal/testserver"
 )
-
-var (
-	makeRun = regexp.MustCompile(`^make (run[^#]*)`)
-	// askSecond is the command that the README has in the text below its example.
-	askSecond = regexp.MustCompile("`(cd dist && [^`]*)`")
-)
-
-// inCheckout runs the README's example: a file comes out as JSON, and the second node continues when the first has ended.
-func (s *stage) inCheckout(t *testing.T, block block) {
-	t.Helper()
-	dist, options := s.cleanDist(t), ownPorts(t)
-	var nodes []*testserver.Process
-	console(t, block.text, func(_, line string) (string, error) {
-		// -o dist leaves the binaries alone, which the cluster runs as well.
-		if target := makeRun.FindStringSubmatch(line); target != nil {
-			// The shell runs the recipe itself, so that it becomes the node and signals reach that.
-			nodes = append(nodes, startNode(t, s.checkout, `eval "$(make -s -n -o dist `+target[1]+`)"`, options...))
-			if len(nodes) == 1 {
-				awaitOutput(t, s.checkout, "cd dist && bin/bootstrap status -Ddata.dir=data/node-1", `role +master`)
-			}
-			return "", nil
-		}
-		return shell(t, s.checkout, `make() { command make -o dist "$@"; }; `+line)
-	})
-	var message struct{ Name string }
-	if out := takeOutput(t, dist); json.Unmarshal(out, &message) != nil || message.Name != "README.md" {
-		t.Errorf("this is not the README as JSON: %s", out)
-	}
-	ask := askSecond.FindStringSubmatch(strings.ReplaceAll(read(t, "README.md").prose(), "\n", " "))
-	if ask == nil {
-		t.Fatal("the README no longer says how to ask the second node")
-	}
-	awaitOutput(t, s.checkout, ask[1], `node-2 +standby +ready +in sync`)
-	nodes[0].Stop()
-	awaitOutput(t, s.checkout, ask[1], `role +master`)
-	passFile(t, dist)
-}
 
 // inDist runs an example whose nodes share the folder of make dist, and passes a file through them.
 func (s *stage) inDist(t *testing.T, block block) {

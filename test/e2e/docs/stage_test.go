@@ -19,8 +19,10 @@ const token = "0123456789abcdef0123456789abcdef"
 // stage is the cluster that the examples run on.
 type stage struct {
 	*cluster.Cluster
-	// checkout stands for a clone of the project, with the binaries in its dist folder.
+	// checkout stands for a clone of the project, with the cluster's binaries in its dist folder.
 	checkout string
+	// clone is a fresh copy of the project, in which the examples build for themselves.
+	clone    string
 	binaries cluster.Binaries
 	// scratch is a node's folder in which examples are checked, and nothing runs.
 	scratch string
@@ -35,7 +37,7 @@ type stage struct {
 func newStage(t *testing.T, page page) *stage {
 	t.Helper()
 	dir := t.TempDir()
-	s := &stage{checkout: filepath.Join(dir, "checkout"), own: map[string]*strings.Replacer{}}
+	s := &stage{checkout: filepath.Join(dir, "checkout"), clone: filepath.Join(dir, "clone"), own: map[string]*strings.Replacer{}}
 	s.makeDist(t)
 	http, receiver, collector := freeport.For(t), freeport.For(t), freeport.For(t)
 	s.shared = strings.NewReplacer("/srv/", filepath.Join(dir, "srv")+"/", "eth0", "lo",
@@ -69,9 +71,7 @@ func newStage(t *testing.T, page page) *stage {
 			t.Error(err)
 		}
 	})
-	if err := writeModule(s.Dir); err != nil {
-		t.Fatal(err)
-	}
+	s.makeModule(t)
 	for _, node := range s.Nodes {
 		s.own[node.ID] = strings.NewReplacer("127.0.0.1:9180", fmt.Sprint("127.0.0.1:", freeport.For(t)),
 			"127.0.0.1:9464", fmt.Sprint("127.0.0.1:", freeport.For(t)))
@@ -95,18 +95,24 @@ func newStage(t *testing.T, page page) *stage {
 	return s
 }
 
-// writeModule makes a folder a module of Go that uses this one, as that of an agent's author does.
-func writeModule(dir string) error {
-	top, err1 := filepath.Abs(root)
-	module, err2 := os.ReadFile(filepath.Join(root, "go.mod"))
-	sums, err3 := os.ReadFile(filepath.Join(root, "go.sum"))
-	if err := errors.Join(err1, err2, err3); err != nil {
-		return err
+// makeModule makes the cluster's folder a Go module that uses this one, with the commands of the manual.
+func (s *stage) makeModule(t *testing.T) {
+	t.Helper()
+	top, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
 	}
-	const ours = "github.com/understudy-ha/understudy"
-	text := strings.Replace(string(module), "module "+ours, "module example.com/agents", 1) +
-		"\nrequire " + ours + " v0.0.0\nreplace " + ours + " => " + top + "\n"
-	return errors.Join(os.WriteFile(filepath.Join(dir, "go.mod"), []byte(text), 0o644), os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644))
+	console(t, read(t, "docs/build/custom-components.md").block(t, "module").text, func(_, line string) (string, error) {
+		return shell(t, s.Dir, fmt.Sprintf("CLONE=%q; %s", top, line))
+	})
+}
+
+// checkModule requires that the module of makeModule finds the packages for plugins.
+func (s *stage) checkModule(t *testing.T, _ block) {
+	t.Helper()
+	if out, err := shell(t, s.Dir, "go list github.com/understudy-ha/understudy/plugins/component/componentplugin"); err != nil {
+		t.Fatal(err, out)
+	}
 }
 
 // makeDist fills the checkout with links to the project's files, and runs make dist there. If UNDERSTUDY_DIST names a folder that make dist

@@ -18,7 +18,7 @@ export async function makeCertificate() {
     signingAlgorithm: algorithm,
     keys,
     extensions: [
-      // The host asks for localhost, and takes the certificate for its own issuer.
+      // A host up to 0.5.0 asks for localhost, and takes the certificate for its own issuer.
       new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: 'localhost' }]),
       new x509.BasicConstraintsExtension(true, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyCertSign, true),
