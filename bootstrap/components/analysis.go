@@ -117,10 +117,10 @@ func (a *analyzer) instance(s *steptree.Step) (_ *bridge.Instance, faults []erro
 	if err == nil {
 		built.Key = s.Key
 	}
-	if err == nil && s.Type == typeSQL && s.Kind != profiler.KindConsumer {
+	if declared := a.declared(s); err == nil && declared.RowOption != "" {
 		if rows := a.csvOrigin(s); rows.FromCSV {
-			rows.Lenient = !built.Config.Bool("strict")
-			err = built.ReadColumns("values", rows)
+			rows.Lenient = declared.LenientRows
+			err = built.ReadColumns(declared.RowOption, rows)
 		}
 	}
 	return built, append(faults, optionFaults(a.source(s.File), fmt.Sprintf("%s %s", s.Kind, s.Type), err, s.Node.Line)...)

@@ -21,7 +21,7 @@ func (f *Factory) Check(spec ports.Spec) []error {
 	t := f.analyzer.tree(spec)
 	faults := slices.Concat(t.faults, document.Without(f.analyzer.check(t.Step, len(t.faults) == 0), t.faults))
 	if spec.Track != nil {
-		_, wrong := track.New(f.analyzer.source(spec.File), spec, f.secrets.Hide)
+		_, wrong := track.New(f.analyzer.source(spec.File), spec, nil, f.secrets.Hide)
 		faults = append(faults, wrong...)
 	}
 	if spec.AllNodes && len(faults) == 0 {

@@ -16,6 +16,8 @@ import (
 type ConnectionTest struct {
 	Kind       profiler.Kind
 	Path, Type string
+	// Local is set if the component uses no server.
+	Local bool
 	// Run builds an instance, which is never opened. The error matches component.ErrNoConnectionTest if the component has no test.
 	Run func(ctx context.Context) error
 	// Write is the same for a component.WriteTester.
@@ -30,7 +32,7 @@ func (f *Factory) ConnectionTests(spec ports.Spec) []ConnectionTest {
 
 func (a *analyzer) connectionTests(s *steptree.Step) (tests []ConnectionTest) {
 	add := func(path, name string, instance func() (*bridge.Instance, error)) {
-		tests = append(tests, ConnectionTest{Kind: s.Kind, Path: path, Type: name, Run: func(ctx context.Context) error {
+		tests = append(tests, ConnectionTest{Kind: s.Kind, Path: path, Type: name, Local: a.declared(s).Local, Run: func(ctx context.Context) error {
 			made, err := instance()
 			if err == nil {
 				err = component.TestConnection(ctx, made.Component)

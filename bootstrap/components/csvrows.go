@@ -13,8 +13,6 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-const typeSQL = "sql"
-
 // parsesContent matches a mapping that reads its message as CSV, unlike one that looks something up in a table.
 var parsesContent = regexp.MustCompile(`\b(?:content\(\)|this)(?:\.\s*\w+(?:\([^()]*\))?)*\.parse_csv\(`)
 
@@ -40,12 +38,10 @@ func (a *analyzer) keepsRows(s *steptree.Step) bool {
 	switch s.Type {
 	case "branch":
 		return !strings.Contains(scalarsOf(document.Value(s.Options, "result_map")), "root =")
-	case typeSQL:
-		return document.Value(s.Options, "field") != nil
 	case "xml", "jq", "jolt", "jmespath", "javascript":
 		return false
 	}
-	return s.Type == "log" || isMapping(s) || a.isSelfContained(s)
+	return s.Type == "log" || isMapping(s) || a.isSelfContained(s) || a.declared(s).SetsField
 }
 
 // stepsBefore returns the steps through which a part has come, the latest first.

@@ -196,7 +196,7 @@ func (f *Factory) Producer(spec ports.Spec) (ports.Producer, error) {
 
 // Tracker implements ports.Factory.
 func (f *Factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
-	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.secrets.HideCredentials)
+	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.analyzer.sourceOf(f.Steps(consumer)), f.secrets.HideCredentials)
 	return tracker, f.secrets.Error(errors.Join(faults...))
 }
 

@@ -1,7 +1,6 @@
 package components
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,10 +12,10 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/bootstrap/components/steps/route"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -48,10 +47,10 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	}
 	for step := range s.All {
 		if step.Kind == profiler.KindProducer {
-			found.Layout = ports.DigestOf(found.Layout, step.Name, step.Receiver, writerOf(step).Key).String()[:8]
+			found.Layout = ports.DigestOf(found.Layout, step.Name, step.Receiver, f.analyzer.writerOf(step).Key).String()[:8]
 		}
 		if sendsKeys(step) {
-			found.Writers = append(found.Writers, writerOf(step))
+			found.Writers = append(found.Writers, f.analyzer.writerOf(step))
 		}
 	}
 	found.LooksUp = s.Kind == profiler.KindService && !found.SelfContained && f.analyzer.onlyReads(s)
@@ -60,22 +59,15 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	return found
 }
 
-// query matches a statement that reads. If it calls a function that writes, the service records its keys as the producer does.
-var query = regexp.MustCompile(`(?i)^[\s(]*(select|with)\b`)
-
 // onlyReads reports whether a service changes nothing outside of the message.
 func (a *analyzer) onlyReads(s *steptree.Step) bool {
 	switch s.Type {
-	case typeSQL:
-		return query.MatchString(cmp.Or(document.Value(s.Options, "statement"), &yaml.Node{}).Value)
-	case typeHTTP:
-		return hasValue(s.Options, "verb", "GET", "HEAD")
 	case "cache":
 		return hasValue(s.Options, "operator", "get", "exists")
 	case "branch", "try", "catch", "switch", "processors", "for_each":
 		return len(s.Services) > 0 && !slices.ContainsFunc(s.Services, func(inner *steptree.Step) bool { return !a.onlyReads(inner) })
 	}
-	return a.isSelfContained(s)
+	return a.declared(s).ReadsOnly || a.isSelfContained(s)
 }
 
 // sendsKeys reports whether the receiver of a branch or a nested service may remove duplicates. The engine keeps the keys of other services.
@@ -87,7 +79,7 @@ func sendsKeys(s *steptree.Step) bool {
 	return s.Parent != nil && (s.Type == typeHTTP || d != nil && !d.Spec.Capabilities.Pure)
 }
 
-func writerOf(s *steptree.Step) ports.Writer {
+func (a *analyzer) writerOf(s *steptree.Step) ports.Writer {
 	w := ports.Writer{Receiver: s.Receiver, Path: s.Path}
 	if s.Kind == profiler.KindService || route.HasOwnKeys(s) {
 		w.Key = s.Key
@@ -95,9 +87,14 @@ func writerOf(s *steptree.Step) ports.Writer {
 	if s.Kind == profiler.KindProducer {
 		w.Place = route.Place(s)
 	}
-	for _, options := range benthos.OptionsOf("kafka", s.Node) {
-		if document.Value(options, "transactional-id") == nil { // the topic with its written keys is named after the path
-			w.Key += " " + s.Path
+	for _, definition := range a.types.Definitions() {
+		if definition.Spec.Kind != component.KindProducer {
+			continue
+		}
+		for _, options := range benthos.OptionsOf(definition.Spec.Name, s.Node) { // also in a branch or in the service produce
+			if a.declare(definition, options, a.env(s)).KeysByPath {
+				w.Key += " " + s.Path
+			}
 		}
 	}
 	return w

@@ -5,7 +5,6 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 )
@@ -33,7 +32,7 @@ func (a *analyzer) originOf(s *steptree.Step) *steptree.Step {
 	for _, earlier := range a.stepsBefore(s) {
 		switch {
 		case earlier.Type == "log", earlier.Type == "split", earlier.Type == "unarchive" && hasValue(earlier.Options, "format", "json_array"):
-		case earlier.Type == typeSQL && document.Value(earlier.Options, "field") != nil:
+		case a.declared(earlier).SetsField:
 		case isMapping(earlier) && exact.SetsOnlyMetadata(earlier.Options.Value):
 		case isMapping(earlier) || len(earlier.Services) > 0 || a.runtime.Has(earlier.Node, "processors"):
 			return nil

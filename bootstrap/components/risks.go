@@ -155,8 +155,8 @@ func hasValue(options *yaml.Node, name string, values ...string) bool {
 // Notes returns what a sound component requires of other systems, where no node can observe it.
 func (f *Factory) Notes(spec ports.Spec) (notes []string) {
 	for s := range f.Steps(spec).All {
-		if s.Kind == profiler.KindProducer && s.Type == "kafka" {
-			notes = append(notes, s.Path+": readers of its topic need isolation.level=read_committed, or they also see the records of aborted transactions")
+		for _, note := range f.analyzer.declared(s).Notes {
+			notes = append(notes, s.Path+": "+note)
 		}
 	}
 	return notes

@@ -1,13 +1,11 @@
 package components
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -18,9 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
-	"github.com/understudy-ha/understudy/bootstrap/components/connectors/cron"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
-	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -36,22 +32,29 @@ type Sample struct {
 // ReadSample returns the first messages that a consumer would make of a sample, without opening its source. Only their Batch and Fault are
 // set, and the MessageID if the sample determines it. note says how the real consumer would differ.
 func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sample, most int) (messages []ports.Delivery, note string, err error) {
-	switch s := f.Steps(consumer); {
+	s := f.Steps(consumer)
+	switch declared := f.analyzer.declared(s); {
+	case sample.File == "" && declared.MakeSample != nil:
+		messages = deliveryOf(declared.MakeSample())
 	case sample.File == "":
-		messages, err = f.sampleTick(s)
+		err = fmt.Errorf("the consumer %s needs a sample; usage: bootstrap try WORKFLOW FILE", s.Type)
 	case s.Type == typeHTTP || s.Type == "http_server":
 		messages, note, err = f.sampleRequest(s, sample)
 		sample.Metadata = nil
 	case slices.Contains([]string{"file", "csv"}, s.Type):
 		messages, err = f.scanSample(ctx, s, sample.File, most)
-	case slices.Contains([]string{"fs", "sftp", "ftp", "s3"}, s.Type):
-		messages, note, err = f.sampleFile(ctx, s, sample.File, most)
+	case declared.ReadSample != nil:
+		var read []*component.Delivery
+		read, note, err = declared.ReadSample(ctx, sample.File, most)
+		for _, d := range read {
+			messages = append(messages, ports.Delivery{Batch: message.NewBatch(bridge.Import(d.Parts)), Fault: d.Fault})
+		}
 	default:
 		part := &component.Message{}
 		part.Content, err = os.ReadFile(sample.File)
 		messages, note = deliveryOf(part), fmt.Sprintf("the file is the content of one message; add the metadata of the consumer %s with --meta", s.Type)
 	}
-	identity, wrongID := f.analyzer.identity(f.Steps(consumer))
+	identity, wrongID := f.analyzer.identity(s)
 	for i := range messages {
 		for name, value := range sample.Metadata {
 			messages[i].Batch.SetMeta(name, value)
@@ -65,17 +68,6 @@ func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sa
 
 func deliveryOf(part *component.Message) []ports.Delivery {
 	return []ports.Delivery{{Batch: message.NewBatch(bridge.Import([]*component.Message{part}))}}
-}
-
-func (f *Factory) sampleTick(s *steptree.Step) ([]ports.Delivery, error) {
-	if instance, err := f.analyzer.standalone(s, s.Node); err != nil {
-		return nil, err
-	} else if instance != nil {
-		if schedule, is := instance.Component.(*cron.Consumer); is {
-			return deliveryOf(schedule.NextTick()), nil
-		}
-	}
-	return nil, fmt.Errorf("the consumer %s needs a sample; usage: bootstrap try WORKFLOW FILE", s.Type)
 }
 
 func (f *Factory) sampleRequest(s *steptree.Step, sample Sample) (messages []ports.Delivery, note string, err error) {
@@ -95,23 +87,6 @@ func (f *Factory) sampleRequest(s *steptree.Step, sample Sample) (messages []por
 		messages[0].MessageID = s.Path + "@" + component.ShortID(key)
 	}
 	return messages, note, nil
-}
-
-func (f *Factory) sampleFile(ctx context.Context, s *steptree.Step, file string, most int) (messages []ports.Delivery, note string, err error) {
-	config := files.ReadConsumerConfig(f.analyzer.options(s), f.analyzer.env(s))
-	if name := filepath.Base(file); !config.Filter.Matches(name) || config.Filter.Hides(name) {
-		note = fmt.Sprintf("the consumer's filter would not take a file named %s", name)
-	}
-	read, err := config.ReadSample(ctx, file, cmp.Or(document.Value(s.Options, "directory"), &yaml.Node{Value: "."}).Value, most)
-	info, missing := os.Stat(file)
-	for _, d := range read {
-		batch := message.NewBatch(bridge.Import(d.Parts))
-		if s.Type == "fs" && missing == nil {
-			batch.SetMeta("fs_mode", fmt.Sprintf("%04o", info.Mode().Perm()))
-		}
-		messages = append(messages, ports.Delivery{Batch: batch, Fault: d.Fault})
-	}
-	return messages, note, err
 }
 
 // scanTimeout ends the reading of a sample that an input of Benthos tries again and again.

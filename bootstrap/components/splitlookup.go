@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 )
 
@@ -15,12 +14,7 @@ var changedTable = regexp.MustCompile("(?i)^\\s*(?:insert\\s+into|merge\\s+into|
 
 // missesEarlierRows reports whether a lookup seems to expect the writes of a producer for earlier parts of the same message.
 func (a *analyzer) missesEarlierRows(producer *steptree.Step) bool {
-	statement := func(s *steptree.Step) string {
-		if text := document.Value(s.Options, "statement"); s.Type == typeSQL && text != nil {
-			return text.Value
-		}
-		return ""
-	}
+	statement := func(s *steptree.Step) string { return a.declared(s).Statement }
 	table := changedTable.FindStringSubmatch(statement(producer))
 	if table == nil {
 		return false

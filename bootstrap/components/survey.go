@@ -83,7 +83,8 @@ func (v *survey) visit(s *steptree.Step) {
 		v.consumer, v.warnings = s, append(v.warnings, v.sizes(s)...)
 	}
 	if s.Kind == profiler.KindProducer {
-		warn(v.starves(s), adviceOnGathering)
+		starved := v.starves(s)
+		warn(starved != "", starved)
 		warn(!v.legacy.NoSplitLookupWarning && v.missesEarlierRows(s), adviceOnSplitLookup)
 		v.consumer = nil
 	}
@@ -127,12 +128,16 @@ func hasOption(s *steptree.Step, names ...string) bool {
 const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +
 	"without a period it waits for ever for the rest; give it a period, or make it the batching of the producer itself"
 
-const adviceOnGathering = "it waits for several messages, but the consumer kafka delivers the next record of a partition only when the one before is " +
-	"done, so each file or batch gets one record of each partition; set order: none on the consumer, and pool: 1 keeps the order"
-
-// starves reports whether a producer waits for more messages than its consumer has in flight.
-func (v *survey) starves(producer *steptree.Step) bool {
-	return v.consumer != nil && v.consumer.Type == "kafka" && v.options(v.consumer).String("order") == "partition" && v.traits(producer).Gathers > 1
+// starves returns a warning if a producer waits for more messages than its consumer has in flight.
+func (v *survey) starves(producer *steptree.Step) string {
+	if v.consumer == nil {
+		return ""
+	}
+	why := v.declared(v.consumer).OneAtATime
+	if why == "" || v.traits(producer).Gathers <= 1 {
+		return ""
+	}
+	return "it waits for several messages, but " + why
 }
 
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +

@@ -9,45 +9,44 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
-	"github.com/understudy-ha/understudy/bootstrap/components/connectors/sql"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
 // tables returns ports.Inspection.Tables, without the steps that are exempt.
 func (a *analyzer) tables(root *steptree.Step, exempt func(*steptree.Step) bool) ports.Tables {
-	var users []*steptree.Step
+	type user struct {
+		id     string
+		tables func(context.Context) ([]string, bool)
+	}
+	var users []user
 	for s := range root.All {
-		if s.Type == typeSQL && (s.Kind == profiler.KindProducer || a.onlyReads(s)) {
-			users = append(users, s)
+		if tables := a.declared(s).Tables; tables != nil {
+			users = append(users, user{s.ID, tables})
 		} else if !a.avoidsDatabases(s) && (exempt == nil || !exempt(s)) {
 			err := fmt.Errorf("%s (%s) may share data with the other steps", s.ID, s.Type)
 			return func(context.Context) ([]string, error) { return nil, err }
 		}
 	}
-	scope := a.common.Adapter
 	return func(ctx context.Context) (names []string, _ error) {
-		for _, s := range users {
-			own, proven := sql.Tables(ctx, scope, s.Path)
+		for _, u := range users {
+			own, proven := u.tables(ctx)
 			if names = append(names, own...); !proven {
-				return nil, fmt.Errorf("%s is not a plain insert or query, or may use other tables through a view, trigger or function", s.ID)
+				return nil, fmt.Errorf("%s is not a plain insert or query, or may use other tables through a view, trigger or function", u.id)
 			}
 		}
 		return names, nil
 	}
 }
 
+// benthosWithoutDatabases are inputs and outputs of Benthos, which cannot declare anything.
+var benthosWithoutDatabases = []string{"file", "generate", "drop", "reject", "stdout"}
+
 // avoidsDatabases reports whether a step itself can neither change a table nor see another step's write. The server of a request can do both.
 func (a *analyzer) avoidsDatabases(s *steptree.Step) bool {
 	if s.Kind == profiler.KindService {
 		return a.isSelfContained(s) || a.readsMemory(s) || len(s.Services) > 0 && a.onlyReads(s)
 	}
-	switch s.Type {
-	case "fs", "file", "sftp", "ftp", "s3", "kafka", "jetstream", "amqp", "cron", "generate", "drop", "reject", "stdout":
-		return true
-	case typeHTTP, "http_server":
-		return s.Kind == profiler.KindConsumer
-	}
-	return s.Routes
+	return s.Routes || a.declared(s).AvoidsDatabases || slices.Contains(benthosWithoutDatabases, s.Type)
 }
 
 // readsMemory reports whether a service reads a cache that is in the memory of the node.

@@ -36,6 +36,8 @@ type Connection struct {
 	Wrote bool
 	Notes []string
 
+	// local is set if the component uses no server.
+	local bool
 	run   func(context.Context) error
 	write func(context.Context) ([]string, error)
 }
@@ -97,7 +99,7 @@ func checkWorkflowID(cfg *spec.Config, workflow string) error {
 func connectionsOf(cfg *spec.Config, factory *components.Factory, only string) (all []Connection) {
 	add := func(workflow string, step ports.Spec) {
 		for _, test := range factory.ConnectionTests(step) {
-			all = append(all, Connection{Workflow: workflow, Step: path.Base(test.Path), Path: test.Path, Kind: test.Kind.String(), Type: test.Type, run: test.Run, write: test.Write})
+			all = append(all, Connection{Workflow: workflow, Step: path.Base(test.Path), Path: test.Path, Kind: test.Kind.String(), Type: test.Type, local: test.Local, run: test.Run, write: test.Write})
 		}
 	}
 	addHandler := func(workflow string, handler *spec.ErrorHandler) {

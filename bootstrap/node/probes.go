@@ -75,7 +75,7 @@ func (r *runner) probeConnections(ctx context.Context, cfg *spec.Config, failure
 	}
 	for _, c := range connections {
 		probes = append(probes, host.Probe{
-			Probe:  fitness.Probe{Name: c.Path, Server: c.Type != "fs", Workflow: c.Workflow, Quick: fitness.Timeout / 2, Schedule: schedule},
+			Probe:  fitness.Probe{Name: c.Path, Server: !c.local, Workflow: c.Workflow, Quick: fitness.Timeout / 2, Schedule: schedule},
 			Run:    func(ctx context.Context) error { return r.setup.secrets.Error(c.run(ctx)) },
 			Report: func(err error, regular bool) { failures.record(&c, err, regular) },
 		})

@@ -18,6 +18,9 @@ type Definition struct {
 	New func(config *Config, env Env) (Component, error)
 	// Traits returns the traits that a component has with these options. It may be nil.
 	Traits func(config *Config) Traits
+	// Declare returns the declaration of a component with these options. It may be nil. The node calls it often, and also for options with
+	// errors, so it must only read them.
+	Declare func(config *Config, env Env) Declaration
 }
 
 // DefineConsumer returns the definition of a consumer. See [Definition.New] for the constructor.

@@ -74,6 +74,7 @@ func (b Backend) Components() []component.Definition {
 		Options:      slices.Concat(b.Options, b.ProducerOptions, []component.Option{trackOption}, ProducerOptions(false)),
 	}, b.newProducer)
 	consumer.Traits, producer.Traits = ConsumerTraits, ProducerTraits
+	consumer.Declare, producer.Declare = DeclareConsumer, declareProducer
 	return []component.Definition{consumer, producer}
 }
 

@@ -9,7 +9,15 @@ func Components() []component.Definition {
 	return []component.Definition{
 		component.DefineConsumer(spec, func(options *component.Config, env component.Env) (*Consumer, error) {
 			return NewConsumer(readConfig(options, env)), nil
-		}),
+		}).Declaring(declare),
+	}
+}
+
+func declare(options *component.Config, env component.Env) component.Declaration {
+	return component.Declaration{
+		NoClaim: "each consumer has its own ticks", AvoidsDatabases: true,
+		Origin:     component.OriginOf([]component.OriginField{{Label: "scheduled for ", Metadata: "cron_scheduled"}}),
+		MakeSample: func() *component.Message { return NewConsumer(readConfig(options, env)).NextTick() },
 	}
 }
 

@@ -8,7 +8,10 @@ import (
 
 // Components returns the definitions of the consumer and the producer.
 func Components() []component.Definition {
-	return []component.Definition{component.DefineConsumer(consumerSpec, newConsumer), component.DefineProducer(producerSpec, newProducer)}
+	return []component.Definition{
+		component.DefineConsumer(consumerSpec, newConsumer).Declaring(declareConsumer),
+		component.DefineProducer(producerSpec, newProducer).Declaring(declareProducer),
+	}
 }
 
 // maxNumber bounds the options that count messages or replicas.

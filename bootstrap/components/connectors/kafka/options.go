@@ -24,7 +24,10 @@ import (
 
 // Components returns the definitions of the consumer and the producer.
 func Components() []component.Definition {
-	return []component.Definition{component.DefineConsumer(consumerSpec, newSubscription), component.DefineProducer(producerSpec, newProducer)}
+	return []component.Definition{
+		component.DefineConsumer(consumerSpec, newSubscription).Declaring(declareConsumer),
+		component.DefineProducer(producerSpec, newProducer).Declaring(declareProducer),
+	}
 }
 
 var commonOptions = []component.Option{

@@ -44,7 +44,7 @@ type dialect struct {
 	withoutRollback string
 	// passive returns a row if a table is tableFacts.passive, with plainColumns and builtIn as 0 or 1.
 	passive func(ctx context.Context, l *link, table string) ([][]string, error)
-	// related returns a row for each result of Related.
+	// related returns a row for each result of the function related.
 	related func(ctx context.Context, l *link, table string) ([][]string, error)
 	// indirect returns a row if one of the comma-separated words in each of its parameters names something that may read another table,
 	// such as a view or a function.

@@ -9,9 +9,9 @@ import (
 // Components returns the definitions of the consumer, the service and the producer.
 func Components() []component.Definition {
 	return []component.Definition{
-		component.DefineConsumer(consumerSpec, newConsumer),
-		component.DefineService(serviceSpec, newService),
-		component.DefineProducer(producerSpec, newProducer),
+		component.DefineConsumer(consumerSpec, newConsumer).Declaring(declareConsumer),
+		component.DefineService(serviceSpec, newService).Declaring(declareService),
+		component.DefineProducer(producerSpec, newProducer).Declaring(declareProducer),
 	}
 }
 

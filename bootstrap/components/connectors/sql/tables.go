@@ -36,9 +36,9 @@ func (g *groupWriter) tables(ctx context.Context) ([]string, bool) {
 	return wordsOf(columnName(g.target.table)), wordsOf(g.target.table) != nil && g.target.facts(ctx, g.connection).builtIn
 }
 
-// Related identifies the table into which the producer at a path inserts, the tables that it references, and its sequences. It returns nil
+// related identifies the table into which the producer at a path inserts, the tables that it references, and its sequences. It returns nil
 // if an insert may depend on anything else.
-func Related(ctx context.Context, adapter *component.Scope, path string) []string {
+func related(ctx context.Context, adapter *component.Scope, path string) []string {
 	found, _ := tableUsersOf(adapter).Load(path)
 	g, is := found.(*groupWriter)
 	if !is || !g.target.facts(ctx, g.connection).builtIn {

@@ -23,7 +23,9 @@ func Consumer() component.Definition {
 		codecOption("codec", "What separates the messages."),
 		component.Option{Name: "restart_on_exit", Type: component.TypeBool, Default: "false", Doc: "Start the program again when it exits."},
 		maxBufferOption("The longest line in bytes. A longer one is logged as an error, and stops the program."),
-	), newConsumer)
+	), newConsumer).Declaring(func(*component.Config, component.Env) component.Declaration {
+		return component.Declaration{NoClaim: "each consumer runs its own program"}
+	})
 }
 
 // Service returns the definition of the service.

@@ -25,6 +25,7 @@ func Components() []component.Definition {
 		return NewProducer(ReadProducerConfig(options, env)), nil
 	})
 	consumer.Traits, producer.Traits = files.ConsumerTraits, files.ProducerTraits
+	consumer.Declare, producer.Declare = declareConsumer, declareProducer
 	return []component.Definition{consumer, producer}
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// sendOneKey are the types whose receivers remove duplicates by a key, and cannot be queried for another.
+// sendOneKey are the types whose receivers remove duplicates by a key, and cannot be queried for another. The list is closed:
+// a later type has never sent a former key.
 var sendOneKey = []string{"http", "http_client", "jetstream", "amqp"}
 
 // withFormerKeys offers the component the keys that the parts had before component.FormatKeys. A message has none if this cluster has

@@ -58,6 +58,11 @@ func Mark(part *component.Message, names []string) {
 	}
 }
 
+// IsMarked reports whether the value of MetaKey lists a name.
+func IsMarked(marks, name string) bool {
+	return strings.Contains("&"+marks, "&"+url.QueryEscape(name)+"=")
+}
+
 // Checksum stands for a value in the list of MetaKey.
 func Checksum(value string) string {
 	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(value))), 36)

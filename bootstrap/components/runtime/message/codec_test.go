@@ -54,7 +54,7 @@ func TestCredentialsOfAnOldStoredMessage(t *testing.T) {
 	part.MetaSetMut(credential.MetaKey, url.Values{"token": {credential.Checksum("c4711")}}.Encode())
 	batches, err := codec.Unmarshal(codec.WithCredentials(stored, encode))
 	must(t, err)
-	if batches[0].Meta("token") != "c4711" || !message.HasCredential(batches[0], "token") {
+	if batches[0].Meta("token") != "c4711" || !credential.IsMarked(batches[0].Meta(credential.MetaKey), "token") {
 		t.Error(batches[0].Metadata())
 	}
 }

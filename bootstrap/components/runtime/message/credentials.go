@@ -9,7 +9,6 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -25,11 +24,6 @@ func setMarks(part *service.Message, marks url.Values) {
 // isCredential reports whether a marked value is still the sender's, or is one that an operator has put in its place.
 func isCredential(part *service.Message, marks url.Values, name string) bool {
 	return marks.Get(name) == "" || marks.Get(name) == credential.Checksum(MetaText(part, name))
-}
-
-// HasCredential reports whether a metadata value of the first part is marked as a credential of the sender.
-func HasCredential(batch ports.Batch, name string) bool {
-	return strings.Contains("&"+batch.Meta(credential.MetaKey), "&"+url.QueryEscape(name)+"=")
 }
 
 // DropCredentials implements ports.Batch.

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 
 // Tracker implements ports.Tracker for one workflow.
 type Tracker struct {
-	origin origin
+	origin component.Origin
 	keys   []key
 	hide   func(string) string
 }
@@ -44,8 +45,8 @@ type key struct {
 var _ ports.Tracker = (*Tracker)(nil)
 
 // New parses the business keys of a consumer's workflow. hide removes secrets from a text.
-func New(source document.Source, consumer ports.Spec, hide func(string) string) (*Tracker, []error) {
-	t := &Tracker{origin: originOf(consumer.Type), hide: hide}
+func New(source document.Source, consumer ports.Spec, origin component.Origin, hide func(string) string) (*Tracker, []error) {
+	t := &Tracker{origin: origin, hide: hide}
 	if consumer.Track == nil {
 		return t, nil
 	}
@@ -71,7 +72,7 @@ func (t *Tracker) Hide(text string) string { return t.hide(text) }
 
 // Origin implements ports.Tracker.
 func (t *Tracker) Origin(batch ports.Batch) (file, source string) {
-	file, source = t.origin(batch)
+	file, source = t.origin(batch.Meta)
 	return t.hide(file), t.hide(source)
 }
 

@@ -23,7 +23,7 @@ func tracker(t *testing.T, consumer, keys string) (*track.Tracker, []error) {
 		t.Fatal(err)
 	}
 	hide := func(text string) string { return strings.ReplaceAll(text, "hunter2", "***") }
-	return track.New(document.Source{File: "adapter.yaml"}, ports.Spec{Type: consumer, Track: node.Content[0]}, hide)
+	return track.New(document.Source{File: "adapter.yaml"}, ports.Spec{Type: consumer, Track: node.Content[0]}, component.OriginOf(), hide)
 }
 
 func batch(meta map[string]string, credentials []string, contents ...string) *message.Batch {
@@ -74,26 +74,5 @@ func TestInvalidExpressions(t *testing.T) {
 	_, faults := tracker(t, "fs", "a: this.(\nb: ${! this.id }\nc: this.id")
 	if text := fmt.Sprint(faults); len(faults) != 2 || !strings.Contains(text, "adapter.yaml:2") || !strings.Contains(text, "track.a") {
 		t.Errorf("faults: %s", text)
-	}
-}
-
-func TestOrigin(t *testing.T) {
-	request := map[string]string{"http_server_verb": "POST", "http_server_request_path": "/in/x", "http_server_remote_ip": "192.0.2.1", "fs_name": "claimed"}
-	for _, c := range []struct {
-		consumer    string
-		meta        map[string]string
-		credentials []string
-		want        string
-	}{
-		{"fs", map[string]string{"fs_name": "a.xml", "fs_path": "/in/a.xml"}, nil, "a.xml|/in/a.xml"},
-		{"file", map[string]string{"path": "in/a.csv"}, nil, "a.csv|in/a.csv"},
-		{"http", request, nil, "|POST /in/x from 192.0.2.1"},
-		{"http", request, []string{"http_server_request_path"}, "|POST from 192.0.2.1"},
-		{"kafka", map[string]string{"kafka_topic": "t", "kafka_partition": "0", "kafka_offset": "7", "fs_name": "a header"}, nil, "|topic t, partition 0, offset 7"},
-	} {
-		tr, _ := tracker(t, c.consumer, "{}")
-		if file, source := tr.Origin(batch(c.meta, c.credentials, "x")); file+"|"+source != c.want {
-			t.Errorf("%s: %s|%s, want %s", c.consumer, file, source, c.want)
-		}
 	}
 }

@@ -121,7 +121,10 @@ func ServiceDefinition() component.Definition {
 				textOption("prefix", "A prefix for the names."),
 				component.Option{Name: "spellings", Type: component.TypeStrings, Doc: "Names of headers to use in place of the canonical ones."},
 				component.Option{Name: "separator", Type: component.TypeString, Default: ", ", Doc: "What joins the values of a repeated header."})),
-	}, newService)
+	}, newService).Declaring(func(options *component.Config, _ component.Env) component.Declaration {
+		verb := options.String("verb")
+		return component.Declaration{ReadsOnly: verb == http.MethodGet || verb == http.MethodHead}
+	})
 }
 
 // PollerDefinition returns the consumer http_client. It declares no capability: the server gets no acknowledgement.
@@ -130,5 +133,7 @@ func PollerDefinition() component.Definition {
 		Name: "http_client", Summary: "Polls a URL. Each response is a message.", RendersTemplates: true,
 		Options: optionsWith(http.MethodGet, component.Option{Name: "payload", Type: component.TypeTemplate, Doc: "The body of each request."},
 			component.Option{Name: "drop_empty_bodies", Type: component.TypeBool, Default: "true", Doc: "An empty response produces no message."}),
-	}, newPoller)
+	}, newPoller).Declaring(func(*component.Config, component.Env) component.Declaration {
+		return component.Declaration{NoClaim: "a request removes nothing from the server"}
+	})
 }

@@ -93,7 +93,7 @@ func Definition(asHTTP bool) component.Definition {
 			c.log = c.log.With("component", env.Path)
 		}
 		return c, nil
-	})
+	}).Declaring(declare)
 }
 
 // Consumer takes requests as messages. Without an address it serves its paths on the Mux in Env.Process. It is safe for concurrent use.

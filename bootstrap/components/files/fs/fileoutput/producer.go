@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/appending"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
 	localfs "github.com/understudy-ha/understudy/bootstrap/components/files/fs"
@@ -44,7 +45,9 @@ func Definition() component.Definition {
 			},
 			{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each write durable before the message counts as produced. `true` at compatibility level 0.5."},
 		},
-	}, newProducer)
+	}, newProducer).Declaring(func(options *component.Config, _ component.Env) component.Declaration {
+		return component.Declaration{AvoidsDatabases: true, Receiver: files.LocalReceiver(options.String("path"))}
+	})
 }
 
 // file is what the producer needs of an os.File.

@@ -1,0 +1,52 @@
+package components
+
+import (
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// declared returns the declaration of a step. It is empty for a type that only Benthos has.
+func (a *analyzer) declared(s *steptree.Step) component.Declaration {
+	if s.Definition != nil {
+		return a.declare(*s.Definition, s.Options, a.env(s))
+	}
+	of, _ := a.types.nativeType(s.Spec)
+	return a.declare(of.Definition, s.Options, a.env(s))
+}
+
+func (a *analyzer) declare(definition component.Definition, options *yaml.Node, env component.Env) component.Declaration {
+	if definition.Declare == nil || options == nil {
+		return component.Declaration{}
+	}
+	return definition.Declare(component.Parse(definition.Spec.Options, component.FromYAML(options), env.Dir), env)
+}
+
+// sourceOf returns what describes the messages of a consumer in the history. Senders can set any metadata through headers, so a type that
+// declares an origin is read by that alone. Any other may have the metadata of files, or that of a registered consumer.
+func (a *analyzer) sourceOf(consumer *steptree.Step) component.Origin {
+	if origin := a.declared(consumer).Origin; origin != nil {
+		return origin
+	}
+	if consumer.Type == "generate" {
+		return component.OriginOf()
+	}
+	origins := []component.Origin{files.Origin}
+	for _, definition := range a.types.Definitions() {
+		origin := a.declare(definition, &yaml.Node{Kind: yaml.MappingNode}, a.common).Origin
+		if origin != nil && !a.types.inBenthos(definition.Spec.Kind, definition.Spec.Name) {
+			origins = append(origins, origin)
+		}
+	}
+	return func(metadata func(string) string) (file, source string) {
+		for _, origin := range origins {
+			file, source = origin(metadata)
+			if source != "" {
+				break
+			}
+		}
+		return file, source
+	}
+}

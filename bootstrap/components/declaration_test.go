@@ -1,0 +1,95 @@
+package components_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+func TestEveryBuiltinDeclaresItsClaim(t *testing.T) {
+	for _, definition := range components.Builtin() {
+		kind, name := definition.Spec.Kind, definition.Spec.Name
+		options := component.Parse(definition.Spec.Options, component.Node{Shape: component.ShapeMapping}, "")
+		var declared component.Declaration
+		if definition.Declare != nil {
+			declared = definition.Declare(options, component.Env{})
+		}
+		if kind == component.KindConsumer && (declared.Claim == nil) == (declared.NoClaim == "") {
+			t.Errorf("the consumer %s must declare either Claim or NoClaim; see component.Declaration", name)
+		}
+		if faults := fmt.Sprint(options.Err()); strings.Contains(faults, "does not declare it so") {
+			t.Errorf("the declaration of the %s %s reads an option that it lacks: %s", kind, name, faults)
+		}
+	}
+}
+
+// mailbox is a connector that the host does not know by name.
+func mailbox() component.Definition {
+	described := component.Spec{Name: "mailbox", Summary: "Reads mail.", Options: []component.Option{{Name: "url", Type: component.TypeString}}}
+	return component.DefineConsumer(described, func(*component.Config, component.Env) (component.Consumer, error) {
+		return struct{ component.Consumer }{}, nil
+	}).Declaring(func(options *component.Config, _ component.Env) component.Declaration {
+		return component.Declaration{
+			Claim: &component.Claim{
+				Kind: "mailbox", Option: "url", Servers: []string{options.String("url")}, DefaultPorts: []string{"993"}, Names: []string{"inbox"},
+			},
+			Origin: component.OriginOf([]component.OriginField{{Label: "mail from ", Metadata: "mail_from"}, {Label: " to ", Metadata: "mail_to"}}),
+		}
+	})
+}
+
+func withMailbox(t *testing.T) components.Options {
+	t.Helper()
+	registry := &component.Registry{}
+	must(t, registry.Register(mailbox()))
+	return components.Options{Registry: registry}
+}
+
+func TestClaimOfACustomConsumer(t *testing.T) {
+	for second, want := range map[string]bool{"imaps://HOST:993": true, "imaps://other": false} {
+		cfg, made, err := configure(t, t.TempDir(), "adapter: {id: a, channels: [{workflows: [{consumer: {mailbox: {url: 'imaps://host'}}, producer: {drop: {}}}, "+
+			"{consumer: {mailbox: {url: '"+second+"'}}, producer: {drop: {}}}]}]}", withMailbox(t))
+		must(t, err)
+		_, warnings := made.Survey(cfg.Specs)
+		if got := strings.Contains(fmt.Sprint(warnings), "has the same mailbox, so each would miss"); got != want {
+			t.Errorf("%s: %v", second, warnings)
+		}
+	}
+}
+
+func TestOriginsOfMessages(t *testing.T) {
+	made := factory(t, withMailbox(t))
+	request := map[string]any{"http_server_verb": "POST", "http_server_request_path": "/in/x", "http_server_remote_ip": "192.0.2.1", "fs_name": "claimed"}
+	record := map[string]any{"kafka_topic": "t", "kafka_partition": "0", "kafka_offset": "7"}
+	for _, c := range []struct {
+		consumer    string
+		meta        map[string]any
+		credentials []string
+		want        string
+	}{
+		{"fs", map[string]any{"fs_name": "a.xml", "fs_path": "/in/a.xml"}, nil, "a.xml|/in/a.xml"},
+		{"file", map[string]any{"path": "in/a.csv"}, nil, "a.csv|in/a.csv"},
+		{"http", request, nil, "|POST /in/x from 192.0.2.1"},
+		{"http", request, []string{"http_server_request_path"}, "|POST from 192.0.2.1"},
+		{"kafka", map[string]any{"kafka_topic": "t", "kafka_offset": "7", "fs_name": "a header"}, nil, "|topic t, offset 7"},
+		{"amqp", map[string]any{"amqp_topic": "t", "amqp_message_id": "1"}, nil, "|topic t, message id 1"},
+		{"broker", record, nil, "|topic t, partition 0, offset 7"},
+		{"generate", record, nil, "|"},
+		{"mailbox", map[string]any{"mail_from": "north", "fs_name": "a header"}, nil, "|mail from north"},
+	} {
+		tracker, err := made.Tracker(spec(t, profiler.KindConsumer, c.consumer+": {}"))
+		must(t, err)
+		part := &component.Message{Metadata: c.meta}
+		credential.Mark(part, c.credentials)
+		if file, source := tracker.Origin(message.NewBatch(bridge.Import([]*component.Message{part}))); file+"|"+source != c.want {
+			t.Errorf("%s: %s|%s, want %s", c.consumer, file, source, c.want)
+		}
+	}
+}
