@@ -98,9 +98,10 @@ dist: $(EXAMPLE:bootstrap/example/%=$(DIST)/config/%) ## build bin, lib with its
 	@$(BUILD_ENV) packaging/compile ./bootstrap $(PLUGINS:%=./plugins/%)
 	$(GO_BUILD) -o $(DIST)/bin/ ./bootstrap
 	$(GO_BUILD) -o $(DIST)/lib/ $(PLUGINS:%=./plugins/%)
-# In one step, because a running node may restart a plugin at any time. The plugins of an earlier build stay listed.
+# In one step, because a running node may restart a plugin at any time. The plugins of an earlier build stay listed, and so do those of the user.
 	@cd $(DIST)/lib && sums=$$(mktemp .sums-XXXXXX) \
 		&& for plugin in $(ALL_PLUGINS:%=%$(EXE)); do [ ! -e $$plugin ] || $(SHA256SUM) $$plugin; done > $$sums \
+		&& { [ ! -e SHA256SUMS ] || sed $(ALL_PLUGINS:%=-e '/ [ *]%$(EXE)$$/d') SHA256SUMS >> $$sums; } \
 		&& chmod 644 $$sums && mv $$sums SHA256SUMS
 
 # What has been changed in its config since stays as it is.

@@ -26,7 +26,7 @@ func TestAffectedPackages(t *testing.T) {
 		"tester/testdata/a.md":  "tester test/e2e",
 		"test/e2e/main_test.go": "test/e2e",
 		"base/README.md":        "test/e2e",
-		"docs/page.md":          "test/e2e",
+		"docs/README.md":        "test/e2e",
 		"go.mod":                all,
 		"examples/adapter.yaml": all,
 	} {
