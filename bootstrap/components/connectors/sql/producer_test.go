@@ -206,3 +206,18 @@ func TestIDsExpireOnlyIfTheNodeAgrees(t *testing.T) {
 		eventually(t, "only the old id is deleted", func() bool { return query("select count(*) from understudy_done") == "2" })
 	})
 }
+
+func TestRolledBackStatementLeavesNoDoubt(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists refusing")
+		query("create table refusing (customer varchar(40) not null, total int, content varchar(200))")
+		p := producer(t, "url: "+s.url, insert(s, "refusing"), "values: [this.customer, this.total, content().string()]")
+		if err := p.Produce(t.Context(), batch("no customer", "7:a", `{}`)); ports.StateAfter(err) != ports.NotSent {
+			t.Errorf("a violated constraint: %v", err)
+		}
+		query("drop table refusing")
+		if err := p.Produce(t.Context(), batch("no table", "7:a", `{"customer":"a"}`)); component.IsContent(err) || ports.StateAfter(err) != ports.NotSent {
+			t.Errorf("a missing table: %v", err)
+		}
+	})
+}
