@@ -60,12 +60,13 @@ func bridged() []component.Definition {
 // outputs and resources. memory may be nil.
 func nativeTypes(memory *budget.Budget) native.Types {
 	return slices.Concat(httpbenthos.Types(memory), native.Types{
-		{Definition: subprocess.Consumer(), Traits: native.Traits{Reruns: true}},
-		{Definition: subprocess.Service(), Traits: native.Traits{Verdicts: true}},
-		{Definition: subprocess.Producer()},
+		{Definition: subprocess.Consumer(), Traits: native.Traits{Reruns: true}, Needs: subprocess.Needs},
+		{Definition: subprocess.Service(), Traits: native.Traits{Verdicts: true}, Needs: subprocess.Needs},
+		{Definition: subprocess.Producer(), Needs: subprocess.Needs},
+		{Definition: processors.Command(), Needs: processors.CommandNeeds},
 		// Passing a line through the goroutines of a stream takes longer than writing it.
-		{Definition: fileoutput.Definition(), Traits: native.Traits{IdleUntilWrite: true}, Direct: true, InTurn: true},
-	}, native.TypesOf(slices.Concat(csv.Components(), formats.Components(), xml.Components())...), native.TypesOf(processors.Command(), subflow.Definition()))
+		{Definition: fileoutput.Definition(), Traits: native.Traits{IdleUntilWrite: true}, Direct: true, InTurn: true, Needs: fileoutput.Needs},
+	}, native.TypesOf(slices.Concat(csv.Components(), formats.Components())...), xml.Types(), native.TypesOf(subflow.Definition()))
 }
 
 // extend replaces some of Benthos's own types with repaired ones.

@@ -261,7 +261,9 @@ func (a *analyzer) listeners(http *yaml.Node, file string, specs iter.Seq[ports.
 	}
 	for _, s := range a.leaves(specs) {
 		for _, l := range benthos.Listeners(s.Node) {
-			found = append(found, listener{l, a.source(s.File), s.Kind.String()})
+			if l.Network == "tcp" {
+				found = append(found, listener{l, a.source(s.File), s.Kind.String()})
+			}
 		}
 	}
 	return found

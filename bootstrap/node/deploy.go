@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"google.golang.org/grpc/status"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -66,7 +69,42 @@ func (t *deployTarget) Check(ctx context.Context, digest string) (*controlv1.Rel
 	t.engine.changing.Lock()
 	defer t.engine.changing.Unlock()
 	next, err := t.releases.load(digest)
-	return t.engine.change(ctx, next, err, nil)
+	checked, err := t.engine.change(ctx, next, err, nil)
+	if err != nil || t.engine.rehearsal == nil {
+		return checked, err
+	}
+	return checked, t.rehearse(ctx, next.Config, checked)
+}
+
+// rehearse adds what this machine lacks for a valid release to the result of its check. Only a need that the release adds can refuse it,
+// so that a faulty standby does not block the correction of a mapping.
+func (t *deployTarget) rehearse(ctx context.Context, cfg *spec.Config, checked *controlv1.ReloadResponse) error {
+	h := t.engine.rehearsal
+	if running := t.engine.Config(); h.inUse.Load().release != running { // the probes follow a change only after a moment
+		plan, err := t.plan(ctx, running)
+		if err != nil {
+			return err
+		}
+		h.inUse.Store(plan)
+	}
+	next, err := t.plan(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	added, others := h.checkRelease(ctx, next)
+	for _, text := range added {
+		control.ReportUnmet(checked, text, !cfg.Compatibility.Level.Legacy().UnmetNeedsOnlyWarn)
+	}
+	for _, text := range others {
+		control.ReportUnmet(checked, text, false)
+	}
+	return nil
+}
+
+// plan returns the needs of a release. Errors in its resources are left to its check: those of the release in use must not block a deployment.
+func (t *deployTarget) plan(ctx context.Context, cfg *spec.Config) (*needPlan, error) {
+	factory, _ := t.engine.assembly.factory(cfg, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	return t.engine.rehearsal.plan(cfg, factory), factory.Close(ctx)
 }
 
 func (t *deployTarget) Activate(ctx context.Context, record rollout.Record) (result *controlv1.ReloadResponse, err error) {

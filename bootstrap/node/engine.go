@@ -39,6 +39,8 @@ type engine struct {
 	watched bool
 	// jobs starts the programs of workflows. It is set together with the host.
 	jobs supervisor.Launcher
+	// rehearsal is nil on a node that never waits for a promotion. It is set together with the host.
+	rehearsal *rehearsal
 	// history is nil if the node keeps none.
 	history *history.History
 	// commands passes failed messages to the master, and their edits to the audit trail.

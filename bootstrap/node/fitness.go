@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -128,10 +129,14 @@ func (f *fitnessReasons) of(faults []fitness.Fault, move *fitness.Move) (reasons
 			f.since[fault.Name] = time.Now()
 			f.log.Warn("a probe of this node fails", "probe", fault.Name, "error", fault.Text)
 		}
-		reasons = append(reasons, health.Reason{
+		reason := health.Reason{
 			Code: unfitCode, Level: health.Degraded, Workflow: fault.Workflow, Step: fault.Name, Since: f.since[fault.Name],
 			Text: fmt.Sprintf("%s fails or is too slow on %s", fault.Name, f.node), Remedy: remedy,
-		})
+		}
+		if unmet, is := errors.AsType[*unmetNeed](fault.Cause); is {
+			reason.Text, reason.Remedy = unmet.text, unmet.remedy+" "+remedy
+		}
+		reasons = append(reasons, reason)
 	}
 	if move != nil {
 		reasons = append(reasons, health.Reason{

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -37,17 +39,18 @@ func (r *runner) setProbes(ctx context.Context) (stop func()) {
 		Probe: fitness.Probe{Name: "free space and certificates", ReportOnly: true, Schedule: fitness.Schedule{Pause: resourceInterval, Timeout: resourceInterval}},
 		Run:   func(context.Context) error { r.monitor.CheckResources(); return nil },
 	})
-	if interval == 0 || r.engine.Config() == nil {
-		prober.Set(workProbes, r.machineProbes()...)
+	if r.engine.Config() == nil || interval == 0 && r.engine.rehearsal == nil {
+		prober.Set(workProbes, r.ownProbes()...)
 		return func() {}
 	}
+	step := min(watchStep, cmp.Or(interval, watchStep))
 	failures := &testFailures{nodeID: r.nodeID, log: r.log, board: &r.problems, byPath: map[string]health.Reason{}}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		var probed *spec.Config
 		release := func() {}
-		for wait.Sleep(ctx, min(watchStep, interval)) {
+		for wait.Sleep(ctx, step) {
 			if cfg, old := r.engine.Config(), release; cfg != probed {
 				probed, release = cfg, r.probeConnections(ctx, cfg, failures)
 				old()
@@ -61,6 +64,44 @@ func (r *runner) setProbes(ctx context.Context) (stop func()) {
 	}
 }
 
+// ownProbes returns the probes that do not depend on the adapter file.
+func (r *runner) ownProbes() []host.Probe {
+	if r.engine.rehearsal == nil {
+		return r.machineProbes()
+	}
+	return append(r.machineProbes(), r.engine.rehearsal.probes(r.setup.propertyNeeds())...)
+}
+
+// rehearse returns the probes for the needs of a release. The folders of a component with a local connection test become part of that test.
+func (r *runner) rehearse(cfg *spec.Config, factory *components.Factory, connections []Connection) []host.Probe {
+	h := r.engine.rehearsal
+	if h == nil {
+		return nil
+	}
+	plan := h.plan(cfg, factory)
+	h.inUse.Store(plan)
+	r.Host().PublishListeners(plan.listeners)
+	var others []workflowNeed
+	folders := map[string][]workflowNeed{}
+	for _, n := range plan.needs {
+		switch {
+		case n.Kind != need.KindFolder:
+			others = append(others, n)
+		case r.setup.cfg.ConnectionTestInterval == 0:
+		case slices.ContainsFunc(connections, func(c Connection) bool { return c.Path == n.Path && c.local }):
+			folders[n.Path] = append(folders[n.Path], n)
+		default:
+			others = append(others, n)
+		}
+	}
+	for i := range connections {
+		if c := &connections[i]; len(folders[c.Path]) > 0 {
+			c.run = h.withFolders(c.run, folders[c.Path])
+		}
+	}
+	return h.probes(others)
+}
+
 // probeConnections sets the probes for one version of the adapter file. release is called when they have been replaced.
 func (r *runner) probeConnections(ctx context.Context, cfg *spec.Config, failures *testFailures) (release func()) {
 	// One factory serves all tests, so that a refused login is not repeated by each component that uses it.
@@ -68,7 +109,11 @@ func (r *runner) probeConnections(ctx context.Context, cfg *spec.Config, failure
 	if err != nil {
 		r.log.Warn("the connection tests may be incomplete", "error", err)
 	}
-	connections, probes := connectionsOf(r.setup.ownPart(cfg), factory, ""), r.machineProbes()
+	var connections []Connection
+	if r.setup.cfg.ConnectionTestInterval > 0 {
+		connections = connectionsOf(r.setup.ownPart(cfg), factory, "")
+	}
+	probes := append(r.ownProbes(), r.rehearse(cfg, factory, connections)...)
 	schedule := fitness.Schedule{Pause: r.setup.cfg.ConnectionTestInterval, Timeout: ConnectionTestTimeout}
 	if failures.keep(connections) == 0 { // A reload may have corrected a failure, so that test is not delayed.
 		schedule.First = min(firstTest, schedule.Pause)

@@ -255,6 +255,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	defer func() { err = errors.Join(err, r.resources.close(ctx)) }()
 	r.engine.jobs = r.resources.jobs
 	r.node.Store(node)
+	r.engine.rehearsal = r.newRehearsal()
 	if err := r.plugins.attach(node, premain); err != nil {
 		return err
 	}

@@ -117,4 +117,7 @@ var behaviours = []behaviour{
 		"Health is degraded while `cachesync.alone=wait` needs every standby"},
 	{V05, ofProperty, func(l *Legacy) *bool { return &l.RotationNeedsRestart }, func(f Facts) bool { return f.Keyed },
 		"The cluster key is replaced without a restart"},
+
+	{V06, ofAdapter, func(l *Legacy) *bool { return &l.UnmetNeedsOnlyWarn }, func(f Facts) bool { return f.Election },
+		"`deploy` needs `--force` if the release adds an address, a program or a folder that a node lacks"},
 }

@@ -76,6 +76,8 @@ type Legacy struct {
 	AnyFailedStartUndoesReload bool
 	// DryRunIgnoresRefusal lets a dry run succeed although messages in flight would prevent the change.
 	DryRunIgnoresRefusal bool
+	// UnmetNeedsOnlyWarn deploys a release that adds an address, a program or a folder which a node lacks.
+	UnmetNeedsOnlyWarn bool
 	// OtherReleaseStartsWorkflows lets a node start workflows with nodes: all while its release differs from that of the master.
 	OtherReleaseStartsWorkflows bool
 	// LeadsWithWithdrawnRelease does not publish a rollback, so another node may lead with the release that was rolled back.

@@ -78,7 +78,7 @@ func Listeners(node *yaml.Node) (found []Listener) {
 		if l.Network == "tls" {
 			l.Network = "tcp"
 		}
-		if l.Address != "" && l.Network == "tcp" {
+		if l.Address != "" {
 			found = append(found, l)
 		}
 	}

@@ -159,6 +159,11 @@ func (s *deployHandler) roll(ctx context.Context, request *controlv1.DeployReque
 		if reason := RefusalIn(response.GetReload()); reason != "" && !request.DryRun {
 			response.Error = reason
 		}
+		warnings, refusal := judgeUnmet(response.GetReload(), request)
+		out.Warnings = append(out.Warnings, warnings...)
+		if refusal != "" {
+			response.Error = strings.TrimSpace(response.Error + "\n" + refusal)
+		}
 		describe(nodes[id], d.Phase(), response, err)
 		d.Step(rollout.Answer{Silent: err != nil, Failed: response.GetError() != "", Record: recordOf(response.GetRecord())})
 		d.Compare(before, s.releases.Record())

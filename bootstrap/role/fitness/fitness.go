@@ -18,6 +18,7 @@ type Report struct {
 	SupersededBy uint64 `json:"supersededBy,omitempty"`
 	// Withdrawn is zero unless the last change of its release was a rollback.
 	Withdrawn Withdrawal `json:"withdrawn,omitzero"`
+	Listeners Listeners  `json:"listens,omitzero"`
 }
 
 // Withdrawal identifies the release that a node has rolled back, by the beginning of its digest and the serial of the rollback.
@@ -39,9 +40,17 @@ func (w Withdrawal) Covers(digest string, serial int64) bool {
 // MaxSurvived bounds Report.Survived.
 const MaxSurvived = 8
 
+// maxReport is the length of the longest report that the election carries.
+const maxReport = 1024
+
 // Encode returns the report as the election carries it, which is empty if there is nothing to report.
 func (r *Report) Encode() string {
 	text, err := json.Marshal(r)
+	if len(text) > maxReport { // without its Listeners, a master is only assumed to have every port
+		short := *r
+		short.Listeners = Listeners{}
+		text, err = json.Marshal(&short)
+	}
 	if err != nil || string(text) == "{}" {
 		return ""
 	}

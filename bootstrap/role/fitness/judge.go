@@ -37,7 +37,8 @@ type Move struct{ To, Probe, Evidence string }
 // Fault is a probe that fails.
 type Fault struct {
 	Probe
-	Text string
+	Text  string
+	Cause error
 	// Repeated is set if the run before the last one has failed too. Blocks is set if the fault explains why this master's work is not done.
 	Repeated, Blocks bool
 }
@@ -151,7 +152,7 @@ func (j *Judge) Record(name string, r Result) {
 func (j *Judge) Faults() (faults []Fault) {
 	for _, p := range j.probes {
 		if p.Fault != "" {
-			faults = append(faults, Fault{Probe: p.Probe, Text: p.Fault, Repeated: p.failures > 1, Blocks: p.blocksSince != 0})
+			faults = append(faults, Fault{Probe: p.Probe, Text: p.Fault, Cause: p.Cause, Repeated: p.failures > 1, Blocks: p.blocksSince != 0})
 		}
 	}
 	return faults
@@ -224,6 +225,7 @@ func (j *Judge) passesAny(keys []uint32) (passes, known bool) {
 		case p == nil:
 		case p.Server && !p.request(j.asked.began):
 			return false, false
+		case p.Untested && !p.Server: // it may fail after a promotion, as it does on the master
 		case p.Fault == "":
 			return true, true
 		}

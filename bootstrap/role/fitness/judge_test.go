@@ -14,6 +14,7 @@ import (
 
 const (
 	disk, receiver, other = "disk", "receiver", "other"
+	program               = "program"
 	tick                  = 500 * time.Millisecond
 	// onset is when the faults of a simulation begin.
 	onset = 30 * time.Second
@@ -21,8 +22,8 @@ const (
 
 // outcome is what a probe finds. The zero value is a quick success.
 type outcome struct {
-	took           time.Duration
-	fails, refused bool
+	took                     time.Duration
+	fails, refused, untested bool
 }
 
 func hangsIf(broken bool) outcome {
@@ -65,6 +66,7 @@ func simulate(seed uint64, s situation, length time.Duration) *world {
 		judges[i] = fitness.NewJudge()
 		judges[i].SetProbes([]fitness.Probe{
 			{Name: disk, Quick: 125 * time.Millisecond},
+			{Name: program, Rehearsal: true, Workflow: "orders", Quick: 2 * time.Second},
 			{Name: receiver, Server: true, Workflow: "orders", Quick: 2 * time.Second},
 			{Name: other, Server: true, Workflow: "invoices", Quick: 2 * time.Second},
 		})
@@ -116,7 +118,7 @@ func (w *world) probe(s situation, node int, name string) fitness.Result {
 	if name == receiver {
 		w.logins[node]++
 	}
-	result := fitness.Result{Began: w.now, Ended: w.now + found.took, Refused: found.refused}
+	result := fitness.Result{Began: w.now, Ended: w.now + found.took, Refused: found.refused, Untested: found.untested}
 	if found.fails {
 		result.Fault = "broken"
 	}
@@ -165,6 +167,11 @@ func TestSimulateFaults(t *testing.T) {
 			took := time.Duration(w.random.Int64N(int64(2 * fitness.Timeout)))
 			return outcome{took: min(took, fitness.Timeout), fails: took >= fitness.Timeout}
 		}},
+		"the master lacks an unused program": {probe: broken(program, "", "")},
+		"only one node has the program":      {probe: broken(program, program, ""), stalled: true, moves: 1, to: 2, logins: 20},
+		"a hook mounts the folder": {probe: func(w *world, node int, name string) outcome {
+			return outcome{fails: name == disk && node == w.master, untested: name == disk && node != w.master}
+		}},
 		"the fault follows the role": {moves: 12, logins: 25, probe: func(w *world, node int, name string) outcome {
 			return hangsIf(node == w.master && name == disk)
 		}},
@@ -192,8 +199,11 @@ func TestOutageSparesOtherServers(t *testing.T) {
 func TestLargestReportFits(t *testing.T) {
 	const most = 1<<64 - 1
 	keys := slices.Repeat([]uint32{1<<32 - 1}, 16)
+	listeners := fitness.NewListeners(1<<32-1, "", []uint16{65001, 65002, 65003, 65004, 65005, 65006, 65007})
+	listeners.Release, listeners.Open = 1<<32-1, true
 	report := fitness.Report{
 		Withdrawn: fitness.Withdraw(strconv.FormatUint(most, 2), most/2),
+		Listeners: listeners,
 		Survived:  slices.Repeat([]uint64{most}, fitness.MaxSurvived),
 		Probes:    fitness.Findings{Answers: most, Failed: keys, Slow: keys, Turn: fitness.Turn{Term: most, Unstarted: 1 << 20}},
 		Copy: fitness.Copy{Ready: true, Standby: true, Round: most, Record: fitness.Record{

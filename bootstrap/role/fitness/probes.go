@@ -31,6 +31,9 @@ type Probe struct {
 	// stalled, or any workflow if that is empty.
 	Server   bool
 	Workflow string
+	// Rehearsal is set for something that the node may need only later, or only for some messages. Its failure lowers the node's rank, but
+	// moves the role only while Workflow is stalled, as that of a Server does.
+	Rehearsal bool
 	// Quick is how long the probe takes at most on a healthy node.
 	Quick time.Duration
 	// Schedule is zero for a probe without regular runs.
@@ -55,7 +58,9 @@ type Result struct {
 	// Fault is empty after a success. If a server was reached, either Refused is set, so that a repeat might lock an account, or Unanswered.
 	Fault               string
 	Refused, Unanswered bool
-	// Untested is set if the component has no connection test.
+	// Cause is the error whose text is Fault.
+	Cause error
+	// Untested is set if the component has no connection test, or if only a promotion can show whether a need is met.
 	Untested bool
 }
 
@@ -124,7 +129,8 @@ func (p *probeState) due(now time.Duration) bool {
 
 // needed reports whether a failure of the probe would explain why work is not done.
 func (p *probeState) needed(stalled []string) bool {
-	return !p.Server || slices.Contains(stalled, p.Workflow) || p.Workflow == "" && len(stalled) > 0
+	always := !p.Server && !p.Rehearsal
+	return always || slices.Contains(stalled, p.Workflow) || p.Workflow == "" && len(stalled) > 0
 }
 
 // probeTable schedules the probes of a node.

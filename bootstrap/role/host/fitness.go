@@ -69,7 +69,7 @@ func (p *comparison) follow(ctx context.Context, n *Node) {
 		p.mu.Unlock()
 		wake(p.due)
 
-		p.publish(findings, faults)
+		p.publish(findings, faults, n.Works())
 		if move != nil && !p.handOver(ctx, n, move) {
 			advice = move
 		}
@@ -83,13 +83,14 @@ func (p *comparison) follow(ctx context.Context, n *Node) {
 	}
 }
 
-func (p *comparison) publish(findings fitness.Findings, faults []fitness.Fault) {
+func (p *comparison) publish(findings fitness.Findings, faults []fitness.Fault, works bool) {
 	if !p.cfg.Moves {
 		faults = nil
 	}
 	p.nodes.election.revise(func(h *health) bool {
-		changed := h.faults != len(faults) || !reflect.DeepEqual(h.fitness.Probes, findings)
-		h.fitness.Probes, h.faults = findings, len(faults)
+		listens := works && len(h.fitness.Listeners.Ports) > 0
+		changed := h.faults != len(faults) || !reflect.DeepEqual(h.fitness.Probes, findings) || h.fitness.Listeners.Open != listens
+		h.fitness.Probes, h.faults, h.fitness.Listeners.Open = findings, len(faults), listens
 		return changed
 	})
 }
@@ -116,7 +117,7 @@ func (p *comparison) drainTimeout() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	timeout := p.nodes.opt.Workload.StopTimeout
-	if p.cfg.Moves && slices.ContainsFunc(p.judge.Faults(), func(f fitness.Fault) bool { return f.Repeated && !f.Server }) {
+	if p.cfg.Moves && slices.ContainsFunc(p.judge.Faults(), func(f fitness.Fault) bool { return f.Repeated && !f.Server && !f.Rehearsal }) {
 		return min(timeout, unfitDrain)
 	}
 	return timeout

@@ -54,5 +54,22 @@ func (n *Node) PublishWithdrawal(w fitness.Withdrawal) {
 	})
 }
 
+// PublishListeners reports to the other nodes which ports this one has as master. It may be called at any time.
+func (n *Node) PublishListeners(l fitness.Listeners) {
+	n.election.set(func(h *health) {
+		l.Open = h.fitness.Listeners.Open
+		h.fitness.Listeners = l
+	})
+}
+
+// Works reports whether the node is between a promotion and the end of its work.
+func (n *Node) Works() bool {
+	phase := n.currentPhase()
+	return phase == PhasePromoted || phase == PhaseRunning || phase == PhaseStopping
+}
+
+// Peers returns the other nodes with their reports, or none while the election plugin does not answer.
+func (n *Node) Peers(ctx context.Context) []fitness.Peer { return n.prober.nodes.reports(ctx) }
+
 // Prober returns the part of the node that runs its probes.
 func (n *Node) Prober() *Prober { return n.prober.Prober }

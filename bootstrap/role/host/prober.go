@@ -141,7 +141,7 @@ func (p *Prober) record(ctx context.Context, probe *Probe, run fitness.Run, bega
 		err = nil
 	}
 	if err != nil {
-		result.Fault = err.Error()
+		result.Fault, result.Cause = err.Error(), err
 		if network, is := errors.AsType[*net.OpError](err); !is || network.Op != "dial" {
 			result.Unanswered = result.Ended-began >= run.Timeout
 			result.Refused = !result.Unanswered

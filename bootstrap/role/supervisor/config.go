@@ -92,10 +92,8 @@ func (c Config) Validate() error {
 // Find looks for the program on this machine, and returns its full path. The error has the property key.
 func (c Config) Find() (string, error) {
 	if c.Dir != "" {
-		if info, err := os.Stat(c.Dir); err != nil {
+		if err := c.CheckDir(); err != nil {
 			return "", fmt.Errorf("workload.dir: %w", err)
-		} else if !info.IsDir() {
-			return "", fmt.Errorf("workload.dir: %s is no folder", c.Dir)
 		}
 	}
 	program, err := findProgram(c.Command[0])
@@ -111,6 +109,15 @@ func (c Config) Find() (string, error) {
 		}
 	}
 	return program, nil
+}
+
+// CheckDir reports why Dir, which is set, cannot be the working directory.
+func (c Config) CheckDir() error {
+	info, err := os.Stat(c.Dir)
+	if err == nil && !info.IsDir() {
+		return fmt.Errorf("%s is no folder", c.Dir)
+	}
+	return err
 }
 
 // findProgram returns the absolute path of a program. A relative path starts at the working directory of the node.

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -38,6 +39,10 @@ type Type struct {
 	InTurn bool
 	// NodeLog makes the component log directly, and not through the logger of Benthos, which adds its place and suppresses repeats.
 	NodeLog bool
+
+	// Needs, if set, returns what a component with these options needs on the machine. It builds no instance, which might run a program.
+	// Types of one name have the same needs.
+	Needs func(*component.Config, component.Env) []need.Need
 
 	// Prepare, if set, applies Fields to a new instance.
 	Prepare func(*bridge.Instance, *service.ParsedConfig, *service.Resources) error

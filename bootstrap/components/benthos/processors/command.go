@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -56,6 +57,11 @@ func Command() component.Definition {
 			{Name: temporaryOption, Type: component.TypeAny, Doc: "The exit codes after which a retry can help: a list, or `all`."},
 		},
 	}, newCommand)
+}
+
+// CommandNeeds returns the program of the service command.
+func CommandNeeds(config *component.Config, _ component.Env) []need.Need {
+	return need.Program(config.String("name"))
 }
 
 func newCommand(config *component.Config, env component.Env) (native.Each, error) {

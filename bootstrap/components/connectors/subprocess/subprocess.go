@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -47,6 +48,11 @@ func Producer() component.Definition {
 	return component.DefineProducer(spec("Writes each part as a line to the standard input of a program that keeps running.",
 		codecOption("codec", "What separates the messages."),
 	), newProducer)
+}
+
+// Needs returns the program of any of the three.
+func Needs(config *component.Config, _ component.Env) []need.Need {
+	return need.Program(config.String("name"))
 }
 
 func spec(summary string, more ...component.Option) component.Spec {

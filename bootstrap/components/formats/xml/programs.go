@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -67,6 +68,22 @@ func programConfig(options *component.Config, env component.Env) (program.Config
 	return program.Config{
 		Dir: env.Dir, StateDir: env.StateDir, Launcher: child.LauncherOf(env), Program: options.String("program"), Timeout: options.Duration("timeout"),
 	}, options.Err()
+}
+
+// programNeeds returns the needs of xsd, and of xslt with xsltproc.
+func programNeeds(options *component.Config, env component.Env) []need.Need {
+	return program.Config{Dir: env.Dir, Program: options.String("program")}.Needs()
+}
+
+func xsltNeeds(options *component.Config, env component.Env) []need.Need {
+	if options.String("engine") != engineSaxon {
+		return programNeeds(options, env)
+	}
+	config := program.Config{Dir: env.Dir, Program: options.String("program")}
+	if config.Program == engineXsltproc { // the default
+		config.Program = ""
+	}
+	return config.SaxonNeeds()
 }
 
 func newXSD(options *component.Config, env component.Env) (native.Each, error) {

@@ -11,8 +11,15 @@ import (
 )
 
 // Components returns the definitions of the services.
-func Components() []component.Definition {
-	return []component.Definition{native.Define(xmlSpec, newXML), native.Define(xsdSpec, newXSD), native.Define(xsltSpec, newXSLT)}
+func Components() []component.Definition { return Types().Definitions() }
+
+// Types returns the services with their needs.
+func Types() native.Types {
+	return native.Types{
+		{Definition: native.Define(xmlSpec, newXML)},
+		{Definition: native.Define(xsdSpec, newXSD), Needs: programNeeds},
+		{Definition: native.Define(xsltSpec, newXSLT), Needs: xsltNeeds},
+	}
 }
 
 // parseMessage decodes the content of a message and parses it.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -89,6 +90,9 @@ func (s *Service) asMessage(attempt ports.Attempt, part *component.Message) *com
 func (s *Service) TestConnection(ctx context.Context) error {
 	return component.TestConnection(ctx, s.Producer)
 }
+
+// Needs implements need.Declarer.
+func (s *Service) Needs() []need.Need { return need.Of(s.Producer) }
 
 // TestWrite implements component.WriteTester.
 func (s *Service) TestWrite(ctx context.Context) ([]string, error) {
