@@ -21,7 +21,7 @@ import (
 
 const componentsHelp = `Lists the consumers, services and producers that an adapter file can have. With a name it shows the options of that component.
 
-The defaults are those of the newest compatibility level, which init writes. In JSON, "default" is that of a file without a level, and
+The defaults are those of the newest compatibility level, which init writes. In JSON, "default" is that of level 0.3, and
 "newestDefaults" has those that differ.
 
 --schema prints a JSON Schema of the adapter file, with which an editor completes and checks it.`

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/bootstrap/management"
@@ -145,11 +146,11 @@ func thisMachine(ctx context.Context) (scaffold.Machine, error) {
 		defer cancel()
 		return peer.AskCluster(ctx, mirror.String(), ring.Derive(peer.KeyPurpose))
 	}
-	lacksLevel := func(mirror netip.AddrPort, cluster string, ring keyring.Ring) bool {
-		return node.LacksClusterLevel(ctx, mirror.String(), cluster, ring)
+	askLevel := func(mirror netip.AddrPort, cluster string, ring keyring.Ring) (compatibility.Level, bool) {
+		return node.ClusterLevelAt(ctx, mirror.String(), cluster, ring)
 	}
 	networks, err := scaffold.Networks()
-	return scaffold.Machine{Hostname: hostname, Networks: networks, AskCluster: askCluster, LacksLevel: lacksLevel}, err
+	return scaffold.Machine{Hostname: hostname, Networks: networks, AskCluster: askCluster, AskLevel: askLevel}, err
 }
 
 func printInit(w io.Writer, program string, written scaffold.Written, options scaffold.Options) error {
@@ -160,7 +161,10 @@ func printInit(w io.Writer, program string, written scaffold.Written, options sc
 	text += "cluster.name:      " + written.Cluster + "\n"
 	if written.Unconfirmed != nil {
 		text += fmt.Sprintf("                   from the key file, because %v; it must equal that of the other nodes\n", written.Unconfirmed)
-		text += "                   if they have no cluster.compatibility, remove that property here too\n"
+	}
+	if written.LevelUnconfirmed {
+		text += fmt.Sprintf("level:             %s, because the node to join has not reported its level; if bootstrap status there shows another\n"+
+			"                   cluster.compatibility, or none, correct it in bootstrap.properties and adapter.yaml\n", written.Level)
 	}
 	text += "firewall:          open TCP " + strings.ReplaceAll(strings.Trim(fmt.Sprint(written.Ports), "[]"), " ", ", ") + " between the nodes\n"
 	text += "start it:          "

@@ -64,7 +64,7 @@ func newTestCommand(own node.Options, adapterFile, dataDir func() (string, error
 				return fmt.Errorf("there are no tests in %s", strings.Join(paths, ", "))
 			}
 			if dir, err := dataDir(); err == nil { // files can be tested without a node
-				if options.Level, err = node.InheritedLevel(dir); err != nil {
+				if options.Level, err = own.AssumedLevel(dir); err != nil {
 					return err
 				}
 			}

@@ -283,8 +283,15 @@ func printWorkload(t *rows, s *controlv1.StatusResponse) {
 	if r := s.Release; r != nil {
 		t.row("release", "%.12s since %s, %s", r.Digest, time.Unix(0, r.SinceUnixNano).Format(time.DateTime), strings.TrimSuffix(r.Origin+" by "+r.By, " by "))
 	}
+	var levels []string
 	if s.Compatibility != "" {
-		t.row("level", "compatibility %s", s.Compatibility)
+		levels = append(levels, "compatibility "+s.Compatibility)
+	}
+	if s.ClusterCompatibility != "" {
+		levels = append(levels, "cluster.compatibility "+s.ClusterCompatibility)
+	}
+	if len(levels) > 0 {
+		t.row("level", "%s", strings.Join(levels, ", "))
 	}
 	if s.FormatVersion != 0 {
 		t.row("format", "version %d", s.FormatVersion)

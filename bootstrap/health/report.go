@@ -21,6 +21,8 @@ type Report struct {
 	Certificates []Certificate
 	// Zone is the result of ZoneOf if a workflow depends on the time zone of the system, and otherwise empty.
 	Zone string
+	// Levels are the compatibility levels that all nodes should have in common.
+	Levels Levels `json:",omitzero"`
 	// Problems are the reasons on the node's Board.
 	Problems []Reason
 }

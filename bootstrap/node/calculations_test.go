@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
@@ -30,7 +31,8 @@ func TestNoteOnDecimals(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if notes := cfg.NewestLevelNotes(release.ImportedMappings, components.Calculates); len(notes) != 1 || strings.Contains(notes[0], "in decimals") != want {
+		notes := compatibility.Changes(cfg.LevelFacts(release.ImportedMappings, components.Calculates))
+		if strings.Contains(strings.Join(notes, "\n"), "in decimals") != want {
 			t.Errorf("%s: %q", setting, notes)
 		}
 	}

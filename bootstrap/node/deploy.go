@@ -42,7 +42,7 @@ func (t *deployTarget) Stage(request *controlv1.DeployRequest) (*release.Loaded,
 	if err != nil {
 		return nil, err
 	}
-	return next, t.releases.checkRenames(next, request.Force)
+	return next, errors.Join(t.releases.checkRenames(next, request.Force), t.releases.checkLowering(next, request.Force, request.Previous))
 }
 
 func (t *deployTarget) stageLocked(request *controlv1.DeployRequest) (*release.Loaded, error) {

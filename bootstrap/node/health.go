@@ -29,9 +29,10 @@ func (r *runner) newMonitor() *monitor.Monitor {
 	options := monitor.Options{
 		NodeID: r.nodeID, Cluster: r.setup.cluster(), DataDir: cfg.DataDir, MinFree: uint64(cfg.Health.DiskMinFree),
 		CertificateWarning: cfg.Health.CertificateWarning, Delay: cfg.Notify.Delay, Interval: cfg.Notify.Interval, Problems: &r.problems, Log: r.log,
-		Compatibility: &r.setup.level, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime, Values: &r.setup.values,
+		Compatibility: reportedLevel{&r.setup.level}, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime, Values: &r.setup.values,
 	}
 	options.Loopback = r.setup.onLoopback()
+	options.Levels = r.engine.levels
 	options.AcceptsWaiting = func() bool { return r.engine.Config() != nil && r.engine.legacy().WaitingIsHealthy }
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
+	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -24,26 +28,57 @@ import (
 // An adapter file without a compatibility level has that of the release from which its cluster was upgraded. An upgraded node recognizes
 // that release by the master's version, or else by its data folder. A new node takes the level from the first node that reports one. The
 // master writes it into the mirror, and a new master follows the mirror, so a takeover does not change results.
+//
+// In other clusters, cluster.compatibility gives such a file its level from 0.6 on. A change of that property never changes the results
+// of a running file: the level at which the file has run is recorded, and is inherited like that of an upgraded cluster.
 
 // levelName names the level's file in the data folder, and its text in the mirror.
 const levelName = "compatibility"
 
 const levelInterval = time.Second / 2
 
-// inheritedLevel is the level for files that set none. It is empty while nothing shows that the cluster was upgraded.
+// inheritedLevel is the level for files that set none. It is empty while nothing shows that the cluster was upgraded, and
+// no such file has run at the level of the cluster.
 type inheritedLevel struct {
 	stored replicated.Value
 	keys   keyForm
+	// ofCluster is the level that cluster.compatibility gives to such files, or empty. It applies while level is empty.
+	ofCluster compatibility.Level
+	// worker is set on a node that gets every level from the master, because it needs no cluster.compatibility.
+	worker bool
 
 	mu    sync.Mutex
 	level string // guarded by mu
 }
 
-// InheritedLevel returns the level that the node with this data folder gives to a file without one. It is empty if there is none.
-func InheritedLevel(dataDir string) (compatibility.Level, error) {
-	var l inheritedLevel
-	err := l.load(dataDir, nil)
-	return compatibility.Level(l.Get()), err
+// AssumedLevel returns the level that the node with this data folder gives to a file without one. It is empty if there is none.
+func (o Options) AssumedLevel(dataDir string) (compatibility.Level, error) {
+	s, _ := load(o) // as in loadFile
+	s.cfg.DataDir = dataDir
+	err := s.loadLevel(nil)
+	return s.level.assumed(), err
+}
+
+// loadLevel reads the level for files without one from the properties and the data folder, which it does not change.
+func (s *setup) loadLevel(set *replicated.Set) error {
+	l := &s.level
+	l.ofCluster, l.worker = s.cfg.ClusterLevel.ForFiles(), s.isWorker()
+	if err := l.load(s.cfg.DataDir, set); err != nil {
+		return err
+	}
+	if l.ofCluster != "" && l.Get() == "" && !l.worker && s.ranAtBase() {
+		l.Offer(string(compatibility.Base))
+	}
+	return nil
+}
+
+// ranAtBase reports whether the node has run a file without a level, to which a rollback can return. The caller has found no level recorded.
+func (s *setup) ranAtBase() bool {
+	history := release.Store{DataDir: s.cfg.DataDir}.History()
+	if len(history) > 0 && interlok.IsXML(s.cfg.AdapterFile) { // the stored translation declares the level at which it ran
+		return !isOfCluster(history[0].DeclaredLevel())
+	}
+	return slices.ContainsFunc(history, func(r *release.Release) bool { return r.DeclaredLevel() == "" })
 }
 
 // load reads the level from a data folder, which it does not change.
@@ -52,8 +87,13 @@ func (l *inheritedLevel) load(dataDir string, set *replicated.Set) error {
 		_, err := os.Stat(filepath.Join(dataDir, name))
 		return err == nil
 	}
-	l.stored = replicated.Value{File: filepath.Join(dataDir, levelName), Set: set, Line: true, Encode: l.Get, Merge: func(level string, _ replicated.Source) error {
-		if l.set(level, true); level != l.Get() {
+	l.stored = replicated.Value{File: filepath.Join(dataDir, levelName), Set: set, Line: true, Encode: l.Get, Merge: func(level string, from replicated.Source) error {
+		if from == replicated.FromFile {
+			l.store(level, true)
+		} else {
+			l.set(level, true)
+		}
+		if level != l.Get() {
 			return fmt.Errorf("%.20q is no compatibility level; copy the file from another node", level)
 		}
 		return nil
@@ -89,19 +129,56 @@ func (l *inheritedLevel) save() error {
 }
 
 // upgraded reports whether the cluster has run a release up to 0.3.0.
-func (l *inheritedLevel) upgraded() bool { return l.Get() != "" || l.keys.inherited.Load() }
+func (l *inheritedLevel) upgraded() bool {
+	level := compatibility.Level(l.Get())
+	return level != "" && !isOfCluster(level) || l.keys.inherited.Load()
+}
 
-// Get implements monitor.Inherited.
+// isOfCluster reports whether a level comes from cluster.compatibility, and not from an old release.
+func isOfCluster(level compatibility.Level) bool { return level.ForFiles() != "" }
+
+// assumed returns the level of a file that sets none. It is empty for Base.
+func (l *inheritedLevel) assumed() compatibility.Level {
+	return cmp.Or(compatibility.Level(l.Get()), l.ofCluster)
+}
+
+// record saves that a file runs at the level of the cluster. It must precede the record of its release; see ranAtBase.
+func (l *inheritedLevel) record(running *spec.Config) error {
+	if running.SetsLevel() || l.worker || !isOfCluster(running.Compatibility.Level) {
+		return nil
+	}
+	l.set(string(running.Compatibility.Level), false)
+	return l.save()
+}
+
+// reportedLevel implements monitor.Inherited. It includes the level of the cluster, for the workers.
+type reportedLevel struct{ *inheritedLevel }
+
+func (l reportedLevel) Get() string { return string(l.assumed()) }
+
+// Get returns the recorded level.
 func (l *inheritedLevel) Get() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.level
 }
 
-// Offer implements monitor.Inherited.
-func (l *inheritedLevel) Offer(level string) { l.set(level, false) }
+// Offer takes the level of another node, unless this node has one. Only a worker needs that of the cluster from there.
+func (l *inheritedLevel) Offer(level string) {
+	if l.worker || !isOfCluster(compatibility.Level(level)) {
+		l.set(level, false)
+	}
+}
 
+// set ignores the level of a cluster unless this node's property agrees, so that one misconfigured node cannot change the others.
 func (l *inheritedLevel) set(level string, replace bool) {
+	foreign := isOfCluster(compatibility.Level(level)) && compatibility.Level(level) != l.ofCluster
+	if l.worker || !foreign {
+		l.store(level, replace)
+	}
+}
+
+func (l *inheritedLevel) store(level string, replace bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if (replace || l.level == "") && level != l.level && slices.Contains(compatibility.Levels(), level) {
@@ -131,8 +208,8 @@ func (l *inheritedLevel) followMaster(version string) {
 
 // apply takes the results of loading a file, and returns those at the level.
 func (l *inheritedLevel) apply(cfg *spec.Config, err error) (*spec.Config, error) {
-	if level := l.Get(); level != "" && err == nil {
-		return cfg.Assuming(compatibility.Level(level))
+	if level := l.assumed(); level != "" && err == nil {
+		return cfg.Assuming(level)
 	}
 	return cfg, err
 }
@@ -149,7 +226,7 @@ func (e *engine) followLevel(ctx context.Context) error {
 	if supported == component.FormatParts || supported == component.FormatRows {
 		e.setup.level.keys.Offer(keysKept)
 	}
-	if own, level := e.Config().Compatibility, e.setup.level.Get(); own.Declared || level == "" || level == string(own.Level) {
+	if own, level := e.Config().Compatibility, e.setup.level.assumed(); own.Declared || level == "" || level == own.Level {
 		return nil
 	}
 	e.changing.Lock()
@@ -215,11 +292,34 @@ func (e *engine) mirrorLevel(ctx context.Context) {
 	level := &e.setup.level
 	if role := e.host().Role(); role.Role == contract.RoleStandby && role.Forms >= uint32(component.FormatKeys) {
 		_, _ = level.keys.stored.LoadMark(ctx), level.stored.LoadMark(ctx) // an unknown text is ignored, as at a takeover
-	} else if level.upgraded() {
-		if _ = level.keys.stored.Save(ctx); !e.Config().Compatibility.Declared { // save reports the errors of the files
-			_ = level.stored.Save(ctx)
-		}
+		return
 	}
+	if level.upgraded() {
+		_ = level.keys.stored.Save(ctx) // save reports the errors of the files
+	}
+	if (level.upgraded() || level.Get() != "") && !e.Config().SetsLevel() {
+		_ = level.stored.Save(ctx)
+	}
+}
+
+// levels returns what health compares between the nodes.
+func (e *engine) levels() (levels health.Levels) {
+	levels.Cluster = e.setup.clusterLevel()
+	if cfg := e.Config(); cfg != nil && !cfg.SetsLevel() {
+		levels.Assumed = string(cfg.Compatibility.Level)
+	}
+	return levels
+}
+
+// noClusterLevel is reported by a node without cluster.compatibility. Nodes up to 0.5.0 report nothing.
+const noClusterLevel = "none"
+
+// clusterLevel returns the level of the cluster for status and health. It is empty on a worker, which needs no such property.
+func (s *setup) clusterLevel() string {
+	if s.isWorker() {
+		return ""
+	}
+	return cmp.Or(string(s.cfg.ClusterLevel), noClusterLevel)
 }
 
 // watchLevel applies, saves and mirrors the level until stop is called.

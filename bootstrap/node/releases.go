@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
@@ -21,15 +22,27 @@ import (
 
 // readOwn reads the node's own files. The adapter file may be Interlok's XML. As with spec.Load, a result can accompany an error.
 func (s *setup) readOwn() (*release.Loaded, error) {
-	cfg, err := interlok.Load(s.cfg.AdapterFile, s.cfg.Properties())
+	ofXML := cmp.Or(s.level.assumed().ForFiles(), compatibility.Base) // no release before 0.3.0 ran XML
+	cfg, err := interlok.LoadAt(ofXML, s.cfg.AdapterFile, s.cfg.Properties())
 	if cfg == nil {
 		return nil, err
 	}
-	return release.Capture(cfg), err
+	own := release.Capture(cfg)
+	return own, s.applyLevel(own, err)
+}
+
+// parse loads a release as this node runs it. variables replace the files of the node.
+func (s *setup) parse(kept *release.Release, variables ...spec.Source) (*release.Loaded, error) {
+	loaded, err := kept.Load(s.cfg.AdapterFile, s.cfg.Properties(), variables...)
+	if err != nil {
+		return nil, err
+	}
+	return loaded, s.applyLevel(loaded, nil)
 }
 
 // loadAdapter chooses the release at a start: the one that ran last, unless the node's own files have changed since.
 func (s *setup) loadAdapter() error {
+	unknownLevel := s.loadLevel(&s.values)
 	own, err := s.readOwn()
 	r := &releases{setup: s, store: release.Store{DataDir: s.cfg.DataDir}, running: own}
 	state, kept, damaged := r.store.Open(s.cfg.AdapterFile, own)
@@ -40,7 +53,7 @@ func (s *setup) loadAdapter() error {
 		s.warnings = append(s.warnings, "after a restore this node uses the release of the backup, not "+s.cfg.AdapterFile+"; to use that file, deploy it")
 	}
 	if kept != nil {
-		if r.running, err = kept.Load(s.cfg.AdapterFile, s.cfg.Properties()); err == nil {
+		if r.running, err = s.parse(kept); err == nil {
 			err = r.store.Unpack(r.running)
 		}
 	}
@@ -50,11 +63,11 @@ func (s *setup) loadAdapter() error {
 	if err == nil {
 		err = r.resumeRollback(&state)
 	}
-	err = s.applyLevel(r.running, errors.Join(err, s.level.load(s.cfg.DataDir, &s.values)))
+	err = errors.Join(err, unknownLevel)
 	s.releases, s.adapter, s.warnings = r, r.running.Config, slices.Concat(s.warnings, r.running.Outside, r.running.PrivateNotices(false))
 	r.watchRunning()
 	if err == nil && state.Current.Digest != s.adapter.Digest {
-		err = r.checkRenamesAtStart(state.Current.Digest)
+		err = r.compareAtStart(state.Current.Digest)
 	}
 	record := state.Current
 	if record.Digest != s.adapter.Digest { // it keeps its serial, so that a deployment that it has missed still replaces it
@@ -65,11 +78,14 @@ func (s *setup) loadAdapter() error {
 	return err
 }
 
-// checkRenamesAtStart compares the node's files with the release that ran last. Below level 0.5 it only warns.
-func (r *releases) checkRenamesAtStart(digest string) error {
+// compareAtStart compares the node's files with the release that ran last. It warns of a lower level, and refuses a rename.
+func (r *releases) compareAtStart(digest string) error {
 	last, _ := r.load(digest) // there may be none, or its variables may be gone
 	if last == nil || r.setup.isWorker() {
 		return nil
+	}
+	if change := r.setup.lowering(last.Config, r.running.Config); change != "" {
+		r.setup.warnings = append(r.setup.warnings, change)
 	}
 	err := spec.CheckRenames(last.Config, r.running.Config)
 	switch {
@@ -129,6 +145,9 @@ func (r *releases) start(log *slog.Logger) {
 
 func (r *releases) save(state release.State) error {
 	defer r.state.Store(&state)
+	if err := r.setup.level.record(r.running.Config); err != nil {
+		return err
+	}
 	if err := r.store.Put(r.running.Release); err != nil {
 		return err
 	}
@@ -157,7 +176,7 @@ func (r *releases) load(digest string, variables ...spec.Source) (*release.Loade
 	if err != nil {
 		return nil, err
 	}
-	return kept.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties(), variables...)
+	return r.setup.parse(kept, variables...)
 }
 
 var errAmended = errors.New("the last change was to variables or files that are not part of a release, so --previous would undo an older " +
@@ -184,10 +203,10 @@ func (r *releases) forReload(request *controlv1.ReloadRequest) (next *release.Lo
 	if request.Previous {
 		next, err = r.beforeReload(request.Force)
 	} else if next, err = r.setup.readOwn(); state.Current.Deployed && state.Overrides(next) && !request.Force {
-		next, err = r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties())
+		next, err = r.setup.parse(r.running.Release)
 	}
 	if err == nil {
-		err = r.checkRenames(next, request.Force)
+		err = errors.Join(r.checkRenames(next, request.Force), r.checkLowering(next, request.Force, request.Previous))
 	}
 	if next == nil || next.Config.Digest == state.Current.Digest {
 		return next, state.Current, err

@@ -89,7 +89,7 @@ func (r *releases) resumeRollback(state *release.State) error {
 		return fmt.Errorf("%s: reload --previous has rejected these variables, and the earlier ones include credentials, which are not stored; "+
 			"correct the file, or add a comment to it to confirm its values", strings.Join(files, ", "))
 	}
-	restored, err := r.running.Load(r.setup.cfg.AdapterFile, r.setup.cfg.Properties(), state.Variables.Files(r.running.Config)...)
+	restored, err := r.setup.parse(r.running.Release, state.Variables.Files(r.running.Config)...)
 	if err != nil {
 		return err
 	}

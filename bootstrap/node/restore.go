@@ -90,6 +90,9 @@ func contentOf(dataDir string) ([]fs.DirEntry, error) {
 // chooseRelease decides between the release in an unpacked backup and the node's own files, and reports whether the result is a copy.
 func (o *RestoreOptions) chooseRelease(s *setup, m *backup.Manifest) (isCopy bool, _ error) {
 	store, path := release.Store{DataDir: s.cfg.DataDir}, s.cfg.AdapterFile
+	if err := s.restoreLevel(); err != nil {
+		return false, err
+	}
 	own, invalid := s.readOwn()
 	if o.Release == OwnRelease {
 		if path != "" && invalid != nil {
@@ -106,7 +109,7 @@ func (o *RestoreOptions) chooseRelease(s *setup, m *backup.Manifest) (isCopy boo
 	}
 	// Older levels keep their exit code. The level is unknown while the node lacks the variables of the release.
 	strict := component.Format(m.Format) > component.FormatKeys
-	if loaded, err := saved.Load(path, s.cfg.Properties()); err == nil {
+	if loaded, err := s.parse(saved); err == nil {
 		strict = !loaded.Config.Compatibility.Legacy().RestoreAssumesBackupRelease
 	}
 	_, err = os.Stat(path)
@@ -127,6 +130,14 @@ func (o *RestoreOptions) chooseRelease(s *setup, m *backup.Manifest) (isCopy boo
 		own = nil
 	}
 	return false, store.MarkRestored(own)
+}
+
+// restoreLevel reads the level of files without one from an unpacked backup. It saves it, because the releases that show it may be removed.
+func (s *setup) restoreLevel() error {
+	if err := s.loadLevel(nil); err != nil || s.level.ofCluster == "" || s.level.Get() == "" {
+		return err
+	}
+	return s.level.save()
 }
 
 // useOwnFiles removes the releases of the backup. Under another name the cluster is a copy, and gets an identity of its own.

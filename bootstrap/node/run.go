@@ -20,11 +20,9 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/backup"
-	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/rollcall"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/config"
-	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/management"
@@ -50,14 +48,11 @@ func Check(ctx context.Context, options Options) error {
 	if err != nil {
 		return err
 	}
-	for _, warning := range slices.Concat(s.warnings, s.sourceWarnings()) {
+	for _, warning := range slices.Concat(s.warnings, s.sourceWarnings(), s.levelWarnings()) {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
-	if s.adapter != nil {
-		notes := append(s.adapter.LevelNotes(release.ImportedMappings), s.adapter.NewestLevelNotes(release.ImportedMappings, components.Calculates)...)
-		for _, note := range slices.Concat(notes, s.level.keys.notes(s.adapter.Compatibility.Level), s.notes) {
-			fmt.Fprintln(options.Stdout, "note:", note)
-		}
+	for _, note := range slices.Concat(s.levelNotes(), s.notes) {
+		fmt.Fprintln(options.Stdout, "note:", note)
 	}
 	if s.cfg.Workload.Enabled() && s.hasElection() && len(s.cfg.Check.Command) == 0 && s.cfg.Check.URL == "" {
 		fmt.Fprintln(options.Stdout, "note: failover.check is not set, so a node whose program hangs stays master; set it to a command or a URL that tests the program")

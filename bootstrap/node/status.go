@@ -25,7 +25,9 @@ const pluginStatusTimeout = time.Second
 // OwnStatus implements control.Node.
 func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 	if waits := r.Starting(); waits != "" {
-		return r.startingStatus(waits)
+		out := r.startingStatus(waits)
+		out.ClusterCompatibility = r.setup.clusterLevel()
+		return out
 	}
 	out := r.statusWithoutHealth(ctx)
 	out.Health = r.monitor.Health(out)
@@ -74,6 +76,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 		out.AdapterDigest, out.Release = r.setup.workloadDigest(cfg), r.setup.releases.status()
 		out.Compatibility = string(cfg.Compatibility.Level)
 	}
+	out.ClusterCompatibility = r.setup.clusterLevel()
 	if r.gated && s.Role.Role != 0 {
 		out.FormatVersion = s.Role.Forms + 1
 	}

@@ -20,10 +20,11 @@ func FailedStoreDir(dataDir string) string { return filepath.Join(dataDir, faile
 // loadFile reads an adapter file as this node would. It reads the files as they are now, not the release that runs.
 func (o Options) loadFile(adapterFile string) (*setup, *release.Loaded, error) {
 	s, _ := load(o) // a developer's machine lacks the keys and networks that other properties name
+	unknownLevel := s.loadLevel(nil)
 	s.cfg.AdapterFile = adapterFile
 	own, err := s.readOwn()
 	if own != nil {
-		err = cmp.Or(err, s.applyLevel(own, s.level.load(s.cfg.DataDir, nil))) // a file with errors gets its level too
+		err = cmp.Or(err, s.applyLevel(own, unknownLevel)) // a file with errors gets its level too
 		s.adapter = own.Config
 	}
 	return s, own, s.secrets.Error(err)

@@ -268,7 +268,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/config/release/..."},
-		ours:     []string{"bootstrap/adapter/spec", "bootstrap/components/config/...", "bootstrap/config/release/rollout", "internal/privatefile", "internal/durable", "internal/textfile"},
+		ours:     []string{"bootstrap/adapter/spec", "bootstrap/adapter/compatibility", "bootstrap/components/config/...", "bootstrap/config/release/rollout", "internal/privatefile", "internal/durable", "internal/textfile"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/rogpeppe/go-internal/diff"},
 		why:      "release keeps and compares the files of an adapter, and builds nothing from them",
 	},

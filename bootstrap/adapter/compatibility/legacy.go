@@ -27,6 +27,12 @@ type Legacy struct {
 	RetriesMultiply bool
 	// InexactValues gives mappings the results of Benthos: binary floats, and lengths in bytes.
 	InexactValues bool
+	// CalculateTruncates makes calculate() discard the remainder of a division of integers.
+	CalculateTruncates bool
+	// LastRepeatedKeyWins accepts a JSON object with two different values for one key.
+	LastRepeatedKeyWins bool
+	// MutationSortsKeys encodes the content again after a mutation that sets only metadata.
+	MutationSortsKeys bool
 	// UncheckedOrigins omits the checks that a mapping gets for input from XML or CSV.
 	UncheckedOrigins bool
 	// PrivateValuesInErrors hides only credentials in the error of a part, and not the other values of private files.
@@ -97,6 +103,10 @@ type Legacy struct {
 	WaitingIsHealthy bool
 	// RotationNeedsRestart reads the key file only at the start, and exchanges no keys with other nodes.
 	RotationNeedsRestart bool
+	// LowersLevelUnconfirmed accepts a deployment or a reload that lowers the level, without --force.
+	LowersLevelUnconfirmed bool
+	// FilesIgnoreClusterLevel gives an adapter file without a level the defaults of Base, instead of those of the cluster.
+	FilesIgnoreClusterLevel bool
 }
 
 // LegacyOf returns the old behaviours of a node. file is the level of its adapter file, or empty if it has none. cluster is the value of

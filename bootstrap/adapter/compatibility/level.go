@@ -19,8 +19,10 @@ const (
 	V05 Level = "0.5"
 	V06 Level = "0.6"
 
-	// Base is the level of a file that sets none, and the one whose defaults the components declare.
+	// Base is the level of a file that sets none, unless its cluster gives it one. It is also the one whose defaults the components declare.
 	Base = V03
+	// FirstOfCluster is the lowest value of cluster.compatibility, and the highest level that release 0.5.0 accepts.
+	FirstOfCluster = V05
 	// Newest is the level of new files.
 	Newest = V06
 )
@@ -48,6 +50,17 @@ func (l Level) DefaultOf(kind Kind, name, option string) (string, bool) {
 	}
 	return "", false
 }
+
+// ForFiles returns the level that a cluster at this level gives to adapter files that set none. It is empty if it gives them none.
+func (l Level) ForFiles() Level {
+	if LegacyOf("", l).FilesIgnoreClusterLevel {
+		return ""
+	}
+	return l
+}
+
+// Lowers reports whether a change leads to an earlier level.
+func Lowers(from, to Level) bool { return !to.AtLeast(from) }
 
 // AtLeast reports whether l is other or a later level. The empty level is below all others. Other packages use Legacy instead.
 func (l Level) AtLeast(other Level) bool {

@@ -10,6 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -43,7 +44,25 @@ func (r *reader) readLevel(adapter values) {
 }
 
 func (c *Compatibility) apply(place string, kind compatibility.Kind, node *yaml.Node) {
-	c.added[place] = append(c.added[place], c.Level.Apply(kind, node)...)
+	c.record(place, c.Level.Apply(kind, node))
+}
+
+func (c *Compatibility) record(place string, defaults []string) {
+	c.added[place] = append(c.added[place], defaults...)
+}
+
+// SetsLevel reports whether the user has set the level. The translation of an adapter.xml declares one that the node has chosen.
+func (c *Config) SetsLevel() bool { return c.Compatibility.Declared && c.GeneratedFrom == "" }
+
+// DeclaredLevel returns the level that an adapter file sets, or "". Unlike Load, it needs no variables.
+func (s Source) DeclaredLevel() compatibility.Level {
+	var file struct {
+		Adapter struct{ Compatibility compatibility.Level }
+	}
+	if tree := s.Tree(); tree != nil {
+		_ = tree.Decode(&file) // Load reports the errors
+	}
+	return file.Adapter.Compatibility
 }
 
 // applyToOwn adds the defaults that depend on the circumstances to a workflow whose components are in the adapter file.
@@ -67,8 +86,11 @@ func (c *Config) Assuming(level compatibility.Level) (*Config, error) {
 // LevelNotes returns, for a file that sets no level, a line for each workflow whose results may differ between 0.2.0 and 0.3.0.
 // imported returns the text of the mapping files that a component uses.
 func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
+	if c.Compatibility.Declared || c.Compatibility.Level.ForFiles() != "" {
+		return nil
+	}
 	old, err := c.Assuming(compatibility.V02)
-	if err != nil || c.Compatibility.Declared {
+	if err != nil {
 		return nil
 	}
 	format := `workflow %s: results may differ from 0.2.0, which worked as with %s; set adapter.compatibility to "0.2" for those results, or to "0.3"`
@@ -84,33 +106,42 @@ func (c *Config) LevelNotes(imported func(*yaml.Node) string) (notes []string) {
 	return notes
 }
 
-// NewestLevelNotes returns a line for each workflow that the newest level would change. imported is that of LevelNotes, and calculates
-// reports whether a configuration has Bloblang that calculates or counts.
-func (c *Config) NewestLevelNotes(imported func(*yaml.Node) string, calculates func(*yaml.Node) bool) (notes []string) {
+// LevelFacts describes the file for compatibility.Changes. imported is that of LevelNotes, and calculates reports whether a configuration
+// has Bloblang that calculates or counts.
+func (c *Config) LevelFacts(imported func(*yaml.Node) string, calculates func(*yaml.Node) bool) compatibility.Node {
 	if c.GeneratedFrom != "" { // an adapter.xml cannot set a level
-		return nil
+		return compatibility.Node{}
 	}
+	node := compatibility.Node{File: c.Compatibility.Level}
+	node.Variables = slices.ContainsFunc(c.Sources[1:], func(s Source) bool { return s.Variables() && s.Path != SystemFile })
+	node.Imported = strings.Contains(string(c.Sources[0].Text), ImportMark)
 	newest, _ := loadSources(c.File, c.Sources, Compatibility{Level: compatibility.Newest, Declared: true}, nil) // what it refuses has a warning now
 	if newest == nil {
-		return nil
+		return node
 	}
 	before, after := c.levelDefaults(imported), newest.levelDefaults(imported)
-	for _, w := range c.workflows() {
-		var changes []string
-		if settings := without(after[w.ID], before[w.ID]); settings != "" {
-			changes = append(changes, "set "+settings)
-		}
-		if settings := without(before[w.ID], after[w.ID]); settings != "" {
-			changes = append(changes, "no longer set "+settings)
-		}
-		if c.Compatibility.Legacy().InexactValues && slices.ContainsFunc(c.nodesOf(w), calculates) {
-			changes = append(changes, "calculate in decimals and count characters in mappings")
-		}
-		if len(changes) > 0 {
-			notes = append(notes, fmt.Sprintf("workflow %s: compatibility %q would %s", w.ID, compatibility.Newest, strings.Join(changes, ", and ")))
-		}
+	restarts := map[string]Restart{}
+	for _, w := range newest.workflows() {
+		restarts[w.ID] = w.Restart
 	}
-	return notes
+	for _, w := range c.workflows() {
+		gains := without(after[w.ID], before[w.ID])
+		loses := slices.DeleteFunc(without(before[w.ID], after[w.ID]), func(lost string) bool {
+			option, _, _ := strings.Cut(lost, ": ") // it only gets another value
+			return slices.ContainsFunc(gains, func(gained string) bool { return strings.HasPrefix(gained, option+": ") })
+		})
+		components := c.nodesOf(w)
+		workflow := compatibility.WorkflowFacts{
+			ID: w.ID, Gains: gains, Loses: loses, Services: len(w.Services) > 0, Calculates: slices.ContainsFunc(components, calculates),
+			PassesErrors: w.Producer.Errors == ports.ErrorsPass || w.Producer.Errors == ports.ErrorsAsBenthos,
+			AllNodes:     w.AllNodes, SetsWindow: w.Window != 0, SetsRestart: w.Restart == restarts[w.ID],
+		}
+		for _, component := range components {
+			workflow.Components = append(workflow.Components, component, &yaml.Node{Value: imported(component)})
+		}
+		node.Workflows = append(node.Workflows, workflow)
+	}
+	return node
 }
 
 // nodesOf returns the configurations that a workflow may use: its own, the on-errors above it, and the resources.

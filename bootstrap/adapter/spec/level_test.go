@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
@@ -35,16 +37,28 @@ func TestLevelNotesNameTheAffectedWorkflows(t *testing.T) {
 	}
 }
 
-func TestNewestLevelNotes(t *testing.T) {
-	for level, want := range map[string]string{"0.2": "no longer set sql binary: text", "0.3": "sql groups: true", "0.6": ""} {
-		cfg, err := LoadGenerated("adapter.yaml", []byte("adapter: {id: a, compatibility: "+level+
-			", channels: [{workflows: [{id: w, consumer: {stdin: {}}, producer: {sql: {key-form: unique}}}]}]}"), nil)
+func TestChangesOfTheNewestLevel(t *testing.T) {
+	for level, wants := range map[compatibility.Level][]string{
+		"0.2": {"no longer set sql binary: text in workflow w; with it, binary columns are text"},
+		"0.3": {"set sql groups: true in workflow w: messages are", "set without-id: fail in workflow w:", "workflow w: two consumers"},
+		"0.4": {"set jolt numbers: decimal in workflow plain", "would change workflow w: without `restart`"},
+		"0.6": nil,
+	} {
+		cfg, err := LoadGenerated("adapter.yaml", []byte("adapter: {id: a, compatibility: "+level+`, channels: [{workflows: [
+			{id: w, message-id: this.id, consumer: {stdin: {}}, producer: {sql: {key-form: unique}}},
+			{id: plain, restart: {after: 3}, consumer: {stdin: {}}, services: [{jolt: {}}], producer: {drop: {}}}]}]}`), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		notes := strings.Join(cfg.NewestLevelNotes(func(*yaml.Node) string { return "" }, func(*yaml.Node) bool { return false }), "\n")
-		if !strings.Contains(notes, want) || (notes == "") != (want == "") || strings.Contains(notes, "key-form") || strings.Contains(notes, "\n") {
-			t.Errorf("at level %s: %q, want %q", level, notes, want)
+		facts := cfg.LevelFacts(func(*yaml.Node) string { return "" }, func(*yaml.Node) bool { return false })
+		notes := strings.Join(compatibility.Changes(facts), "\n")
+		for _, want := range wants {
+			if !strings.Contains(notes, want) {
+				t.Errorf("at level %s, no note has %q:\n%s", level, want, notes)
+			}
+		}
+		if (notes == "") != (wants == nil) || strings.Contains(notes, "key-form") || strings.Contains(notes, "numbers: jolt") {
+			t.Errorf("at level %s:\n%s", level, notes)
 		}
 	}
 }

@@ -13,8 +13,8 @@ func (c *Compatibility) ChangesFrom(old Compatibility) (lines []string) {
 	}
 	list := func(verb string, in, notIn map[string][]string) {
 		for place, settings := range in {
-			if differing := without(settings, notIn[place]); differing != "" {
-				lines = append(lines, fmt.Sprintf("%s: level %q %s %s", place, c.Level, verb, differing))
+			if differing := without(settings, notIn[place]); len(differing) > 0 {
+				lines = append(lines, fmt.Sprintf("%s: level %q %s %s", place, c.Level, verb, strings.Join(differing, ", ")))
 			}
 		}
 	}
@@ -32,8 +32,8 @@ func (c *Compatibility) ChangesFrom(old Compatibility) (lines []string) {
 }
 
 // without lists the settings that are not among the others.
-func without(settings, others []string) string {
+func without(settings, others []string) []string {
 	settings = slices.DeleteFunc(slices.Clone(settings), func(s string) bool { return slices.Contains(others, s) })
 	slices.Sort(settings)
-	return strings.Join(slices.Compact(settings), ", ")
+	return slices.Compact(settings)
 }

@@ -82,7 +82,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 }
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
-	r.compatibility.Level.Apply(compatibility.Workflow, n)
+	defaults := r.compatibility.Level.Apply(compatibility.Workflow, n)
 	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "repeats", "without-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
 	ids.count++
 	accepted, asBenthos := r.accepted(v, path), v["benthos"] != nil && v["on-error"] == nil
@@ -100,6 +100,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	w.OnTakeover = Takeover(r.choice(v, path, "on-takeover", takeoverWords...))
 	w.Acknowledge = Acknowledge(r.choice(v, path, "acknowledge", acknowledgeWords...))
 	place += "/" + w.ID
+	r.compatibility.record(place, defaults)
 	steps := map[string]int{}
 	w.Consumer = r.required(n, v, path, "consumer", profiler.KindConsumer, place, steps)
 	r.messageID(&w.Consumer, v, path)
@@ -111,7 +112,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
 	}
 	if len(w.Services) > 0 && !r.compatibility.Declared { // a file of 0.2.0 has no level
-		r.compatibility.Level.LeaveDeflate(w.Consumer.Node, w.Services[0].Node)
+		r.compatibility.record(place, r.compatibility.Level.LeaveDeflate(w.Consumer.Node, w.Services[0].Node))
 	}
 	w.Producer = r.required(n, v, path, "producer", profiler.KindProducer, place, steps)
 	if restoreFile(); v["benthos"] == nil {

@@ -130,10 +130,15 @@ func (r *Result) Report() string {
 // Load reads an adapter file of either format, with the results of [spec.Load]. For XML, the error lists all gaps, and the differences are
 // warnings.
 func Load(file string, properties map[string]string) (*spec.Config, error) {
-	if !isXML(file) {
+	return LoadAt(compatibility.Base, file, properties)
+}
+
+// LoadAt is Load with the level for a file that is XML.
+func LoadAt(level compatibility.Level, file string, properties map[string]string) (*spec.Config, error) {
+	if !IsXML(file) {
 		return spec.Load(file)
 	}
-	result, err := Translate(file, Options{Level: compatibility.Base, Properties: properties, forNode: true})
+	result, err := Translate(file, Options{Level: level, Properties: properties, forNode: true})
 	if err != nil {
 		return nil, err
 	}
@@ -162,8 +167,8 @@ func Load(file string, properties map[string]string) (*spec.Config, error) {
 	return cfg, err
 }
 
-// isXML reports whether a file begins with a tag, which no adapter file in YAML does.
-func isXML(file string) bool {
+// IsXML reports whether a file can be read and begins like XML.
+func IsXML(file string) bool {
 	f, err := os.Open(file)
 	if err != nil {
 		return false

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
@@ -99,6 +100,11 @@ func (r *Release) identify(cfg *spec.Config) {
 	}
 	cfg.Digest, cfg.SharedDigest = r.Digest(), shared.Digest()
 	cfg.PrivateValues = (&Loaded{Release: r, Config: cfg}).privateValues()
+}
+
+// DeclaredLevel returns the compatibility level that the adapter file sets, or "".
+func (r *Release) DeclaredLevel() compatibility.Level {
+	return spec.Source{Path: r.Sources[0].Name, Text: r.Sources[0].Text}.DeclaredLevel()
 }
 
 // Digest identifies the release. For an adapter file that refers to nothing, it is the SHA-256 of that file.

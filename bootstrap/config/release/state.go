@@ -154,6 +154,20 @@ func (s Store) Current() (*Release, error) {
 	return s.Get(state.Current.Digest)
 }
 
+// History returns the current release and the earlier ones, the newest first. It omits those that cannot be read.
+func (s Store) History() (releases []*Release) {
+	state, err := s.state()
+	if err != nil || state.Current.Digest == "" {
+		return nil
+	}
+	for _, digest := range append([]string{state.Current.Digest}, state.Earlier...) {
+		if kept, err := s.Get(digest); err == nil {
+			releases = append(releases, kept)
+		}
+	}
+	return releases
+}
+
 // MarkRestored makes the next start use the current release instead of own or, if that is nil, of whatever files the node then has.
 func (s Store) MarkRestored(own *Loaded) error {
 	state, err := s.state()

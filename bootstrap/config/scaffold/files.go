@@ -46,9 +46,9 @@ func properties(written Written, options Options) string {
 		peers += ";" + netip.AddrPortFrom(options.Join, electionPort).String()
 	}
 	_, listeners := ports(options)
-	level := "cluster.compatibility=" + string(compatibility.Newest)
-	if written.noLevel {
-		level = "#" + level
+	level := "cluster.compatibility=" + string(written.Level)
+	if written.Level == "" {
+		level = "#" + level + string(compatibility.FirstOfCluster)
 	}
 	lib := ""
 	if options.Lib != "" {

@@ -32,8 +32,8 @@ type Machine struct {
 	Networks []Network
 	// AskCluster returns the name of the cluster of the mirror at an address. If it is nil, the name is that in the key file.
 	AskCluster func(mirror netip.AddrPort, ring keyring.Ring) (string, error)
-	// LacksLevel, which may be nil, reports whether the node of that mirror runs without cluster.compatibility.
-	LacksLevel func(mirror netip.AddrPort, cluster string, ring keyring.Ring) bool
+	// AskLevel, which may be nil, returns the cluster.compatibility of the node of that mirror. known is false if it does not answer.
+	AskLevel func(mirror netip.AddrPort, cluster string, ring keyring.Ring) (level compatibility.Level, known bool)
 }
 
 // Options say where the configuration goes.
@@ -93,8 +93,10 @@ type Written struct {
 	Ports []int
 	// Unconfirmed is why the node to join has not reported the name of the cluster.
 	Unconfirmed error
-	// noLevel is set if the cluster runs without cluster.compatibility. Its receivers may not accept terms of 64 bits.
-	noLevel bool
+	// Level is the value of cluster.compatibility. It is empty if the cluster to join has none: its receivers may not accept terms of 64 bits.
+	Level compatibility.Level
+	// LevelUnconfirmed is set if the node to join has not reported its level.
+	LevelUnconfirmed bool
 }
 
 // ErrNoKey is returned for a node that joins a cluster without its key.
@@ -126,12 +128,16 @@ func Write(machine Machine, options Options) (Written, error) {
 	if err != nil {
 		return Written{}, err
 	}
-	written.Cluster = ring.Cluster()
+	written.Cluster, written.Level, written.LevelUnconfirmed = ring.Cluster(), compatibility.Newest, options.Join.IsValid()
 	// On a machine with several nodes, the mirror's port may belong to another cluster.
 	if options.Join.IsValid() && !options.Join.IsLoopback() && machine.AskCluster != nil {
 		mirror := netip.AddrPortFrom(options.Join, mirrorPort)
 		name, err := machine.AskCluster(mirror, ring)
-		written.noLevel = err == nil && machine.LacksLevel != nil && machine.LacksLevel(mirror, name, ring)
+		if err == nil && machine.AskLevel != nil {
+			if level, known := machine.AskLevel(mirror, name, ring); known {
+				written.Level, written.LevelUnconfirmed = level, false
+			}
+		}
 		written.Cluster, written.Unconfirmed = cmp.Or(name, written.Cluster), err
 	}
 	if strings.ContainsFunc(written.Cluster, unicode.IsControl) {
@@ -140,7 +146,7 @@ func Write(machine Machine, options Options) (Written, error) {
 	written.Ports, _ = ports(options)
 	files := map[string]string{propertiesFile: properties(written, options), profilerFile: profiler}
 	if options.hasAdapter() {
-		files[adapterFile] = adapter(options.State, compatibility.Newest)
+		files[adapterFile] = adapter(options.State, cmp.Or(written.Level, compatibility.FirstOfCluster))
 	}
 	for name, text := range files {
 		if err := os.WriteFile(at(name), []byte(text), 0o644); err != nil {

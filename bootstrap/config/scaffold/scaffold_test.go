@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
@@ -88,19 +89,30 @@ func TestNoNetwork(t *testing.T) {
 
 func TestAJoiningNodeTakesTheLevelOfTheCluster(t *testing.T) {
 	t.Parallel()
-	for _, lacks := range []bool{true, false} {
+	for _, c := range []struct {
+		reported       compatibility.Level
+		known          bool
+		property, file string
+	}{
+		{"", true, "#cluster.compatibility=0.5", "0.5"}, {"0.5", true, "cluster.compatibility=0.5", "0.5"},
+		{"0.6", true, "cluster.compatibility=0.6", "0.6"}, {"", false, "cluster.compatibility=0.6", "0.6"},
+	} {
 		dir := t.TempDir()
 		if err := keyring.Generate().Create(filepath.Join(dir, "cluster.key")); err != nil {
 			t.Fatal(err)
 		}
-		_, err := scaffold.Write(scaffold.Machine{
+		written, err := scaffold.Write(scaffold.Machine{
 			Networks:   networks,
 			AskCluster: func(netip.AddrPort, keyring.Ring) (string, error) { return "orders", nil },
-			LacksLevel: func(netip.AddrPort, string, keyring.Ring) bool { return lacks },
+			AskLevel:   func(netip.AddrPort, string, keyring.Ring) (compatibility.Level, bool) { return c.reported, c.known },
 		}, scaffold.Options{Dir: dir, Join: netip.MustParseAddr("10.0.0.9")})
 		text, _ := os.ReadFile(filepath.Join(dir, "bootstrap.properties"))
-		if err != nil || strings.Contains(string(text), "\ncluster.compatibility=") == lacks {
-			t.Errorf("the cluster lacks a level: %v; %v: %s", lacks, err, text)
+		if err != nil || !strings.Contains(string(text), "\n"+c.property+"\n") || written.LevelUnconfirmed == c.known {
+			t.Errorf("%+v: %v: %s", c, err, text)
+		}
+		example := filepath.Join(dir, "adapter.yaml")
+		if text, _ := os.ReadFile(example); !strings.Contains(string(text), `compatibility: "`+c.file+`"`) || !scaffold.IsExample(example) {
+			t.Errorf("%+v: %s", c, text)
 		}
 	}
 }

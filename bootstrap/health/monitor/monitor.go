@@ -66,6 +66,8 @@ type Options struct {
 	Delay, Interval time.Duration
 	// UsesLocalTime, which may be nil, reports whether the results of a workflow depend on the time zone of the system.
 	UsesLocalTime func() bool
+	// Levels, which may be nil, returns the compatibility levels of this node.
+	Levels func() health.Levels
 	// AcceptsWaiting, which may be nil, reports whether health is OK although cachesync.alone=wait needs every standby.
 	AcceptsWaiting func() bool
 	// Problems has the reasons that other parts of the node report.
@@ -174,6 +176,9 @@ func (m *Monitor) Health(status *controlv1.StatusResponse) *controlv1.Health {
 func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time) health.Observations {
 	own := &m.own
 	own.Loopback = m.options.Loopback
+	if levels := m.options.Levels; levels != nil {
+		own.Levels = levels()
+	}
 	own.UnknownKey = m.unknownKeys.observe(status.GetElection().GetDropped(), now)
 	own.Node, own.Time, own.Uptime = m.options.NodeID, now, time.Duration(status.GetUptimeNanos())
 	own.View, own.PluginsDown = m.options.view(status), pluginsDown(status)

@@ -4,7 +4,7 @@ import { hasMessages, waitingCount } from './cluster.js';
 import { heading, paragraph, section } from './elements.js';
 import { causesTable } from './failed.js';
 import { nodesSection } from './nodes.js';
-import { releaseSection } from './release.js';
+import { levelSection, releaseSection } from './release.js';
 import { link } from './route.js';
 import { sharesSection } from './shares.js';
 import { loadTakeovers, takeoversSection } from './takeovers.js';
@@ -30,7 +30,7 @@ function draw(context, { measures = {}, failed, takeovers }) {
   return [verdictSection(context), nodesSection(context), workflowsSection(context, measures, list ? list.causes : []), sharesSection(context),
     problem('causes', 'Failed messages', failed),
     list && list.causes.length > 0 && section('causes', heading('Failed messages by cause', link('failed', null, `Show all ${number(list.total)}`)), causesTable(context, list, shownCauses)),
-    releaseSection(context), problem('takeovers', 'Latest takeovers', takeovers), takeovers && takeovers.value && takeoversSection(context, takeovers.value, shownTakeovers)];
+    releaseSection(context), levelSection(context), problem('takeovers', 'Latest takeovers', takeovers), takeovers && takeovers.value && takeoversSection(context, takeovers.value, shownTakeovers)];
 }
 
 export const overview = { load, draw };

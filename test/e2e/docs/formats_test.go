@@ -84,7 +84,7 @@ func (*stage) runTransaction(t *testing.T, block block) {
 // checkWeave checks a weave file against an adapter with the components that it names.
 func (s *stage) checkWeave(t *testing.T, block block) {
 	t.Helper()
-	dir := s.nodeFolder(t, map[string]string{block.name: block.text, "adapter.yaml": `adapter: {id: orders, channels: [{workflows: [{
+	dir := s.nodeFolder(t, map[string]string{block.name: block.text, "adapter.yaml": `adapter: {id: orders, compatibility: "0.6", channels: [{workflows: [{
   id: in-to-out, consumer: {stdin: {}}, services: [{id: stamp-time, noop: {}}, {log: {message: x}}], producer: {drop: {}}}]}]}`})
 	if out, err := shell(t, dir, "bin/bootstrap -configcheck bootstrap.properties"); err != nil || strings.Contains(out, "warning") {
 		t.Errorf("%v: %s", err, out)

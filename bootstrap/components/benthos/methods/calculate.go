@@ -6,6 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/formula"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
@@ -25,7 +26,7 @@ func newCalculate(args *bloblang.ParsedParams) (bloblang.Function, error) {
 	compiled, err := formula.Compile(operands[0], len(operands)-1)
 	return func() (any, error) {
 		right, err := compiled.Evaluate(operands[1:], true)
-		if message.ExactValues() {
+		if !compatibility.MethodLegacy().CalculateTruncates {
 			return right, err
 		}
 		result, err := compiled.Evaluate(operands[1:], false)

@@ -5,15 +5,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 )
 
 // member is a key of a JSON object, and the text of its value.
 type member struct{ key, value []byte }
 
-// checkKeys refuses, if the level asks for exact values, valid JSON in which an object has two values for one key. A parser would drop
+// checkKeys refuses, unless the level accepts it, valid JSON in which an object has two values for one key. A parser would drop
 // the first.
 func checkKeys(text []byte) error {
-	if !ExactValues() {
+	if compatibility.MethodLegacy().LastRepeatedKeyWins {
 		return nil
 	}
 	if key, found := repeatedKey(text); found && json.Valid(text) {

@@ -6854,8 +6854,10 @@ type StatusResponse struct {
 	FormatVersion uint32 `protobuf:"varint,72,opt,name=format_version,json=formatVersion,proto3" json:"format_version,omitempty"`
 	// The compatibility level in effect; empty without an adapter, and from older nodes.
 	Compatibility string `protobuf:"bytes,73,opt,name=compatibility,proto3" json:"compatibility,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The value of cluster.compatibility, or "none"; empty on a worker, and from older nodes.
+	ClusterCompatibility string `protobuf:"bytes,74,opt,name=cluster_compatibility,json=clusterCompatibility,proto3" json:"cluster_compatibility,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -7185,6 +7187,13 @@ func (x *StatusResponse) GetFormatVersion() uint32 {
 func (x *StatusResponse) GetCompatibility() string {
 	if x != nil {
 		return x.Compatibility
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetClusterCompatibility() string {
+	if x != nil {
+		return x.ClusterCompatibility
 	}
 	return ""
 }
@@ -8056,7 +8065,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x0e\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x0e\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -8106,7 +8115,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06worker\x18F \x01(\bR\x06worker\x124\n" +
 	"\x06shares\x18G \x03(\v2\x1c.understudy.control.v1.ShareR\x06shares\x12%\n" +
 	"\x0eformat_version\x18H \x01(\rR\rformatVersion\x12$\n" +
-	"\rcompatibility\x18I \x01(\tR\rcompatibility\"\x10\n" +
+	"\rcompatibility\x18I \x01(\tR\rcompatibility\x123\n" +
+	"\x15cluster_compatibility\x18J \x01(\tR\x14clusterCompatibility\"\x10\n" +
 	"\x0eAspectsRequest\"\x85\x02\n" +
 	"\x0fAspectsResponse\x12\x1d\n" +
 	"\n" +
