@@ -42,7 +42,7 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 			f.analyzer.files.namesInNode(reader, found.Names)
 		}
 	}
-	if spec.Kind != profiler.KindConsumer && f.getsAllMetadata(s, configurations) {
+	if f.getsAllMetadata(s, configurations) {
 		found.Names[ports.SomeMetadata], found.Names[ports.AnyMetadata] = true, true
 	}
 	for step := range s.All {

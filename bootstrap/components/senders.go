@@ -40,11 +40,11 @@ func (a *analyzer) senderRule(s *steptree.Step) sender.Rule {
 var (
 	// namedRead matches the ways to read one value of the metadata by a fixed name.
 	namedRead = regexp.MustCompile(`\b(?:root_)?meta(?:data)?\(\s*"[\w.$-]+"\s*\)|@(?:\w+|"[\w.$-]+")`)
-	// otherRead matches any other access, such as meta(), @ or meta("X-" + this.name).
-	otherRead = regexp.MustCompile(`\b(?:root_)?meta(?:data)?\(|@`)
+	// otherRead matches any other access, such as meta(), @, meta("X-" + this.name) or the variable of jq.
+	otherRead = regexp.MustCompile(`\b(?:root_)?meta(?:data)?\(|@|\$metadata\b`)
 )
 
-// noteReads sets ports.SomeMetadata and ports.AnyMetadata for a text of Bloblang.
+// noteReads sets ports.SomeMetadata and ports.AnyMetadata for a text of Bloblang or jq.
 func noteReads(text string, names map[string]bool) {
 	if otherRead.MatchString(text) {
 		names[ports.SomeMetadata] = true
@@ -54,17 +54,24 @@ func noteReads(text string, names map[string]bool) {
 	}
 }
 
-// getsAllMetadata reports whether a service or a producer may decide by metadata that its configuration does not name: in a script, in the
-// code of a user, or on a server to which it forwards a selection.
+// getsAllMetadata reports whether a reply may depend on metadata that the configuration of a step does not name: through its own headers, a
+// script, the code of a user, or a server to which the step forwards a selection.
 func (f *Factory) getsAllMetadata(s *steptree.Step, configurations []*yaml.Node) bool {
+	has := func(option string) bool {
+		return slices.ContainsFunc(configurations, func(node *yaml.Node) bool { return len(benthos.OptionsOf(option, node)) > 0 })
+	}
+	if has("javascript") || has("metadata_headers") {
+		return true
+	}
+	if s.Kind == profiler.KindConsumer { // its code and its option metadata only make metadata
+		return false
+	}
 	for step := range s.All {
 		if step.Definition != nil && f.isCustom(step.Definition.Spec) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(configurations, func(node *yaml.Node) bool {
-		return len(benthos.OptionsOf("javascript", node)) > 0 || len(benthos.OptionsOf("metadata", node)) > 0
-	})
+	return has("metadata")
 }
 
 func (f *Factory) isCustom(spec component.Spec) bool {

@@ -66,6 +66,30 @@ func TestReplyGoesOnlyToItsSender(t *testing.T) {
 	}
 }
 
+func TestReplyThatDependsOnAnUnnamedHeader(t *testing.T) {
+	const echo = "metadata_headers: {include_prefixes: [Part]}"
+	for name, lines := range map[string][]string{
+		"jq":            {plainServer, `services: [{mapping: 'root = {}'}, {jq: {query: '{partner: $metadata.Partner}'}}]`, "producer: {reply: {status: 201}}"},
+		"reply":         {plainServer, "producer: {reply: {status: 201, " + echo + "}}"},
+		"sync_response": {"consumer: {http: {address: 'ADDRESS', sync_response: {status: '201', " + echo + "}}}", "producer: {sync_response: {}}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openShop(t, lines...)
+			first := s.repeat("/post", "201", "Partner", "north")
+			s.repeat("/post", "201 ", "Partner", "south")
+			s.repeat("/post", first, "Partner", "north")
+		})
+	}
+}
+
+func TestStatedSenderThatNoRequestHas(t *testing.T) {
+	s := openShop(t, "consumer: {http: {address: 'ADDRESS', sender: [X-Misspelled]}}", checksLogin("@Authorization"), numbers)
+	first := s.repeat("/post", "201 number ", "Authorization", "north-secret")
+	s.repeat("/post", "201 ", "Authorization", "south-secret")
+	s.repeat("/post", "201 ")
+	s.repeat("/post", first, "Authorization", "north-secret")
+}
+
 func TestSendersOfAConsumerWithTwoLogins(t *testing.T) {
 	s := openShop(t, "consumer: {http: {address: 'ADDRESS', login: {username: a, password: b, bearer_token: c}}}", numbers)
 	first := s.repeat("/post", "201 number ", "Authorization", "Bearer c")

@@ -62,9 +62,19 @@ type Request struct {
 
 // Identify returns the sender of a request to a workflow.
 func (r Rule) Identify(request Request, reading ports.Reading) ports.Sender {
-	if r.Stated != nil {
-		return r.identifyAsStated(request)
+	if r.Stated == nil {
+		return r.identifyByDefault(request, reading)
 	}
+	values := r.statedValues(request)
+	digest := ports.DigestOf(values...)
+	from := ports.Sender{Login: digest, Account: digest, Rule: ports.DigestOf(r.Stated...), Anonymous: len(r.Stated) == 0}
+	if len(values) == 0 && len(r.Stated) > 0 { // or a misspelled name would make all senders alike
+		from.Login = r.identifyByDefault(request, reading).Login
+	}
+	return from
+}
+
+func (r Rule) identifyByDefault(request Request, reading ports.Reading) ports.Sender {
 	reads := func(name string) bool { return reading.Names[name] || r.Names[name] }
 	var login, account []string
 	if request.Login != "" {
@@ -95,13 +105,11 @@ func (r Rule) Identify(request Request, reading ports.Reading) ports.Sender {
 	}
 }
 
-func (r Rule) identifyAsStated(request Request) ports.Sender {
-	var values []string
+func (r Rule) statedValues(request Request) (values []string) {
 	for _, name := range slices.Sorted(maps.Keys(request.Metadata)) {
 		if lower := strings.ToLower(name); slices.Contains(r.Stated, lower) {
 			values = append(values, lower, fmt.Sprint(request.Metadata[name]))
 		}
 	}
-	digest := ports.DigestOf(values...)
-	return ports.Sender{Login: digest, Account: digest, Rule: ports.DigestOf(r.Stated...), Anonymous: len(r.Stated) == 0}
+	return values
 }

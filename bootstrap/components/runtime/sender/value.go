@@ -32,8 +32,10 @@ var (
 	// ofConnection matches what proxies and the transport determine. It counts only if a step names it, as in a list of allowed addresses.
 	ofConnection = endsIn(`forwarded(?:-for|-host|-port|-proto|-server)?|via|host|(?:real|client|connecting|remote)-ip|cf-ray|request-start|` +
 		`envoy-.*|proxy-authorization|tls-version|tls-cipher-suite|http-server-url`)
-	// signature matches the credentials that a sender calculates for each attempt.
-	signature = regexp.MustCompile(`(?:signature|signature[-_]?256|hmac[-_]?sha256|sig)$`)
+	// signature matches the names of the credentials that a sender calculates for each attempt.
+	signature = regexp.MustCompile(`(?:(?:signature|hmac)(?:[-_]?(?:input|(?:v|sha|ed)?\d+))?|sig|dpop)$`)
+	// signedParameter matches the values that contain such a credential, as in the schemes Digest, OAuth and AWS4-HMAC-SHA256.
+	signedParameter = regexp.MustCompile(`(?i)[ ,](?:oauth_)?(?:signature|nonce)=`)
 	// lasting matches the credentials that stay the same for months.
 	lasting = regexp.MustCompile(`(?:key|password|passwd|pwd|passphrase|secret)$`)
 )
@@ -57,7 +59,8 @@ func (v value) mayBeLogin() bool {
 // separatesSenders reports whether a repeat with another value is refused. Without a reply to lose, it is refused only for a value that is
 // certain to be the same in each attempt.
 func (v value) separatesSenders(replies bool) bool {
-	if signature.MatchString(v.name) || ofConnection.MatchString(v.name) {
+	isSigned := signature.MatchString(v.name) || signedParameter.MatchString(v.text)
+	if isSigned || ofConnection.MatchString(v.name) {
 		return false
 	}
 	_, isBasic := cutScheme(v.text, "basic")
