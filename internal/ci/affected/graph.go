@@ -8,8 +8,8 @@ import (
 
 // goPackage is a package as go list describes it.
 type goPackage struct {
-	ImportPath string
-	Module     struct{ Path string }
+	ImportPath, Name string
+	Module           struct{ Path string }
 	// Deps are all direct and indirect imports, without those of the tests.
 	Deps                      []string
 	TestImports, XTestImports []string
@@ -80,7 +80,11 @@ func (c changes) affect(p goPackage) bool {
 	if strings.HasPrefix(p.folder()+"/", "test/e2e/") { // these tests build the programs, and run the commands of the manual
 		return len(c.code) > 0 || c.pages
 	}
-	return slices.ContainsFunc(slices.Concat([]string{p.ImportPath}, p.TestImports, p.XTestImports), c.reach)
+	tested := slices.Concat([]string{p.ImportPath}, p.TestImports, p.XTestImports)
+	if parent := c.byImportPath[path.Dir(p.ImportPath)]; parent.Name == "main" && strings.HasPrefix(p.folder(), "plugins/") {
+		tested = append(tested, parent.ImportPath) // the tests of a plugin's package build its program
+	}
+	return slices.ContainsFunc(tested, c.reach)
 }
 
 // reach reports whether the code of a package, or of one of its dependencies, has changed.

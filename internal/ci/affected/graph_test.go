@@ -11,17 +11,20 @@ func TestAffectedPackages(t *testing.T) {
 		{ImportPath: "m/base/inner"},
 		{ImportPath: "m/user", Deps: []string{"fmt", "m/base"}},
 		{ImportPath: "m/tester", XTestImports: []string{"testing", "m/user"}},
+		{ImportPath: "m/plugins/a", Name: "main"},
+		{ImportPath: "m/plugins/a/logic"},
 		{ImportPath: "m/test/e2e"},
 	}
 	for i := range packages {
 		packages[i].Module.Path = "m"
 	}
-	const all = "base base/inner user tester test/e2e"
+	const all = "base base/inner user tester plugins/a plugins/a/logic test/e2e"
 	for file, want := range map[string]string{
 		"base/base.go":          "base user tester test/e2e",
 		"base/static/page.js":   "base user tester test/e2e",
 		"base/inner/inner.go":   "base/inner test/e2e",
 		"user/user.go":          "user tester test/e2e",
+		"plugins/a/main.go":     "plugins/a plugins/a/logic test/e2e",
 		"user/user_test.go":     "user",
 		"tester/testdata/a.md":  "tester test/e2e",
 		"test/e2e/main_test.go": "test/e2e",

@@ -62,7 +62,7 @@ func changedFiles(ctx context.Context, commit string) ([]string, error) {
 }
 
 func listPackages(ctx context.Context, patterns ...string) ([]goPackage, error) {
-	out, err := output(ctx, "go", append([]string{"list", "-json=ImportPath,Module,Deps,TestImports,XTestImports"}, patterns...)...)
+	out, err := output(ctx, "go", append([]string{"list", "-json=ImportPath,Name,Module,Deps,TestImports,XTestImports"}, patterns...)...)
 	if err != nil {
 		return nil, err
 	}
