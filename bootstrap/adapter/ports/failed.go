@@ -21,7 +21,7 @@ type Failed struct {
 	Attempts int
 	// Term is the term in which the message failed.
 	Term string
-	// PossibleDuplicate and a notice in Error are the stored form of its Writes, which package flow reads and writes.
+	// PossibleDuplicate and a notice in Error are the stored form of its Writes, which package record reads and writes.
 	PossibleDuplicate bool
 	// Receipt lets the engine recognize a repeat of the message; the store keeps it as it is.
 	Receipt string

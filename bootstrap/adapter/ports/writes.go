@@ -2,6 +2,7 @@ package ports
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -131,6 +132,8 @@ type PartWrites struct {
 	Occurrence string
 	mu         sync.Mutex
 	rows       map[Digest]map[Digest]WriteState // guarded by mu
+	// accepted has the part and the writer of each accepted write, in the order of their acceptance. Guarded by mu.
+	accepted [][2]Digest
 }
 
 // Part returns the row of a part. Its writers must include its content or its key, so that nothing else is left out in its place.
@@ -166,6 +169,9 @@ func (w *PartWrites) Raise(part, writer Digest, s WriteState) WriteState {
 		w.rows[part] = map[Digest]WriteState{}
 	}
 	w.rows[part][writer] = s
+	if s == Accepted {
+		w.accepted = append(w.accepted, [2]Digest{part, writer})
+	}
 	return s
 }
 
@@ -201,6 +207,43 @@ func (w *PartWrites) Encode(parts ...Digest) string {
 		}
 	}
 	return string(text)
+}
+
+// CountAccepted returns the number of accepted writes.
+func (w *PartWrites) CountAccepted() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.accepted)
+}
+
+// EncodeSince is Encode for the writes that were accepted after the first count. It returns the new count.
+func (w *PartWrites) EncodeSince(count int) (string, int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var text []byte
+	for _, write := range w.accepted[count:] {
+		text = fmt.Appendln(text, write[0], write[1])
+	}
+	return string(text), len(w.accepted)
+}
+
+// Progress records the confirmed writes of a message with several parts, for a producer whose receiver cannot remove duplicates. A write is
+// a digest of the key and the content that the receiver gets. It is safe for concurrent use.
+type Progress interface {
+	// IsConfirmed reports whether any attempt has confirmed the write, so that the producer has to leave it out.
+	IsConfirmed(part PartName, write Digest) bool
+	// Confirm records on this node that the receiver has the write.
+	Confirm(part PartName, write Digest)
+	// Commit gives the next master all writes that are confirmed so far. If the mirror does not take them, a takeover repeats them, marked.
+	Commit()
+}
+
+// WithoutProgress returns a context for a call whose parts are not those of the current message.
+func WithoutProgress(ctx context.Context) context.Context {
+	if CallOf(ctx).Progress == nil {
+		return ctx
+	}
+	return WithCall(ctx, func(c *Call) { c.Progress = nil })
 }
 
 // ParsePartWrites is the inverse of Encode. It ignores a damaged line.

@@ -12,7 +12,7 @@ const (
 	// The adapter file orders it, and the sender has got the refusal.
 	lostByRefusal excuse = "loss: An error handler only replies"
 
-	// The receiver and the mirror cannot commit together.
+	// The receiver and the mirror cannot commit together. It does not excuse a write that was confirmed before the next one began.
 	repeatInFlight excuse = "repeat: A master fails between a write and its record"
 	// The receiver does not have this content or key, so leaving it out would lose a change.
 	otherWrite excuse = "repeat: the parts whose key or content has changed"

@@ -35,6 +35,7 @@ func (d dice) ends(p *plan) {
 		p.Memory = 2 << 10
 	}
 	p.Ahead = !d.oneIn(3)
+	p.InTurn = d.oneIn(2) && !p.Gathers && !p.Groups
 }
 
 func (d dice) settings(p *plan) {

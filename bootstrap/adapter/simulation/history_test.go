@@ -58,6 +58,8 @@ type write struct {
 	release int
 	// confirmed says that the engine got the result, kept that the receiver has not recognised it as a duplicate.
 	isService, marked, confirmed, kept bool
+	// passed says that a producer which cannot remove duplicates has begun another write of the message after it had confirmed this one.
+	passed bool
 	// splitOff says that the producer got it as a message of its own.
 	splitOff bool
 	// byWorker says that a workflow on all nodes has made it, and not a retry on the master.
@@ -73,6 +75,16 @@ func (w *write) String() string {
 func confirm(writes []*write) {
 	for _, w := range writes {
 		w.confirmed = true
+	}
+}
+
+// passConfirmed is called when such a producer begins a write of a message.
+func (h *history) passConfirmed(id string) {
+	for _, w := range h.writes {
+		sameAttempt := w.starts == h.starts && messageOf(w.order) == id
+		if sameAttempt && w.confirmed && w.step == "producer" && !w.splitOff {
+			w.passed = true
+		}
 	}
 }
 

@@ -151,6 +151,9 @@ func (w *world) promote() {
 	if w.Mutation == forgottenReturn {
 		entries = slices.DeleteFunc(entries, func(e ports.Entry) bool { return strings.HasSuffix(e.MessageID, "(returned)") })
 	}
+	if w.Mutation == lostProgress {
+		entries = slices.DeleteFunc(entries, func(e ports.Entry) bool { return strings.Contains(e.MessageID, "(progress)") })
+	}
 	finished := func(_ context.Context, id string) (bool, error) {
 		defer w.call(m, "finished? %s", id)()
 		done, _ := w.mirror.table.Finished(id)

@@ -28,6 +28,7 @@ const (
 	unflagged        = "the broker does not flag redeliveries"
 	collectedInGroup = "collected files are written in groups"
 	forgottenReturn  = "only the master remembers a returned message"
+	lostProgress     = "only the master knows which parts are confirmed"
 )
 
 // TestMutations requires the simulation to find each fault by the invariant that it breaks. It skips the plans that lack the feature.
@@ -60,6 +61,7 @@ func TestMutations(t *testing.T) {
 		{olderFolderWins, "correction:", func(p *plan) bool { return p.Blackout == 2 }},
 		{unflagged, "mark:", uses("nodes: all")},
 		{forgottenReturn, "mark:", func(p *plan) bool { return p.Source == sender && p.Faults > 0 && p.Receiver == queue }},
+		{lostProgress, "repeat:", func(p *plan) bool { return splits(p) && p.InTurn && p.Ahead && p.Receiver == queue }},
 		{forgottenReturn, "key:", func(p *plan) bool { return p.Restamps && p.Faults > 0 }},
 	} {
 		t.Run(test.mutation, func(t *testing.T) {

@@ -42,6 +42,8 @@ type plan struct {
 	Restamps bool `yaml:",omitempty"`
 	// Groups says that the producer takes groups, Gathers that it puts several messages into one batch.
 	Groups, Gathers bool `yaml:",omitempty"`
+	// InTurn says that a producer which cannot remove duplicates sends one part after the other, and confirms each.
+	InTurn bool `yaml:",omitempty"`
 	// Ahead sets level 0.5, at which more workflows read ahead. The service call is then a lookup, and with Groups branches take groups.
 	Ahead bool `yaml:",omitempty"`
 	// Settings are those of the workflow.

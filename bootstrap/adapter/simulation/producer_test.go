@@ -87,6 +87,9 @@ func (p *producer) ProduceGroup(ctx context.Context, g ports.Group) []error {
 
 func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 	w, send := p.master.world, p.gather
+	if progress := ports.CallOf(ctx).Progress; progress != nil && w.InTurn {
+		return p.sendInTurn(ctx, b, progress)
+	}
 	if !w.Gathers || p.step == onError {
 		send = func(ctx context.Context, b ports.Batch) ([]*write, error) { return p.send(ctx, b, true) }
 	}
@@ -94,6 +97,32 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 	defer w.lock()()
 	confirm(accepted)
 	return err
+}
+
+// sendInTurn makes a write for each part that is not confirmed, as the producer http does.
+func (p *producer) sendInTurn(ctx context.Context, b ports.Batch, progress ports.Progress) error {
+	return ports.InTurn(b.Parts(), func(i int) error {
+		write := ports.DigestOf(b.Digest(i).String())
+		if progress.IsConfirmed(b.Name(i), write) {
+			return nil
+		}
+		one, others := b.Copy(), map[int][]ports.Batch{}
+		for other := range b.Parts() {
+			others[other] = nil
+		}
+		delete(others, i)
+		one.Replace(others) // it keeps its place
+		accepted, err := p.send(ctx, one, true)
+		if err != nil {
+			return ports.FailureAt(err, 0)
+		}
+		unlock := p.master.world.lock()
+		confirm(accepted)
+		unlock()
+		progress.Confirm(b.Name(i), write)
+		progress.Commit()
+		return nil
+	})
 }
 
 // gather takes the next message while this one waits, and repeats failures itself.
@@ -146,6 +175,10 @@ func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (
 		return nil, cmp.Or(ctx.Err(), errAway)
 	}
 	place, _ := record.ParsePartID(id)
+	splitOff := place.Step > 0 || b.Meta(record.MetaFirstAttempt) != ""
+	if p.step != onError && !splitOff && !p.Idempotent() {
+		w.passConfirmed(messageOf(parts[0].Name))
+	}
 	lost, refused, view := losesAnswers && w.fails("answer", id), map[int]error{}, b.(*message.Batch).View()
 	for i, line := range parts {
 		if line.Bad == p.step {
@@ -162,7 +195,7 @@ func (p *producer) send(ctx context.Context, b ports.Batch, losesAnswers bool) (
 			own := &write{
 				step: p.step, receiver: p.receiver, order: order, trail: line.Trail, key: message.PartID(view, i, format), format: format,
 				content: b.Digest(i), name: message.PositionalID(view, i), marked: message.MetaText(view[i], ports.MetaPossibleDuplicate) != "",
-				splitOff: place.Step > 0 || b.Meta(record.MetaFirstAttempt) != "", byWorker: p.master.isWorker(),
+				splitOff: splitOff, byWorker: p.master.isWorker(),
 			}
 			if (checker{w}).add(own); refused[i] == nil {
 				accepted = append(accepted, own)

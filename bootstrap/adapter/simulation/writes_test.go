@@ -159,13 +159,13 @@ func (c checker) checkRepeat(first, own *write) {
 	since := func(fates ...fate) bool { return c.since(first.at, own.order, fates...) }
 	id := messageOf(own.order)
 	whole := id != own.order && (c.Source == broker || c.Settings["on-error"] == "source")
-	again := since(retried) || since(returned, startedOver) && c.startsOver() || whole
+	again := since(retried, interrupted) || since(returned, startedOver) && c.startsOver() || whole
 	switch {
 	case first.splitOff && !own.splitOff && c.Format == 0 && !c.since(0, id, forgotten, startedOver):
 		c.violate("repeat: %v was split off, and its parent has sent it too", own)
 	case !first.confirmed:
 	case c.excuses(noRecord, since(forgotten)):
-	case c.excuses(repeatInFlight, since(interrupted)):
+	case c.excuses(repeatInFlight, since(interrupted) && !first.passed):
 	case c.excuses(startOver, c.Source == broker && again):
 	case c.excuses(retryBesideWorker, c.isRetryBesideWorker(first, own)):
 	case c.excuses(partOfUnknownParent, c.isPartOfUnknownParent(first, own)):

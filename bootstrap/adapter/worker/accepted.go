@@ -22,14 +22,16 @@ func (t *task) recordsParts() bool {
 	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && !record.IsPositional(t.payload.Format())
 }
 
-// notedWrites returns what the notes of the message record of its table.
-func (t *task) notedWrites() (w ports.Writes) {
+// loadWrites reads what the notes of the message record about its writes.
+func (t *task) loadWrites() (w ports.Writes) {
 	notes := messageNotes{t}
 	if t.record != nil && notes.Get(record.RepeatedNote) != "" {
 		w = ports.SentElsewhere()
 	}
 	if t.recordsParts() {
-		w.Parts = ports.ParsePartWrites(t.payload.Envelope.Occurrence, notes.Get(record.AcceptedNote))
+		progress, _ := readProgress(notes)
+		t.inheritsProgress = progress != ""
+		w.Parts = ports.ParsePartWrites(t.payload.Envelope.Occurrence, notes.Get(record.AcceptedNote)+progress)
 	}
 	return w
 }
@@ -72,19 +74,26 @@ func (t *task) putAccepted(ops []cluster.Op, table *ports.PartWrites, parts ...p
 	return ops
 }
 
-// offerNotes makes one attempt to commit notes.
-func (t *Term) offerNotes(ops []cluster.Op) {
-	if len(ops) > 0 && t.Halted() == nil {
-		ctx, cancel := context.WithTimeout(t.Work, t.Grace/4)
-		defer cancel()
-		ports.Commit(ctx, t.Mirror, ops...)
+// offerNotes makes one attempt to commit notes, and reports whether that has succeeded.
+func (t *Term) offerNotes(ops []cluster.Op) bool {
+	if len(ops) == 0 || t.Halted() != nil {
+		return false
 	}
+	ctx, cancel := context.WithTimeout(t.Work, t.Grace/4)
+	defer cancel()
+	return ports.Commit(ctx, t.Mirror, ops...).Err == nil
+}
+
+// endsMessage reports whether the write has delivered the last batch.
+func (p *write) endsMessage() bool {
+	return p.err == nil && p.order.Batch == len(p.payload.Batches())-1
 }
 
 // recordAccepted records the result of a write after which the message may still fail.
 func (p *write) recordAccepted() {
 	some, named := errors.AsType[*component.PartErrors](p.err)
-	if p.partWrites() == nil || p.order.Cause != nil || named && len(some.Failed) == 0 || p.err == nil && p.order.Batch == len(p.payload.Batches())-1 {
+	failsNoPart := named && len(some.Failed) == 0
+	if p.partWrites() == nil || p.order.Cause != nil || failsNoPart || p.endsMessage() {
 		return
 	}
 	b, writer := p.payload.Batches()[p.order.Batch], ports.DigestOf(p.loop.Workflow.Policy.Layout)
@@ -96,7 +105,9 @@ func (p *write) recordAccepted() {
 }
 
 // hasAccepted reports whether an earlier attempt has delivered parts of the message.
-func (t *task) hasAccepted() bool { return messageNotes{t}.Get(record.AcceptedNote) != "" }
+func (t *task) hasAccepted() bool {
+	return t.inheritsProgress || (messageNotes{t}).Get(record.AcceptedNote) != ""
+}
 
 // produceRest gives the workflow's producer the parts of a batch that it has not accepted.
 func (p *write) produceRest(ctx context.Context, b ports.Batch) error {

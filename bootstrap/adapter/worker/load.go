@@ -27,7 +27,7 @@ func (t *task) load(r flow.Load) flow.Event {
 	if err != nil {
 		return failed(err)
 	}
-	loaded.Writes = t.notedWrites()
+	loaded.Writes = t.loadWrites()
 	return flow.Event{Loaded: loaded}
 }
 

@@ -123,6 +123,9 @@ func (t *task) beginSpan(e flow.Begin) {
 		t.loop.begun.Add(1)
 	case flow.SpanProduce:
 		t.producer = t.loop.Workflow.producer(e)
+		if !e.OnError {
+			t.partProgress = newPartProgress(t)
+		}
 		t.progress.setStep(&t.producer.ID)
 		t.produceStart = t.watch.Start(&t.producer.Probe)
 	case flow.SpanTrial:
@@ -141,7 +144,9 @@ func (t *task) closeSpan(e flow.Close) {
 	case flow.SpanProduce:
 		t.watch.Stop(&t.producer.Probe, t.produceStart, e.Failed)
 		t.progress.setStep(nil)
-		if t.producer, t.written = nil, nil; e.Failed {
+		t.partProgress.end()
+		t.producer, t.written, t.partProgress = nil, nil, nil
+		if e.Failed {
 			t.noteAccepted(t.message.Writes().Parts)
 		}
 	case flow.SpanTrial:

@@ -42,7 +42,12 @@ func (t *task) produce(r *flow.Produce) (e flow.Event) {
 		t.wroteAlone = true
 		t.worker.call([]*write{p})
 	}
-	switch p.recordAccepted(); {
+	p.recordAccepted()
+	moreInGroup := shared && p.err == nil && len(t.written) > 0 // the last result of the group commits them all
+	if t.partProgress != nil && !moreInGroup && !p.endsMessage() {
+		t.partProgress.Commit()
+	}
+	switch {
 	case errors.Is(p.err, component.ErrNotSent):
 		e = t.interruptionOr(halted(t.loop.stopping()))
 	case shared && flow.ConcernsGroup(p.err):
@@ -144,7 +149,13 @@ func (p *write) describe(c *ports.Call) {
 		ended := make(chan struct{})
 		close(ended)
 		c.Gathering, c.Writes.Parts = ports.NoGathering{Ended: ended}, nil
-	} else if c.Claims, c.Writes.Parts = c.Writes.Parts, p.partWrites(); p.loop.slots != nil {
+		return
+	}
+	c.Claims, c.Writes.Parts = c.Writes.Parts, p.partWrites()
+	if p.partProgress != nil {
+		c.Progress = p.partProgress
+	}
+	if p.loop.slots != nil {
 		c.Gathering = &gathering{worker: p.worker, persistent: p.order.Persistent}
 	}
 }

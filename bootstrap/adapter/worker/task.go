@@ -62,6 +62,8 @@ type task struct {
 	returned bool
 	// resumes is set if order.beginResumption has counted it.
 	resumes bool
+	// inheritsProgress is set if an earlier attempt has left a record.ProgressNote.
+	inheritsProgress bool
 	// unstored is the message as the store has failed to take it, or nil.
 	unstored *ports.Failed
 	// provisional says that it is a suspect whose trials are a flow.ProvisionalTrial.
@@ -84,6 +86,7 @@ type spans struct {
 	workStart, serveStart, produceStart stats.Lap
 	nested                              *nestedTimes
 	producer                            *Producer
+	partProgress                        *partProgress
 	endTrial                            func()
 }
 

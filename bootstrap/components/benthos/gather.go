@@ -314,7 +314,7 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	}
 	inDoubt := false
 	for try := 0; ; try++ {
-		err := g.Producer.Produce(ctx, rest)
+		err := g.Producer.Produce(ports.WithoutProgress(ctx), rest)
 		if inDoubt {
 			err = inconclusiveParts(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/filename"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/published"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/confirmed"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -123,7 +124,11 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 	if out.collector != nil {
 		return onlyFirst(p.observe(ctx, out.collector.produce(ctx, group[0].Parts)))
 	}
-	return component.InRuns(group, out.namer(group), func(run []namedPart) []error {
+	inRuns := confirmed.InRuns[namedPart]
+	if p.config.IfExists == ExistsAppend { // the appender finds the parts of an interrupted write itself
+		inRuns = component.InRuns[namedPart]
+	}
+	return inRuns(group, out.namer(group), func(run []namedPart) []error {
 		results := out.writeRun(ctx, run)
 		out.recordWritten(run, results)
 		if out.streak.Add(int64(len(results))); p.observe(ctx, results[len(results)-1]) != nil {

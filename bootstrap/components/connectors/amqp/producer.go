@@ -13,6 +13,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/confirmed"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -193,7 +194,7 @@ func (p *producer) ProduceGroup(ctx context.Context, group []component.Write) []
 	for parts := 0; n < len(group) && parts < groupParts; n++ {
 		parts += len(group[n].Parts)
 	}
-	return append(component.InRuns(group[:n], p.prepare, func(run []outgoing) []error {
+	return append(confirmed.InRuns(group[:n], p.prepare, func(run []outgoing) []error {
 		results, unsent := p.send(ctx, run)
 		if unsent != nil {
 			results = append(results, unsent)

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/confirmed"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -87,7 +88,7 @@ func (p *Producer) ProduceGroup(ctx context.Context, group []component.Write) []
 	if p.open == nil {
 		return slices.Repeat([]error{fmt.Errorf("%s: %w", p.config.Connection.Path, errNotOpen)}, len(group))
 	}
-	return component.InRuns(group, p.prepare, func(run []outgoing) []error {
+	return confirmed.InRuns(group, p.prepare, func(run []outgoing) []error {
 		ctx, cancel := context.WithTimeout(ctx, p.config.Timeout)
 		defer cancel()
 		if err := p.open.publish(ctx, run[0].msg, run[0].part, run[0].part.Origin > 0); err != nil {

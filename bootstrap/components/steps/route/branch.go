@@ -181,7 +181,7 @@ func (p Prepared) Produce(ctx context.Context, batch ports.Batch) error {
 }
 
 func (p Prepared) prepare(ctx context.Context, part ports.Batch) ([]ports.Batch, error) {
-	made, err := p.Processors.Process(ctx, part.Copy())
+	made, err := p.Processors.Process(ports.WithoutProgress(ctx), part.Copy())
 	switch {
 	case err != nil || len(made) == 0:
 		return nil, err

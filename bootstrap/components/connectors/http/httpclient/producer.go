@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/confirmed"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -63,11 +64,11 @@ func (p *Producer) Produce(ctx context.Context, parts []*component.Message) erro
 		// The request has the whole message, so the next master may as well send it if the workflow stops between two attempts.
 		return p.deliver(ctx, parts, delivery{key: keys[0] + members(parts), leave: component.HostFrom(ctx).Stopping()})
 	}
-	failed := map[int]error{}
-	for i := range parts {
+	failed, done := map[int]error{}, confirmed.Of(ctx)
+	for i, part := range parts {
 		err := ctx.Err()
 		if err == nil {
-			err = p.deliver(ctx, parts[i:i+1:i+1], delivery{key: keys[i]})
+			err = confirmed.Once(done, part, func() error { return p.deliver(ctx, parts[i:i+1:i+1], delivery{key: keys[i]}) })
 		}
 		if err != nil {
 			failed[i] = err

@@ -1,0 +1,105 @@
+package worker
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+)
+
+// progressPage is the size in bytes at which a record.ProgressNote is full. Each commit replaces a whole note, so a single note would cost
+// the square of the number of parts.
+const progressPage = 2048
+
+// partProgress implements ports.Progress for one flow.SpanProduce. It commits the accepted writes of the message while its producer works.
+type partProgress struct {
+	term  *Term
+	id    string
+	table *ports.PartWrites
+	// layout identifies the receivers. Another receiver has none of the confirmed writes.
+	layout ports.Digest
+
+	mu sync.Mutex // guards the fields below, and orders the commits
+	// encoded counts the accepted writes of the table that need no further note. text is the current page.
+	encoded int
+	page    int
+	text    string
+	// ended is set when the produce has ended. A producer that was given up may still call, and nothing would remove its note.
+	ended bool
+}
+
+// newPartProgress returns nil unless a takeover could repeat confirmed parts of the message that the task is about to produce.
+func newPartProgress(t *task) *partProgress {
+	w, table := t.loop.Workflow, t.partWrites()
+	if table == nil || t.loop.term.Unmirrored || t.payload.Shape.Parts(0) < 2 || w.Producer.Idempotent() {
+		return nil
+	}
+	_, pages := readProgress(messageNotes{t})
+	return &partProgress{
+		term:    t.loop.term,
+		id:      t.id,
+		table:   table,
+		layout:  ports.DigestOf(w.Policy.Layout),
+		encoded: table.CountAccepted(),
+		page:    pages + 1,
+	}
+}
+
+// readProgress returns the text of all pages of a message, and their number.
+func readProgress(notes ports.Notes) (text string, pages int) {
+	var all strings.Builder
+	for {
+		page := notes.Get(record.ProgressNote(pages + 1))
+		if page == "" {
+			return all.String(), pages
+		}
+		all.WriteString(page)
+		pages++
+	}
+}
+
+// IsConfirmed implements ports.Progress.
+func (p *partProgress) IsConfirmed(part ports.PartName, write ports.Digest) bool {
+	return p.table.State(p.table.Named(part), ports.WriterOf(write, p.layout)) == ports.Accepted
+}
+
+// Confirm implements ports.Progress.
+func (p *partProgress) Confirm(part ports.PartName, write ports.Digest) {
+	if p.table.Len() <= ports.MaxRecordedParts {
+		p.table.Raise(p.table.Named(part), ports.WriterOf(write, p.layout), ports.Accepted)
+	}
+}
+
+// Commit implements ports.Progress. It makes one attempt, because a full mirror may have no room until this message has ended.
+func (p *partProgress) Commit() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ended || p.table.Len() > ports.MaxRecordedParts {
+		return
+	}
+	var added string
+	added, p.encoded = p.table.EncodeSince(p.encoded)
+	if added == "" {
+		return
+	}
+	p.text += added
+	key := record.ProgressNote(p.page)
+	ops := p.term.notes.change(nil, p.id, key, p.text)
+	p.term.notes.put(p.id, key, p.text)
+	committed := p.term.offerNotes(ops)
+	if committed && len(p.text) >= progressPage {
+		p.page++
+		p.text = ""
+	}
+}
+
+// end is called when the producer has no more batches to take. p may be nil.
+func (p *partProgress) end() {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = true
+}
