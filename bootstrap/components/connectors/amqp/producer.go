@@ -318,8 +318,8 @@ func (p *producer) confirm(ctx, stoppable context.Context, conn *connection, o o
 	if errors.Is(err, errRejected) && conn.product == rabbitMQ && strings.HasPrefix(*o.message.Properties.To, "/exchanges/") {
 		return p.exchangeError(err)
 	}
-	if errors.Is(err, errRejected) && alone { // in a run, the failure also stands for later parts, which may have arrived
-		return ports.Rejected(err)
+	if !alone && !component.IsContent(err) { // the failure also stands for later parts of the run, which may have arrived
+		err = ports.Inconclusive(err)
 	}
 	if err == nil {
 		o.part.Answer = fmt.Sprintf("%s, message id %s", o.to, o.message.Properties.MessageID)
@@ -431,5 +431,16 @@ func rejection(sent *amqp.Error) error {
 	if slices.Contains(aboutContent, sent.Condition) || strings.Contains(sent.Description, "AMQ149005") {
 		return component.Content(explain(sent))
 	}
-	return fmt.Errorf("%w: %w", errRejected, explain(sent))
+	err := fmt.Errorf("%w: %w", errRejected, explain(sent))
+	if isDefinite(sent) {
+		return ports.Rejected(err)
+	}
+	return err
+}
+
+// isDefinite reports whether the reason of a rejection shows that the broker has stored nothing. Brokers also reject a message after a
+// timeout or an error of their storage. RabbitMQ rejects all unconfirmed messages when it loses the node of a classic queue.
+func isDefinite(reason *amqp.Error) bool {
+	refusals := []amqp.ErrCond{amqp.ErrCondResourceLimitExceeded, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotFound, amqp.ErrCondNotAllowed}
+	return slices.Contains(refusals, reason.Condition)
 }

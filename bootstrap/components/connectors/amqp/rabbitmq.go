@@ -108,5 +108,5 @@ func (p *producer) exchangeError(err error) error {
 	if p.failRejected {
 		return ports.Inconclusive(component.Content(fmt.Errorf("%w; it is not retried, because the other queues of the exchange have it already", err)))
 	}
-	return fmt.Errorf("%w; each retry gives the other queues of the exchange a marked copy, unless you set if-exchange-rejects: fail", err)
+	return ports.Inconclusive(fmt.Errorf("%w; each retry gives the other queues of the exchange a marked copy, unless you set if-exchange-rejects: fail", err))
 }

@@ -19,6 +19,8 @@ type atomicity struct {
 	table    string
 	checked  atomic.Pointer[time.Time]
 	problems problem.Reporter
+	// lacksRollback is set if that engine cannot roll back.
+	lacksRollback atomic.Bool
 }
 
 var mysqlChange = regexp.MustCompile(`(?i)^\s*(?:insert|replace|update|delete)\s+(?:(?:low_priority|high_priority|delayed|quick|ignore|into|from)\s+)*` + mysqlTable)
@@ -43,7 +45,9 @@ func (a *atomicity) checkEngine(ctx context.Context, l *link, query string) erro
 	if err != nil && !isRefusal(err) {
 		return err
 	}
-	if a.checked.Store(new(time.Now())); len(engines) == 0 {
+	a.lacksRollback.Store(len(engines) > 0)
+	a.checked.Store(new(time.Now()))
+	if len(engines) == 0 {
 		a.problems.Clear(codeNotAtomic)
 	} else {
 		a.report("writes to the table "+a.table+", whose engine "+engines[0][0]+" cannot roll back", "Convert the table to InnoDB")

@@ -60,6 +60,24 @@ func TestGroupWithARefusal(t *testing.T) {
 	})
 }
 
+func TestARefusalIsDefiniteOnlyIfItIsRolledBack(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		engines := map[string]ports.WriteState{"": ports.NotSent}
+		if !s.isPostgres() {
+			engines["engine=MyISAM"] = ports.InDoubt
+		}
+		for engine, want := range engines {
+			query("drop table if exists halves")
+			query("create table halves (n int unique) " + engine)
+			p := producer(t, "url: "+s.url, s.statement("insert into halves values ($1)"), "values: this")
+			err := p.Produce(t.Context(), batch("halves"+engine, "7:a", "1", "1"))
+			if got := ports.StateAfter(err); got != want {
+				t.Errorf("%q: %v gives the state %d, want %d; the table has %q", engine, err, got, want, query("select n from halves"))
+			}
+		}
+	})
+}
+
 // PostgreSQL converts these values to the time of their transaction.
 func TestValuesThatMeanNowShareNoTransaction(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {

@@ -207,19 +207,20 @@ func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted 
 	if unwritten == nil || sqlState(err) == "" {
 		return err
 	}
-	// The keys were new, so no earlier attempt has committed these parts.
-	keyed := !slices.ContainsFunc(parts, func(p *part) bool { return p.key == "" })
-	if keyed && !w.atomicity.mayCommit {
-		return ports.Rejected(err)
-	}
 	if w.atomicity.mayCommit {
 		// The statement may have committed the keys before it failed, and the next attempt would take them as proof.
 		if failure := w.fencedTransaction(ctx, l, admitted, func() error { return w.done.remove(ctx, l, unwritten) }); failure != nil {
 			w.Logger.Warn("if the failed statement has ended its transaction, a retry will skip it", "component", w.Path, "error", failure)
 		}
-		return ports.Inconclusive(err)
 	}
-	return err
+	unkeyed := slices.ContainsFunc(parts, func(p *part) bool { return p.key == "" })
+	switch {
+	case w.atomicity.mayCommit, w.atomicity.lacksRollback.Load():
+		return ports.Inconclusive(err)
+	case unkeyed:
+		return err
+	}
+	return ports.Rejected(err) // the keys were new, so no earlier attempt has committed these parts
 }
 
 func (w *writer) fencedTransaction(ctx context.Context, l *link, admitted admission, work func() error) error {

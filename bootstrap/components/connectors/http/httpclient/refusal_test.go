@@ -23,6 +23,7 @@ func TestOnlyADefiniteRefusalLeavesNoDoubt(t *testing.T) {
 		"limit, then content":      {"", []int{429, 422}, ports.NotSent},
 		"dropped by option":        {"drop_on: [404]", []int{404}, ports.NotSent},
 		"conflict":                 {"drop_on: [409]", []int{409}, ports.InDoubt},
+		"cancelled, then content":  {"", []int{499, 422}, ports.InDoubt},
 		"server error by option":   {"drop_on: [504]", []int{504}, ports.InDoubt},
 		"server error, then login": {"", []int{503, 401}, ports.InDoubt},
 		"no answer, then content":  {"", []int{dropsConnection, 422}, ports.InDoubt},
@@ -36,7 +37,7 @@ func TestOnlyADefiniteRefusalLeavesNoDoubt(t *testing.T) {
 				if test.statuses[n-1] == dropsConnection {
 					panic(http.ErrAbortHandler)
 				}
-				onlyLimited := !slices.ContainsFunc(test.statuses[:n-1], func(status int) bool { return status < 400 || status > 499 })
+				onlyLimited := !slices.ContainsFunc(test.statuses[:n-1], func(status int) bool { return status < 400 || status > 451 })
 				if onlyLimited && r.Header.Get(headerDuplicate) != "" {
 					t.Errorf("request %d is marked", n)
 				}

@@ -96,9 +96,10 @@ func (c *Client) isSuccess(status int) bool {
 }
 
 // isDefiniteRefusal reports whether a status means that the receiver has done nothing with the request. A timeout may come from a proxy
-// that has passed it on, and a conflict often means that the receiver has the message already.
+// that has passed it on, and a conflict often means that the receiver has the message already. Proxies use the codes above the registered
+// ones, such as 499, for a request that was cancelled while it ran.
 func (c *Client) isDefiniteRefusal(status int) bool {
-	clientError := status >= 400 && status <= 499
+	clientError := status >= http.StatusBadRequest && status <= http.StatusUnavailableForLegalReasons
 	return clientError && !c.isSuccess(status) && status != http.StatusRequestTimeout && status != http.StatusConflict
 }
 
