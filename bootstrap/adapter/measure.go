@@ -71,6 +71,9 @@ func countMessage(w *health.Workflow, p *inflight.Progress, now time.Time) {
 	switch load, age := &w.Load, ageAt(now, cmp.Or(p.Due, p.Received)); {
 	case p.Due.After(now):
 		load.Planned++
+		if load.Gathers && p.At == w.Steps[len(w.Steps)-1].ID {
+			load.Gathered++
+		}
 	case p.At != "" || p.Reason != "":
 		load.Active, load.ActiveAge = load.Active+1, max(load.ActiveAge, age)
 	default:
@@ -116,7 +119,7 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 		RemovedUnread: u.stats.LossAfter(now.Add(-health.LossWindow)),
 		Load: health.Load{
 			Repeated: s.Account.Repeated, Returned: s.Returned, Restarts: s.Restarts, Waits: s.PlannedWaits,
-			Throttled: u.limiter != nil && u.limiter.TokensAt(now) < 0,
+			Throttled: u.limiter != nil && u.limiter.TokensAt(now) < 0, Gathers: built.Policy.Gathers > 0,
 		},
 	}
 	addStep := func(kind string, spec ports.Spec) *health.Step {

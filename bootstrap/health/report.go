@@ -119,6 +119,8 @@ type Workflow struct {
 	// FailureWindow.
 	DivertedTotal uint64
 	Diverted      int64
+	// DivertedForGood is set if one of the Diverted will not be delivered again.
+	DivertedForGood bool
 	// RemovedUnread is set if the consumer has reported within LossWindow that its source removed messages.
 	RemovedUnread bool
 	// LastMessage is when the newest message arrived, or zero.
@@ -134,6 +136,9 @@ type Load struct {
 	ActiveAge       time.Duration
 	// QueuedAge is the age of the oldest message that is queued, or due at the source. Overdue replaces the latter if the consumer states it.
 	QueuedAge, Overdue time.Duration
+	// Gathers is set if the producer makes batches. Gathered is how many of the Planned wait in it.
+	Gathers  bool
+	Gathered int64
 	// Throttled is set while the consumer waits for the throttle.
 	Throttled bool
 	// SourceStuck is set if the consumer is idle, although its source has messages that are due.

@@ -24,6 +24,8 @@ type meter struct {
 	measured time.Time
 	// empty is the last time at which no message was due, and paced the last at which a planned wait set the pace. Both may be zero.
 	empty, paced time.Time
+	// busy is the last time at which the workflow made progress, or was not in a planned wait.
+	busy time.Time
 	// excused is the number of returned messages at the end of the last stall. They were part of it, and are no reason afterwards.
 	excused uint64
 	// history has a sample for each interval of health.FailureWindow, the oldest first.
@@ -132,7 +134,10 @@ func (m *meter) measureStall(w *health.Workflow, work stall.Work, limit time.Dur
 // measureDelays sets the age of the oldest message, and the part of the backlog that is planned. Messages behind a planned wait are not
 // late, unless they keep arriving faster than the workflow may take them.
 func (m *meter) measureDelays(w *health.Workflow, work stall.Work, now time.Time) {
-	if w.Load.Planned > 0 || w.Load.Throttled || w.Load.Waits > m.last.waits {
+	if work != stall.Planned || w.Finished > m.last.finished {
+		m.busy = now
+	}
+	if m.isPaced(w, now) {
 		m.paced = now
 	}
 	paced := now.Sub(m.paced) < rateWindow
@@ -158,6 +163,18 @@ func (m *meter) measureDelays(w *health.Workflow, work stall.Work, now time.Time
 	}
 }
 
+// isPaced reports whether a planned wait holds up the source. The wait for a batch does so only if it lasts: with a backlog, batches fill
+// at once, and the receiver sets the pace.
+func (m *meter) isPaced(w *health.Workflow, now time.Time) bool {
+	switch {
+	case w.Load.Throttled, w.Load.Planned > w.Load.Gathered:
+		return true
+	case w.Load.Gathers:
+		return now.Sub(m.busy) >= 2*interval
+	}
+	return w.Load.Waits > m.last.waits
+}
+
 // measureHistory sets the recent failures and the rates.
 func (m *meter) measureHistory(w *health.Workflow, now time.Time) {
 	if len(m.history) == 0 { // failures before the first sample count too
@@ -168,6 +185,7 @@ func (m *meter) measureHistory(w *health.Workflow, now time.Time) {
 	m.history = m.history[m.before(now, health.FailureWindow):]
 	first := m.history[0]
 	w.Diverted = int64(w.DivertedTotal-first.diverted) - max(0, int64(m.excused)-int64(first.returned))
+	w.DivertedForGood = w.DivertedTotal-first.diverted > w.Load.Returned-first.returned
 
 	base := m.history[m.before(now, rateWindow)]
 	seconds := max(now.Sub(base.at), time.Second).Seconds()

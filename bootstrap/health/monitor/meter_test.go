@@ -24,6 +24,14 @@ func TestMeterAndJudge(t *testing.T) {
 		"a source that outruns the throttle": {func(d time.Duration, w *health.Workflow) {
 			w.Backlog, w.Load.Throttled = new(20*int64(d.Seconds())), true
 		}, "ok, backlog"},
+		"full batches for a slow receiver": {func(d time.Duration, w *health.Workflow) {
+			w.InFlight, w.Backlog, w.Finished = 100, new(50_000-int64(d.Seconds())), uint64(d.Seconds())
+			w.Load = health.Load{Gathers: true, Planned: 40, Gathered: 40, Active: 60, Waits: w.Finished, QueuedAge: d}
+		}, "backlog, backlog old-message"},
+		"a batch that fills for half an hour": {func(d time.Duration, w *health.Workflow) {
+			n := 1 + 20*int64(min(d, 10*time.Minute).Seconds()/30)
+			w.InFlight, w.Backlog, w.Load = n, &n, health.Load{Gathers: true, Planned: n, Gathered: n, Waits: uint64(n), QueuedAge: d}
+		}, "ok"},
 		"a marker that never comes": {func(d time.Duration, w *health.Workflow) {
 			w.Backlog, w.PlannedBacklog, w.Load.Overdue = new(int64(1)), 1, d
 		}, "ok, old-message"},
@@ -56,6 +64,22 @@ func TestMeterAndJudge(t *testing.T) {
 		}
 		if got := strings.Join(slices.Compact(verdicts), ", "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAMessageThatWasNotReturnedIsDivertedForGood(t *testing.T) {
+	t.Parallel()
+	m, now := meters{}, time.Now()
+	for _, c := range []struct {
+		diverted, returned uint64
+		want               bool
+	}{{2, 2, false}, {3, 2, true}} {
+		now = now.Add(interval)
+		all := []health.Workflow{{ID: "orders", DivertedTotal: c.diverted, Load: health.Load{Returned: c.returned}}}
+		m.measure(all, nil, func(string) stall.Clock { return stall.Clock{} }, now)
+		if all[0].DivertedForGood != c.want {
+			t.Errorf("%+v: got %t", c, all[0].DivertedForGood)
 		}
 	}
 }

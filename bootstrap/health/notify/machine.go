@@ -208,6 +208,10 @@ func (m *Machine) compare(in Input, informed bool) {
 		case r.Level == health.OK:
 			m.record(in.Now, Resolved, last.Reason)
 		case opens:
+			if update, found := m.escalation(r); found {
+				m.record(in.Now, Updated, update)
+				continue
+			}
 			if r.Since.IsZero() {
 				r.Since = c.since
 			}

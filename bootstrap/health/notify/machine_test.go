@@ -17,6 +17,7 @@ type bench struct {
 	duty     Duty
 	down     bool
 	stalling bool
+	diverts  bool
 	sent     []Notification
 }
 
@@ -27,7 +28,7 @@ func newBench() *bench {
 
 // hold keeps a verdict for some time.
 func (b *bench) hold(d time.Duration, reasons ...health.Reason) {
-	v := health.Verdict{Reasons: reasons, Workflows: []health.Total{{Workflow: health.Workflow{ID: "orders"}, Stalling: b.stalling}}}
+	v := health.Verdict{Reasons: reasons, Workflows: []health.Total{{Workflow: health.Workflow{ID: "orders", DivertedForGood: b.diverts}, Stalling: b.stalling}}}
 	if len(reasons) > 0 {
 		v.Level = reasons[0].Level
 	}

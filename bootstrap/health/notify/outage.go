@@ -38,15 +38,15 @@ type workflowOutage struct {
 	// open is the level of the outage in the ledger, and resolved is when the last one ended.
 	open     health.Level
 	resolved time.Time
-	// stalling is health.Total.Stalling.
-	stalling bool
+	// stalling and divertedForGood are those of health.Total.
+	stalling, divertedForGood bool
 }
 
 // outages returns the outages by the ids of their workflows.
 func (m *Machine) outages(v *health.Verdict) map[string]workflowOutage {
 	all := map[string]workflowOutage{}
 	for i := range v.Workflows {
-		all[v.Workflows[i].ID] = workflowOutage{stalling: v.Workflows[i].Stalling}
+		all[v.Workflows[i].ID] = workflowOutage{stalling: v.Workflows[i].Stalling, divertedForGood: v.Workflows[i].DivertedForGood}
 	}
 	for _, r := range v.Reasons {
 		if o := all[r.Workflow]; isOutage(r) && r.Level > o.reason.Level {
@@ -69,6 +69,18 @@ func (m *Machine) outages(v *health.Verdict) map[string]workflowOutage {
 	return all
 }
 
+// escalation returns a stall as an update of the open incident of its step, which had lost its connection before any message waited.
+func (m *Machine) escalation(stall health.Reason) (update health.Reason, found bool) {
+	update = stall
+	update.Code = health.Disconnected
+	last := m.Ledger.Incidents[update.Key()].last()
+	if stall.Code != health.Stalled || stall.Level != health.Failing || last.level() != health.Degraded {
+		return stall, false
+	}
+	update.Since = last.Reason.Since
+	return update, true
+}
+
 // leads reports whether r is the reason under which the outage would be opened.
 func (o *workflowOutage) leads(r health.Reason) bool {
 	return r.Level != health.OK && o.reason.Level != health.OK && o.reason.Key() == r.Key()
@@ -88,7 +100,10 @@ func (o *workflowOutage) holdsBack(r health.Reason, since, now time.Time) bool {
 		return o.open >= r.Level
 	case o.open != health.OK, o.reason.Level != health.OK:
 		return true
-	case !since.After(o.resolved) && now.Sub(o.resolved) < aftermath:
+	}
+	outlasts := !since.After(o.resolved) && now.Sub(o.resolved) < aftermath
+	diverts := r.Code == health.RecentFailures && o.divertedForGood // an on-error can end a stall while the receiver is still down
+	if outlasts && !diverts {
 		return true
 	}
 	return o.stalling && r.Level == health.Degraded && now.Sub(since) < longestBuildUp

@@ -28,6 +28,31 @@ func TestAnOutageIsOneIncident(t *testing.T) {
 	}
 }
 
+func TestAStallUpdatesTheIncidentOfItsStep(t *testing.T) {
+	t.Parallel()
+	disconnected, stalled := reason(health.Disconnected, health.Degraded, 0), reason(health.Stalled, health.Failing, 0)
+	disconnected.Step, stalled.Step = "out", "out"
+	b := newBench()
+	b.hold(time.Hour, disconnected)
+	b.hold(time.Hour, stalled)
+	b.hold(time.Minute, reason(health.WorkflowStopped, health.Failing, 0))
+	b.hold(time.Hour, stalled)
+	b.hold(time.Minute)
+	b.want(t, "opened | updated | resolved")
+	if got := b.sent[1].Events[0].Reason; got.Level != health.Failing || got.Text != stalled.Text {
+		t.Errorf("the update is %+v", got)
+	}
+}
+
+func TestAnOnErrorThatEndsAStallIsNotified(t *testing.T) {
+	t.Parallel()
+	b := newBench()
+	b.hold(time.Minute, reason(health.Stalled, health.Failing, 0))
+	b.diverts = true
+	b.hold(time.Minute, reason(health.RecentFailures, health.Degraded, 0))
+	b.want(t, "opened | resolved | opened")
+}
+
 func TestSymptomsWithoutAnOutageAreNotified(t *testing.T) {
 	t.Parallel()
 	b, failures := newBench(), reason(health.RecentFailures, health.Degraded, 0)
