@@ -60,7 +60,8 @@ KUBE_APISERVER     := $(TOOLS)/kubernetes-$(KUBERNETES_VERSION)/bin/kube-apiserv
 UNIT := $$(go list ./... | grep -v /test/e2e)
 E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # Packages without goroutines, whose simulations take their time.
-CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
+CORES      := ./bootstrap/adapter/flow ./bootstrap/adapter/payload ./bootstrap/adapter/record \
+              ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
 # Packages with many generated cases. make race runs the short selection, and make soak all.
 GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/formats/csv ./bootstrap/adapter/simulation \
               ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/health/notify \

@@ -58,7 +58,7 @@ func (a *Adapter) compare(cfg *spec.Config, b *builder) (change Change, stay map
 // fingerprint is the same for workflows that do the same, with the same resources. Where they stand in the file does not count.
 func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
 	var out strings.Builder
-	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window, w.Legacy.NoReadAhead, w.Legacy.RewritesAccepted, w.Legacy.RetriesAtFailedStep,
+	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window, w.Legacy,
 		w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
 	fmt.Fprintln(&out, w.Consumer.Repeats, w.Consumer.NeedsID, w.History, spec.Canonical(w.Consumer.Track))
 	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }

@@ -109,6 +109,16 @@ type Legacy struct {
 	FilesIgnoreClusterLevel bool
 }
 
+// EngineLegacy has the fields of Legacy that change how the engine runs a workflow. A reload restarts a workflow if one of them differs.
+type EngineLegacy struct {
+	NoReadAhead, RewritesAccepted, RetriesAtFailedStep bool
+}
+
+// Engine returns the fields that the engine reads.
+func (l Legacy) Engine() EngineLegacy {
+	return EngineLegacy{NoReadAhead: l.NoReadAhead, RewritesAccepted: l.RewritesAccepted, RetriesAtFailedStep: l.RetriesAtFailedStep}
+}
+
 // LegacyOf returns the old behaviours of a node. file is the level of its adapter file, or empty if it has none. cluster is the value of
 // cluster.compatibility, or empty if that is not set.
 func LegacyOf(file, cluster Level) Legacy {

@@ -29,7 +29,7 @@ func (c *Config) spreadChoices(legacy compatibility.Legacy) {
 			if nearest := cmp.Or(w.OnError, channel.OnError, c.OnError); nearest != nil && nearest.Pass {
 				rule = cmp.Or(w.Consumer.Errors, ports.ErrorsPass)
 			}
-			w.Legacy = legacy
+			w.Legacy = legacy.Engine()
 			set(&w.Consumer, rule)
 			set(&w.Producer, rule)
 			for k := range w.Services {

@@ -166,8 +166,8 @@ type WorkflowConfig struct {
 	Pool int
 	// Window is how many messages may be committed in groups at a time: 1 commits each message alone, and 0 leaves it to the engine.
 	Window int
-	// Legacy has the old behaviours of the file's level.
-	Legacy     compatibility.Legacy
+	// Legacy has the old behaviours of the file's level that the engine implements.
+	Legacy     compatibility.EngineLegacy
 	OnTakeover Takeover
 	// MaxTakeovers is how many masters may crash while they have a message, without recording progress of it, before the message is put
 	// on trial. 0 is any number.
