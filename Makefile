@@ -233,7 +233,7 @@ wine: ## as root on Debian: the zip for Windows, its services and programs, unde
 .PHONY: soak soak-systems soak-builds soak-generated soak-netns soak-saturated soak-servers soak-takeovers soak-workers soak-deployments
 soak: fuzz sim compat soak-systems soak-builds soak-generated soak-netns soak-saturated soak-servers soak-takeovers soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
 
-soak-systems: ## as root: installed packages and Wine, even if their files are unchanged
+soak-systems: ## as root: Wine, and the installed packages even if their files are unchanged
 	.ci/run packages wine
 
 soak-builds: ## compile and link everything for Linux and macOS on arm64
