@@ -195,6 +195,9 @@ func (m *Machine) compare(in Input, informed bool) {
 			continue
 		}
 		opens := last.level() == health.OK
+		if opens && repeatsUnfit(r, &in.Verdict) {
+			continue
+		}
 		if opens && outage.leads(r) { // the delay runs on while the reasons of an outage alternate
 			key = "outage/" + r.Workflow
 		}

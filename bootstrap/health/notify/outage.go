@@ -2,6 +2,7 @@ package notify
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
@@ -29,6 +30,14 @@ func isSymptom(r health.Reason) bool { return r.Workflow != "" && slices.Contain
 func isOutage(r health.Reason) bool {
 	down := r.Level == health.Failing && (r.Code == health.WorkflowStopped || r.Code == health.Disconnected)
 	return r.Workflow != "" && (r.Code == health.Stalled || down)
+}
+
+// repeatsUnfit reports whether r is the failed connection test of a folder, which the verdict also has as a failed probe of the same node.
+func repeatsUnfit(r health.Reason, v *health.Verdict) bool {
+	return r.Code == "connection-test" && slices.ContainsFunc(v.Reasons, func(probe health.Reason) bool {
+		sameStep := probe.Workflow == r.Workflow && strings.HasSuffix("/"+probe.Step, "/"+r.Step)
+		return probe.Code == "unfit" && probe.Node == r.Node && sameStep
+	})
 }
 
 // workflowOutage is what the verdict and the ledger have about one workflow.

@@ -62,3 +62,15 @@ func TestSymptomsWithoutAnOutageAreNotified(t *testing.T) {
 	b.hold(time.Minute, reason(health.Stalled, health.Failing, 0), failures)
 	b.want(t, "opened | opened")
 }
+
+func TestAMissingFolderIsOneIncident(t *testing.T) {
+	t.Parallel()
+	folder := health.Reason{Code: "connection-test", Level: health.Degraded, Workflow: "orders", Step: "consumer", Node: "b"}
+	probe, server := folder, folder
+	probe.Code, probe.Step, server.Step = "unfit", "shop/files/orders/consumer", "producer"
+	b := newBench()
+	b.hold(time.Minute, folder, probe)
+	b.want(t, "opened")
+	b.hold(time.Minute, folder, probe, server)
+	b.want(t, "opened | opened")
+}
