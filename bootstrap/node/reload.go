@@ -115,7 +115,11 @@ func (e *engine) change(ctx context.Context, next *release.Loaded, invalid error
 	amended := cfg.Digest == old.Digest && (len(change.Changed) > 0 || cfg.FileDigest != old.FileDigest)
 	faults = slices.DeleteFunc(append(faults, releases.commit(next, *record, amended)), func(err error) bool { return err == nil })
 	e.publishWithdrawal()
-	e.log.Warn("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
+	log := e.log.Info
+	if len(faults) > 0 {
+		log = e.log.Warn
+	}
+	log("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
 		"digest", cfg.Digest, "previous", record.Back, "deployed", record.Deployed, "by", control.Text(record.By), "faults", errors.Join(faults...))
 	setChange(out, change)
 	for _, fault := range faults {
