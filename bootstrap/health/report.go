@@ -23,6 +23,8 @@ type Report struct {
 	Zone string
 	// Levels are the compatibility levels that all nodes should have in common.
 	Levels Levels `json:",omitzero"`
+	// HandedOver is the last term that this node has ended at an operator's request, or empty.
+	HandedOver string
 	// Problems are the reasons on the node's Board.
 	Problems []Reason
 }

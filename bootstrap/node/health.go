@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/history/activity"
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/wait"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -70,8 +71,11 @@ func (r *runner) watchSetAside(ctx context.Context) {
 // ExchangeHealth implements control.Node.
 func (r *runner) ExchangeHealth(request []byte) ([]byte, error) { return r.monitor.Serve(request) }
 
-// notifyTakeover passes a promotion to the monitor, unless it is the cluster's first.
+// notifyTakeover passes an operator's handover to the monitor, and a promotion unless it is the cluster's first.
 func (r *runner) notifyTakeover(c host.Change) {
+	if c.What == host.HandedOver && c.Reason == control.HandoverReason {
+		r.monitor.HandedOver(c.Term)
+	}
 	p := c.Promoted
 	if p == nil || p.After == "" {
 		return
@@ -85,7 +89,11 @@ func (r *runner) notifyTakeover(c host.Change) {
 	if p.Failed != "" {
 		text += "; its workload did not start"
 	}
-	r.monitor.TookOver(r.setup.secrets.Hide(text), "`bootstrap takeovers` on "+c.Node+" has the full report.")
+	clean := p.Gap == "" && p.Failed == "" && p.Held == 0 && p.Dropped == 0
+	r.monitor.TookOver(monitor.Takeover{
+		After: p.After, Text: r.setup.secrets.Hide(text), Remedy: "`bootstrap takeovers` on " + c.Node + " has the full report.",
+		Harmless: clean && !r.engine.legacy().NotifiesHandovers,
+	})
 }
 
 // monitored implements monitor.Node.

@@ -132,4 +132,6 @@ var behaviours = []behaviour{
 		"A deployment or reload that lowers the level needs `--force`"},
 	{V06, ofProperty, func(l *Legacy) *bool { return &l.FilesIgnoreClusterLevel }, func(f facts) bool { return f.Election && len(f.Components) > 0 },
 		"An adapter file without a level has that of the cluster, unless the cluster has run such a file before"},
+	{V06, ofAdapter, func(l *Legacy) *bool { return &l.NotifiesHandovers }, func(f facts) bool { return f.Election },
+		"A clean `bootstrap handover` sends no notification"},
 }

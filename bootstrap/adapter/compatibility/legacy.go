@@ -67,6 +67,8 @@ type Legacy struct {
 	StartsInOrder bool
 	// FailedStartExits stops a node without an election if a workflow cannot start.
 	FailedStartExits bool
+	// NotifiesHandovers sends the event takeover also after a clean handover that an operator has asked for.
+	NotifiesHandovers bool
 	// ReadyNeedsAllWorkflows fails the probes until the node has opened all its workflows and on-errors.
 	ReadyNeedsAllWorkflows bool
 

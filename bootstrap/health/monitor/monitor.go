@@ -94,6 +94,7 @@ type Monitor struct {
 	stalls   stallRecords
 	arrivals map[string]health.Arrival
 	notifier *notify.Machine
+	harmless harmlessTakeover
 	// failures has the last error of each channel that is down.
 	failures map[string]error
 	// informed is when the verdict was last complete.

@@ -168,7 +168,7 @@ func (n *fakeNode) Send(_ context.Context, sent notify.Notification) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range sent.Events {
-		if e.Reason.Workflow != "" {
+		if e.Reason.Workflow != "" || e.Kind == notify.Takeover {
 			n.events = append(n.events, e.Reason.Code+" "+string(e.Kind)+" by "+sent.Node)
 		}
 	}
@@ -256,6 +256,26 @@ func TestStallIsMeasuredThroughTakeovers(t *testing.T) {
 			if got := stalledAfterTakeover("a"); got != 0 {
 				t.Errorf("after the recovery the next master measures %s", got)
 			}
+		})
+	}
+}
+
+func TestOnlyAHarmlessHandoverIsNotNotified(t *testing.T) {
+	t.Parallel()
+	const notified = "takeover takeover by b"
+	for _, c := range []struct {
+		handedOver string
+		harmless   bool
+		want       string
+	}{{"2:a", true, ""}, {"2:a", false, notified}, {"1:a", true, notified}, {"", true, notified}} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t, true, true)
+			time.Sleep(time.Minute)
+			p.locked(func() { p.master = "b" })
+			p.nodes["b"].monitor.TookOver(Takeover{After: "2:a", Harmless: c.harmless})
+			time.Sleep(time.Second)
+			p.nodes["a"].monitor.HandedOver(c.handedOver)
+			p.after(time.Minute, c.want)
 		})
 	}
 }

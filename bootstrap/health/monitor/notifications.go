@@ -29,6 +29,7 @@ func (m *Monitor) step(status *controlv1.StatusResponse) []notify.Notification {
 	if len(m.options.Channels) == 0 {
 		return nil
 	}
+	m.withdrawHandoverLocked()
 	maps.DeleteFunc(m.failures, func(channel string, _ error) bool { return !m.notifier.Owes(channel) })
 	return m.notifier.Step(notify.Input{
 		Now: now, Doubt: now.Sub(retention.Now(notify.Retention)), Duty: notify.DutyOf(&o.Own, &verdict), Verdict: verdict,
@@ -36,13 +37,49 @@ func (m *Monitor) step(status *controlv1.StatusResponse) []notify.Notification {
 	})
 }
 
+// Takeover is a promotion of this node.
+type Takeover struct {
+	// After is the term of the previous master.
+	After        string
+	Text, Remedy string
+	// Harmless is set if nobody needs to act, provided that an operator has asked for the takeover.
+	Harmless bool
+}
+
+// harmlessTakeover is a takeover whose event is withdrawn when the previous master reports that it has handed over. Until then the event
+// is in the ledger, so that it is sent in case of doubt. The zero value is none.
+type harmlessTakeover struct {
+	after string
+	seq   int64
+}
+
+// HandedOver records that this node has ended a term at an operator's request.
+func (m *Monitor) HandedOver(term string) {
+	m.mu.Lock()
+	m.own.HandedOver = term
+	m.mu.Unlock()
+	m.changed()
+}
+
+func (m *Monitor) withdrawHandoverLocked() {
+	for _, other := range m.others {
+		if m.harmless.after != "" && other.HandedOver == m.harmless.after {
+			m.notifier.WithdrawTakeover(m.harmless.seq)
+			m.harmless = harmlessTakeover{}
+		}
+	}
+}
+
 // TookOver notifies that this node has become master in place of another.
-func (m *Monitor) TookOver(text, remedy string) {
+func (m *Monitor) TookOver(t Takeover) {
 	if len(m.options.Channels) == 0 {
 		return
 	}
 	m.mu.Lock()
-	m.notifier.TookOver(time.Now(), text, remedy)
+	seq := m.notifier.TookOver(time.Now(), t.Text, t.Remedy)
+	if t.Harmless {
+		m.harmless = harmlessTakeover{after: t.After, seq: seq}
+	}
 	m.mu.Unlock()
 	m.changed()
 }

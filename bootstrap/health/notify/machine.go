@@ -94,9 +94,20 @@ func New(config Config) *Machine {
 	return m
 }
 
-// TookOver records that this node has become master in place of another.
-func (m *Machine) TookOver(now time.Time, text, remedy string) {
+// TookOver records that this node has become master in place of another, and returns the Seq of the event.
+func (m *Machine) TookOver(now time.Time, text, remedy string) int64 {
 	m.record(now, Takeover, health.Reason{Code: string(Takeover), Text: text, Remedy: remedy})
+	return m.Ledger.incident(string(Takeover)).last().Seq
+}
+
+// WithdrawTakeover keeps a takeover from being sent. A channel that has yet to receive an earlier takeover gets both.
+func (m *Machine) WithdrawTakeover(seq int64) {
+	incident := m.Ledger.incident(string(Takeover))
+	for _, channel := range m.config.Channels {
+		if pending := incident.pending(channel); len(pending) > 0 && pending[0].Seq == seq {
+			incident.accept(channel, seq)
+		}
+	}
 }
 
 // Step records what has changed, and returns the notifications to send. The caller reports the result of each with Done.

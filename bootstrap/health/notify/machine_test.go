@@ -222,3 +222,18 @@ func TestTakeoverDoesNotHideAnOpenIncident(t *testing.T) {
 		t.Errorf("got %+v", due)
 	}
 }
+
+func TestWithdrawalKeepsAnEarlierTakeover(t *testing.T) {
+	t.Parallel()
+	b := newBench()
+	channel := b.machine.config.Channels[0]
+	b.machine.WithdrawTakeover(b.machine.TookOver(b.now, "a handover", ""))
+	if b.machine.Owes(channel) {
+		t.Error("a withdrawn takeover would be sent")
+	}
+	b.machine.TookOver(b.now, "a crash", "")
+	b.machine.WithdrawTakeover(b.machine.TookOver(b.now, "another handover", ""))
+	if !b.machine.Owes(channel) {
+		t.Error("the crash would not be sent")
+	}
+}

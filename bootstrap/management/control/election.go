@@ -21,6 +21,9 @@ import (
 // successorWait is how long a handover waits for the node that it names, which a script may have started just before.
 const successorWait = 8 * time.Second
 
+// HandoverReason is the reason of a handover that an operator has asked for.
+const HandoverReason = "asked for with bootstrap handover"
+
 // electionHandler serves handover, pause, resume and members.
 type electionHandler struct {
 	*router
@@ -56,7 +59,7 @@ func (s *electionHandler) handover(ctx context.Context, request *controlv1.Hando
 	s.logCommand(request.Who, command)
 	defer s.audit(ctx, change(request.Who, command))(&err)
 	done, err := s.node.Host().Handover(ctx, host.HandoverRequest{
-		To: request.To, Wait: successorWait, Timeout: time.Duration(request.TimeoutNanos), Reason: "asked for with bootstrap handover",
+		To: request.To, Wait: successorWait, Timeout: time.Duration(request.TimeoutNanos), Reason: HandoverReason,
 	})
 	if err != nil {
 		return nil, grpcError(err)
