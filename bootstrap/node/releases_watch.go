@@ -150,10 +150,11 @@ func (w *releaseWatch) compare(peers []rollout.Peer, leads bool) {
 	}
 	r.Host().Avoid(releaseCode, objection)
 	unverified := w.follower.Unverified()
-	// In a deployment the standbys are ahead for as long as the master's workflows take to stop.
+	// In a deployment or a reload the standbys are ahead for as long as the master's workflows take to stop.
 	deploying := w.target != nil && w.wanted.After(w.target.Record()) && w.failure == ""
+	changing := deploying || r.commands.ReloadsCluster()
 	for _, p := range peers {
-		if leads && p.Differs && !deploying && !slices.Contains(unverified, p.ID) {
+		if leads && p.Differs && !changing && !slices.Contains(unverified, p.ID) {
 			standbys = append(standbys, p.ID)
 		}
 	}

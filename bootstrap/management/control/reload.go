@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -40,7 +41,12 @@ type reloadHandler struct {
 	*router
 	stopTimeout time.Duration
 	workflows   *workflowHandler
+	// clusterReloads counts the reloads of the cluster that this node is carrying out.
+	clusterReloads atomic.Int32
 }
+
+// ReloadsCluster reports whether this node is reloading the nodes, one after the other.
+func (s *reloadHandler) ReloadsCluster() bool { return s.clusterReloads.Load() > 0 }
 
 // Reload implements management.Source.
 func (s *reloadHandler) Reload(ctx context.Context, request *controlv1.ReloadRequest) (out *controlv1.ReloadResponse, err error) {
@@ -80,6 +86,10 @@ func (s *reloadHandler) ReloadCluster(ctx context.Context, request *controlv1.Re
 	own := s.node.OwnStatus(ctx)
 	if !own.Alone && own.Election == nil {
 		return nil, status.Error(codes.FailedPrecondition, "nothing was changed: the election plugin does not answer, so the nodes are not known")
+	}
+	if !request.DryRun {
+		s.clusterReloads.Add(1)
+		defer s.clusterReloads.Add(-1)
 	}
 	r := clusterReload{
 		request: request, nodes: reloadOrder(own), send: s.reloadNode,
