@@ -61,7 +61,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		b.addSource(w, handlers)
 	}
 	if w.Policy.Source.Waits() {
-		w.Credentials, w.Policy.Public = worker.Inspect(b.factory, cfg, onErrors, w.Policy.Source.Answered)
+		w.Credentials, w.Policy.Public = worker.Inspect(b.factory, cfg, onErrors, &w.Policy)
 	}
 	w.Tracker, w.Tracer = b.tracker(cfg), b.options.Tracer
 	b.addTables(w, onErrors)

@@ -70,6 +70,8 @@ type shop struct {
 	t             *testing.T
 	address, text string
 	mirror        *receiptMirror
+	// weaver, which may be nil, has the agents of the next master.
+	weaver ports.Weaver
 }
 
 // openShop starts a workflow with these lines. ADDRESS in them is where it listens.
@@ -98,7 +100,7 @@ func (s *shop) takeOver() {
 	must(t, err)
 	s.store, err = failedstore.Open(filepath.Join(s.dir, "failed"), failedstore.Limits{MaxMessages: 100, MaxBytes: 1 << 30})
 	must(t, err)
-	s.Adapter, err = adapter.New(cfg, made, nil, s.log.logger(), adapter.Options{Failed: s.store})
+	s.Adapter, err = adapter.New(cfg, made, s.weaver, s.log.logger(), adapter.Options{Failed: s.store})
 	must(t, err)
 	with := ports.Run{Gate: s.mirror, Mirror: s.mirror, Receipt: s.mirror.receipt, Shared: func() bool { return true }}
 	for _, e := range s.mirror.entries {

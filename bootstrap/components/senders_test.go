@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/understudy-ha/understudy/profiler"
 )
 
 const (
@@ -179,4 +181,17 @@ func TestRepeatAfterTheWorkflowHasChanged(t *testing.T) {
 	s.text = strings.Replace(s.text, `"unknown"`, `meta("X-Shop")`, 1)
 	s.takeOver()
 	s.repeat("/post", "201 ", headers...)
+}
+
+// Only an agent reads the header with the login.
+func TestSenderThatAnAgentChecks(t *testing.T) {
+	s := openShop(t, plainServer, numbers)
+	s.weaver = profiler.NewWeaver(profiler.DefaultWeave(), []profiler.WovenAgent{{
+		Messages: &censor{}, Interests: []profiler.Interest{{Kind: profiler.KindWorkflow, Messages: &profiler.MessageInterest{}}},
+	}})
+	s.takeOver()
+	first := s.repeat("/post", "201 number ", "X-Partner", "north", "X-Request-Id", "1")
+	s.repeat("/post", "201 ", "X-Partner", "south")
+	s.repeat("/post", "201 ")
+	s.repeat("/post", first, "X-Partner", "north", "X-Request-Id", "2")
 }

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -27,7 +28,7 @@ type Credentials struct {
 
 // Inspect returns the Credentials and the flow.Policy.Public of a workflow with a sender. A step is public if it and every step before it
 // are self-contained, so that its errors contain nothing but what the sender has sent.
-func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports.Spec, replies bool) (c Credentials, public map[string]bool) {
+func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports.Spec, policy *flow.Policy) (c Credentials, public map[string]bool) {
 	c.readOnError, public = map[string]bool{}, map[string]bool{}
 	c.readBy = map[string]map[string]bool{}
 	for _, step := range append(onErrors, cfg.Consumer) {
@@ -47,7 +48,11 @@ func Inspect(inspector ports.Factory, cfg *spec.WorkflowConfig, onErrors []ports
 			maps.Copy(names, found.Names)
 		}
 	}
-	c.reading = ports.NewReading(c.readFrom[0], replies)
+	read := maps.Clone(c.readFrom[0])
+	if policy.Hooked { // an agent may check a login in any header
+		read[ports.SomeMetadata], read[ports.AnyMetadata] = true, true
+	}
+	c.reading = ports.NewReading(read, policy.Source.Answered)
 	return c, public
 }
 
