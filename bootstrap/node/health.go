@@ -33,7 +33,7 @@ func (r *runner) newMonitor() *monitor.Monitor {
 		Compatibility: reportedLevel{&r.setup.level}, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime, Values: &r.setup.values,
 	}
 	options.Loopback = r.setup.onLoopback()
-	options.Levels = r.engine.levels
+	options.Levels, options.MasterCompatibility = r.engine.levels, r.setup.level.settle
 	options.AcceptsWaiting = func() bool { return r.engine.Config() != nil && r.engine.legacy().WaitingIsHealthy }
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)

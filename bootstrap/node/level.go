@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,9 +18,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
+	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
+	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -30,10 +33,14 @@ import (
 // master writes it into the mirror, and a new master follows the mirror, so a takeover does not change results.
 //
 // In other clusters, cluster.compatibility gives such a file its level from 0.6 on. A change of that property never changes the results
-// of a running file: the level at which the file has run is recorded, and is inherited like that of an upgraded cluster.
+// of a running file: the level at which the file has run is recorded, and is inherited like that of an upgraded cluster. A new
+// node cannot see in its data folder whether the cluster has run the file before, so its record is tentative until it meets a master or leads.
 
 // levelName names the level's file in the data folder, and its text in the mirror.
 const levelName = "compatibility"
+
+// tentativeSuffix follows a tentative level in the file. The mirror never has one.
+const tentativeSuffix = " tentative"
 
 const levelInterval = time.Second / 2
 
@@ -49,6 +56,8 @@ type inheritedLevel struct {
 
 	mu    sync.Mutex
 	level string // guarded by mu
+	// tentative is set while level comes only from this node's property. It is guarded by mu.
+	tentative bool
 }
 
 // AssumedLevel returns the level that the node with this data folder gives to a file without one. It is empty if there is none.
@@ -87,8 +96,11 @@ func (l *inheritedLevel) load(dataDir string, set *replicated.Set) error {
 		_, err := os.Stat(filepath.Join(dataDir, name))
 		return err == nil
 	}
-	l.stored = replicated.Value{File: filepath.Join(dataDir, levelName), Set: set, Line: true, Encode: l.Get, Merge: func(level string, from replicated.Source) error {
-		if from == replicated.FromFile {
+	l.stored = replicated.Value{File: filepath.Join(dataDir, levelName), Set: set, Line: true, Encode: l.encode, Merge: func(text string, from replicated.Source) error {
+		level, tentative := strings.CutSuffix(text, tentativeSuffix)
+		if from == replicated.FromFile && tentative {
+			l.propose(level)
+		} else if from == replicated.FromFile {
 			l.store(level, true)
 		} else {
 			l.set(level, true)
@@ -147,8 +159,42 @@ func (l *inheritedLevel) record(running *spec.Config) error {
 	if running.SetsLevel() || l.worker || !isOfCluster(running.Compatibility.Level) {
 		return nil
 	}
-	l.set(string(running.Compatibility.Level), false)
+	if running.Compatibility.Level == l.ofCluster {
+		l.propose(string(l.ofCluster))
+	}
 	return l.save()
+}
+
+// propose records a tentative level, unless the node has a level.
+func (l *inheritedLevel) propose(level string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.level == "" && slices.Contains(compatibility.Levels(), level) {
+		l.level, l.tentative = level, true
+	}
+}
+
+func (l *inheritedLevel) isTentative() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tentative
+}
+
+// settle replaces a tentative level by the one that the master reports. A master that reports none runs such a file at Base.
+func (l *inheritedLevel) settle(ofMaster string) {
+	if l.isTentative() {
+		l.store(cmp.Or(ofMaster, string(compatibility.Base)), false)
+	}
+}
+
+// encode returns the text for the file and the mirror.
+func (l *inheritedLevel) encode() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tentative {
+		return l.level + tentativeSuffix
+	}
+	return l.level
 }
 
 // reportedLevel implements monitor.Inherited. It includes the level of the cluster, for the workers.
@@ -163,7 +209,7 @@ func (l *inheritedLevel) Get() string {
 	return l.level
 }
 
-// Offer takes the level of another node, unless this node has one. Only a worker needs that of the cluster from there.
+// Offer takes the level of another node, unless this node has one that is not tentative. Only a worker needs that of the cluster from there.
 func (l *inheritedLevel) Offer(level string) {
 	if l.worker || !isOfCluster(compatibility.Level(level)) {
 		l.set(level, false)
@@ -181,8 +227,9 @@ func (l *inheritedLevel) set(level string, replace bool) {
 func (l *inheritedLevel) store(level string, replace bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if (replace || l.level == "") && level != l.level && slices.Contains(compatibility.Levels(), level) {
-		l.level = level
+	isOpen := l.level == "" || l.tentative
+	if (replace || isOpen) && slices.Contains(compatibility.Levels(), level) {
+		l.level, l.tentative = level, false
 	}
 }
 
@@ -226,11 +273,52 @@ func (e *engine) followLevel(ctx context.Context) error {
 	if supported == component.FormatParts || supported == component.FormatRows {
 		e.setup.level.keys.Offer(keysKept)
 	}
-	if own, level := e.Config().Compatibility, e.setup.level.assumed(); own.Declared || level == "" || level == own.Level {
+	return e.rereadAtLevel(ctx)
+}
+
+// ofXML returns the level at which an adapter.xml is translated. No release before 0.3.0 ran XML.
+func (l *inheritedLevel) ofXML() compatibility.Level {
+	return cmp.Or(l.assumed().ForFiles(), compatibility.Base)
+}
+
+// isOutdated reports whether the file in use would be read at another level now. A deployed translation has the same level on all nodes.
+func (r *releases) isOutdated(cfg *spec.Config) bool {
+	if cfg.GeneratedFrom != "" {
+		return cfg.Compatibility.Level != r.setup.level.ofXML() && !r.state.Load().Current.Deployed
+	}
+	level := r.setup.level.assumed()
+	return !cfg.Compatibility.Declared && level != "" && level != cfg.Compatibility.Level
+}
+
+// translateAgain returns the adapter.xml in use at the inherited level. The level is part of the translation, so that is another release.
+func (r *releases) translateAgain() (*release.Loaded, rollout.Record, error) {
+	record := r.state.Load().Current
+	next, err := r.setup.readOwn()
+	if err != nil {
+		return nil, record, err
+	}
+	if next.Fingerprint() != r.running.Fingerprint() {
+		return nil, record, fmt.Errorf("%s has changed since it was read; run bootstrap reload", r.setup.cfg.AdapterFile)
+	}
+	record.Digest, record.Replaces, record.Back = next.Config.Digest, next.Config.Digest, false // no rollback returns to the former level
+	return next, record, nil
+}
+
+// rereadAtLevel gives the file in use the inherited level, if it has another.
+func (e *engine) rereadAtLevel(ctx context.Context) error {
+	releases := e.setup.releases
+	if !releases.isOutdated(e.Config()) {
 		return nil
 	}
 	e.changing.Lock()
 	defer e.changing.Unlock()
+	if cfg := e.Config(); cfg.GeneratedFrom != "" && releases.isOutdated(cfg) {
+		next, record, err := releases.translateAgain()
+		if err == nil {
+			_, err = e.change(ctx, next, nil, &record)
+		}
+		return err
+	}
 	cfg, err := e.setup.level.apply(e.Config(), nil)
 	if err != nil || cfg == e.Config() {
 		return err
@@ -246,6 +334,9 @@ func (e *engine) followLevel(ctx context.Context) error {
 	}
 	cfg.Compatibility.Level.UseForMethods()
 	e.config.Store(cfg)
+	running := *releases.running
+	running.Config = cfg
+	releases.running = &running
 	e.log.Info("the adapter file sets no compatibility level, so it gets that of the cluster", "compatibility", cfg.Compatibility.Level)
 	return nil
 }
@@ -293,6 +384,12 @@ func (e *engine) mirrorLevel(ctx context.Context) {
 	if role := e.host().Role(); role.Role == contract.RoleStandby && role.Forms >= uint32(component.FormatKeys) {
 		_, _ = level.keys.stored.LoadMark(ctx), level.stored.LoadMark(ctx) // an unknown text is ignored, as at a takeover
 		return
+	}
+	if level.isTentative() {
+		if e.host().Status().Phase != host.PhaseRunning {
+			return
+		}
+		level.settle(level.Get()) // this node is the master
 	}
 	if level.upgraded() {
 		_ = level.keys.stored.Save(ctx) // save reports the errors of the files

@@ -24,7 +24,7 @@ func (s *setup) levelWarnings() []string {
 		remedy = "For the results that the manual describes, convert the file with bootstrap import"
 	}
 	return []string{fmt.Sprintf("%s sets no compatibility level, so it runs as in release %s.0. For example, a message that matches no case of "+
-		`a switch is dropped, and a mapping reads "0010" as 8. %s`, cfg.File, level, remedy)}
+		`a switch is dropped, and "0010".int64() in a mapping is 8. %s`, cfg.File, level, remedy)}
 }
 
 // levelNotes returns the notes of the check on other levels.

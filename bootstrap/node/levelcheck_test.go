@@ -108,3 +108,63 @@ func TestLoweringTheLevelNeedsForce(t *testing.T) {
 		}
 	}
 }
+
+func TestNewNodeTakesTheLevelAtWhichTheFileHasRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		meet func(*inheritedLevel)
+		want string
+	}{
+		"a master without the property": {func(l *inheritedLevel) { l.settle("") }, "0.3"},
+		"a restarted node":              {func(l *inheritedLevel) { l.Offer("0.3") }, "0.3"},
+		"another new node first":        {func(l *inheritedLevel) { l.Offer("0.6"); l.settle("") }, "0.3"},
+		"the master of a new cluster":   {func(l *inheritedLevel) { l.settle("0.6"); l.settle(""); l.Offer("0.3") }, "0.6"},
+		"the mirror of a new cluster":   {func(l *inheritedLevel) { l.set("0.6", true); l.settle("") }, "0.6"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			startAtLevels(t, "", "0.6") // it meets no other node
+			level := &startAtLevels(t, "", "0.6").level
+			c.meet(level)
+			if err := level.save(); err != nil {
+				t.Fatal(err)
+			}
+			if got := startAtLevels(t, "", "0.6").level.encode(); got != c.want {
+				t.Errorf("the level is %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestInheritedLevelIsNoLowering(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := startAtLevels(t, "", "0.6")
+	s.level.set("0.3", true)
+	e := &engine{setup: s, log: slog.New(slog.DiscardHandler)}
+	if err := e.rereadAtLevel(t.Context()); err != nil || e.Config().Compatibility.Level != "0.3" {
+		t.Fatalf("level %q, error %v", e.Config().Compatibility.Level, err)
+	}
+	if _, _, err := s.releases.forReload(&controlv1.ReloadRequest{}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestXMLIsTranslatedAgainAtTheInheritedLevel(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := startAtLevels(t, "xml", "0.6")
+	r := s.releases
+	if r.isOutdated(s.adapter) {
+		t.Fatal("the translation is outdated at the start")
+	}
+	s.level.set("0.2", true)
+	next, record, err := r.translateAgain()
+	if err != nil || !r.isOutdated(s.adapter) || r.isOutdated(next.Config) || next.Config.Compatibility.Level != "0.3" {
+		t.Fatalf("the translation does not follow the level: %v", err)
+	}
+	if err := r.commit(next, record, false); err != nil || len(r.state.Load().Earlier) > 0 {
+		t.Errorf("a rollback can return to %q; error %v", r.state.Load().Earlier, err)
+	}
+	writeAtLevel(t, "0.5")
+	if _, _, err := r.translateAgain(); err == nil {
+		t.Error("an edited file is used without a reload")
+	}
+}

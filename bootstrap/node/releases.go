@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
@@ -22,8 +21,7 @@ import (
 
 // readOwn reads the node's own files. The adapter file may be Interlok's XML. As with spec.Load, a result can accompany an error.
 func (s *setup) readOwn() (*release.Loaded, error) {
-	ofXML := cmp.Or(s.level.assumed().ForFiles(), compatibility.Base) // no release before 0.3.0 ran XML
-	cfg, err := interlok.LoadAt(ofXML, s.cfg.AdapterFile, s.cfg.Properties())
+	cfg, err := interlok.LoadAt(s.level.ofXML(), s.cfg.AdapterFile, s.cfg.Properties())
 	if cfg == nil {
 		return nil, err
 	}

@@ -143,7 +143,7 @@ func (s *sharedWork) reconcile(ctx context.Context) error {
 	case orders.cfg != cfg: // the next report asks about its workflows
 		return nil
 	case w == nil:
-		if !cfg.Compatibility.Declared && r.setup.level.Get() == "" && orders.MasterId != r.nodeID {
+		if !cfg.SetsLevel() && r.setup.level.Get() == "" && orders.MasterId != r.nodeID {
 			r.monitor.ExchangeWith(ctx, orders.MasterId) // for the level of the cluster
 		}
 		if err := r.engine.followLevel(ctx); err != nil || cfg != r.engine.Config() {

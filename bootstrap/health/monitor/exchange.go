@@ -130,6 +130,9 @@ func (m *Monitor) receive(data []byte, asked time.Time) (fromWorker bool, err er
 		level.Offer(e.Compatibility)
 		m.options.KeyForm.Offer(e.KeyForm)
 	}
+	if m.options.MasterCompatibility != nil && e.Report.Node != "" && e.Report.Node == e.Report.View.Master {
+		m.options.MasterCompatibility(e.Compatibility)
+	}
 	offset := m.others[e.Report.Node].clockOffset
 	if !asked.IsZero() && !e.Sent.IsZero() {
 		offset = health.ClockOffset(asked, e.Sent, time.Now())
