@@ -27,12 +27,16 @@ type Broker struct {
 	Address string
 	// Libraries is the Java class path of Artemis, which includes two JMS clients.
 	Libraries string
+	// UsersFile has the lines USER=PASSWORD of Artemis, which reads it again when it has changed.
+	UsersFile string
 }
 
 // ArtemisOptions are fragments of broker.xml.
 type ArtemisOptions struct {
 	// Acceptors, AddressSettings and Addresses are added to the elements with these names.
 	Acceptors, AddressSettings, Addresses string
+	// Core is added to the element core.
+	Core string
 	// CertificateUsers maps names to the subjects of client certificates, as a properties file.
 	CertificateUsers string
 	// Sync makes the broker flush its journal to the disk, as it does by default. A killed process loses nothing without that.
@@ -44,8 +48,9 @@ func StartArtemis(t testing.TB, options ArtemisOptions) *Broker {
 	t.Helper()
 	home, dir := filepath.Dir(filepath.Dir(needProgram(t, "artemis"))), t.TempDir()
 	b := &Broker{Address: fmt.Sprintf("127.0.0.1:%d", freeport.For(t)), Libraries: filepath.Join(home, "lib", "*")}
+	b.UsersFile = filepath.Join(dir, "etc", "users.properties")
 	writeBrokerFiles(t, filepath.Join(dir, "etc"), map[string]string{
-		"broker.xml":        fmt.Sprintf(artemisBroker, options.Sync, b.Address, options.Acceptors, options.AddressSettings, options.Addresses),
+		"broker.xml":        fmt.Sprintf(artemisBroker, options.Sync, b.Address, options.Acceptors, options.AddressSettings, options.Addresses, options.Core),
 		"bootstrap.xml":     fmt.Sprintf(artemisBootstrap, filepath.Join(dir, "etc", "broker.xml")),
 		"login.config":      artemisLogin,
 		"management.xml":    `<management-context xmlns="http://activemq.apache.org/schema"/>`,
@@ -125,7 +130,7 @@ const artemisBootstrap = `<broker xmlns="http://activemq.apache.org/schema">
 </broker>`
 
 const artemisLogin = `activemq {
-  org.apache.activemq.artemis.spi.core.security.jaas.PropertiesLoginModule sufficient
+  org.apache.activemq.artemis.spi.core.security.jaas.PropertiesLoginModule sufficient reload=true
     org.apache.activemq.jaas.properties.user="users.properties" org.apache.activemq.jaas.properties.role="roles.properties";
   org.apache.activemq.artemis.spi.core.security.jaas.TextFileCertificateLoginModule sufficient
     org.apache.activemq.jaas.textfiledn.user="certs.properties" org.apache.activemq.jaas.textfiledn.role="roles.properties";
@@ -177,4 +182,5 @@ const artemisBroker = `<configuration xmlns="urn:activemq"><core xmlns="urn:acti
     <address name="DLQ"><anycast><queue name="DLQ"/></anycast></address>
     %s
   </addresses>
+  %s
 </core></configuration>`

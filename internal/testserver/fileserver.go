@@ -47,6 +47,22 @@ func withFileLimit(bytes int, command string) string {
 	return fmt.Sprintf("trap '' XFSZ; ulimit -f %d; exec %s", bytes/512, command)
 }
 
+// Unprivileged returns the words to put before a command so that the permissions of files apply to it, also if root runs it.
+func Unprivileged() []string {
+	if os.Getuid() != 0 {
+		return nil
+	}
+	return []string{"setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"}
+}
+
+// unprivilegedIf is Unprivileged for a shell command.
+func unprivilegedIf(wanted bool, command string) string {
+	if !wanted {
+		return command
+	}
+	return strings.Join(append(Unprivileged(), command), " ")
+}
+
 func writeServerFile(t testing.TB, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)

@@ -27,6 +27,8 @@ type FTPServer struct {
 	CAFile string
 	// Home is the login folder.
 	Home string
+	// PasswordFile has the passwords that vsftpd accepts, one in each line.
+	PasswordFile string
 }
 
 // VsftpdOptions change the server. By default it demands explicit TLS, and that data connections resume the TLS session.
@@ -38,6 +40,8 @@ type VsftpdOptions struct {
 	FileLimit int
 	// MaxClients limits the connections, unless it is 0.
 	MaxClients int
+	// Unprivileged makes the permissions of files apply to root too.
+	Unprivileged bool
 }
 
 // StartVsftpd starts vsftpd. Its only account is the anonymous one, with a password, because that needs no user on the machine.
@@ -46,9 +50,10 @@ func StartVsftpd(t testing.TB, options VsftpdOptions) *FTPServer {
 	s, port, key, root := unpacked(t, "vsftpd")
 	s.User, s.greets = "anonymous", !options.Implicit
 	dir := t.TempDir()
+	s.PasswordFile = writeServerFile(t, dir, "passwords", s.Password+"\n")
 	settings := []string{
 		"listen_address=127.0.0.1", fmt.Sprint("listen_port=", port), "anon_root=" + s.Home, "anon_umask=077",
-		"email_password_file=" + writeServerFile(t, dir, "passwords", s.Password+"\n"), "rsa_cert_file=" + s.CAFile, "rsa_private_key_file=" + key,
+		"email_password_file=" + s.PasswordFile, "rsa_cert_file=" + s.CAFile, "rsa_private_key_file=" + key,
 		"ssl_ciphers=HIGH", "delay_failed_login=0", fmt.Sprint("max_per_ip=", options.MaxClients), "seccomp_sandbox=NO", "isolate=NO", "isolate_network=NO", "port_enable=NO",
 		"anon_world_readable_only=NO", "ftp_username=nobody",
 	}
@@ -67,7 +72,8 @@ func StartVsftpd(t testing.TB, options VsftpdOptions) *FTPServer {
 		settings = append(settings, "cmds_denied="+options.Deny)
 	}
 	config := writeServerFile(t, dir, "vsftpd.conf", strings.Join(settings, "\n")+"\n")
-	s.start(t, withFileLimit(options.FileLimit, fmt.Sprintf("env LD_LIBRARY_PATH='%[1]s/lib' '%[1]s/bin/vsftpd' '%[2]s' 0>&1", root, config))) // it reports errors to descriptor 0
+	command := fmt.Sprintf("env LD_LIBRARY_PATH='%[1]s/lib' '%[1]s/bin/vsftpd' '%[2]s' 0>&1", root, config) // it reports errors to descriptor 0
+	s.start(t, withFileLimit(options.FileLimit, unprivilegedIf(options.Unprivileged, command)))
 	return s
 }
 

@@ -32,6 +32,8 @@ type OpenSSHOptions struct {
 	JumpTo string
 	// MaxStartups limits the connections that have not logged in, unless it is 0.
 	MaxStartups int
+	// Unprivileged makes the permissions of files apply to root too.
+	Unprivileged bool
 }
 
 // StartOpenSSH starts sshd with host keys of the types ed25519 and ecdsa, and returns when it answers.
@@ -70,8 +72,8 @@ StrictModes no
 UsePAM no
 MaxStartups %d
 LogLevel ERROR
-`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem),
-		cmp.Or(options.JumpTo, "none"), s.dir, cmp.Or(options.MaxStartups, 200)))
+`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User,
+		withFileLimit(options.FileLimit, unprivilegedIf(options.Unprivileged, subsystem)), cmp.Or(options.JumpTo, "none"), s.dir, cmp.Or(options.MaxStartups, 200)))
 	s.start(t, fmt.Sprintf("exec %s -D -e -f '%s'", sshd, config))
 	return s
 }
@@ -85,6 +87,14 @@ func (s *OpenSSH) NewKey(name, keyType, passphrase string) string {
 		s.t.Fatalf("ssh-keygen: %v\n%s", err, output)
 	}
 	return file
+}
+
+// Authorize makes the server accept another key of NewKey, in place of KeyFile.
+func (s *OpenSSH) Authorize(keyFile string) {
+	s.t.Helper()
+	if err := os.Rename(keyFile+".pub", s.KeyFile+".pub"); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // KnownHosts returns a new known_hosts file that has the key with this name, such as ed25519, for an address: the server's, or a proxy's.

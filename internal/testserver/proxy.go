@@ -1,20 +1,25 @@
 package testserver
 
 import (
+	"fmt"
 	"net"
 	"sync"
 	"testing"
+
+	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
 // Proxy forwards TCP connections to a server, and injects the faults of a network. One fault may be active at a time.
 type Proxy struct {
-	listener net.Listener
-	server   string
-	running  sync.WaitGroup
+	t       testing.TB
+	address string
+	server  string
+	running sync.WaitGroup
 
-	mu      sync.Mutex // guards the rest
-	changed sync.Cond
-	mode    proxyMode
+	mu       sync.Mutex // guards the rest
+	listener net.Listener
+	changed  sync.Cond
+	mode     proxyMode
 	// connections has false for those that are silenced.
 	connections map[net.Conn]bool
 }
@@ -32,12 +37,26 @@ const (
 // NewProxy starts a proxy on loopback for the server at host:port, which need not run yet. It stops with the test.
 func NewProxy(t testing.TB, server string) *Proxy {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatalf("start a proxy: %v", err)
-	}
-	p := &Proxy{listener: listener, server: server, connections: map[net.Conn]bool{}}
+	// The system could give a port of its own range to another socket while the proxy is down.
+	p := &Proxy{t: t, address: fmt.Sprintf("127.0.0.1:%d", freeport.For(t)), server: server, connections: map[net.Conn]bool{}}
 	p.changed.L = &p.mu
+	p.listen()
+	t.Cleanup(func() {
+		p.Down()
+		p.running.Wait()
+	})
+	return p
+}
+
+func (p *Proxy) listen() {
+	p.t.Helper()
+	listener, err := net.Listen("tcp", p.address)
+	if err != nil {
+		p.t.Fatalf("start a proxy: %v", err)
+	}
+	p.mu.Lock()
+	p.listener = listener
+	p.mu.Unlock()
 	p.running.Go(func() {
 		for {
 			client, err := listener.Accept()
@@ -47,16 +66,22 @@ func NewProxy(t testing.TB, server string) *Proxy {
 			p.running.Go(func() { p.forward(client) })
 		}
 	})
-	t.Cleanup(func() {
-		_ = listener.Close()
-		p.set(refusing, true)
-		p.running.Wait()
-	})
-	return p
 }
 
 // Address returns host:port of the proxy.
-func (p *Proxy) Address() string { return p.listener.Addr().String() }
+func (p *Proxy) Address() string { return p.address }
+
+// Down closes all connections and the port, so that new connections are refused until end is called.
+func (p *Proxy) Down() (end func()) {
+	p.mu.Lock()
+	_ = p.listener.Close() // An error says that it is closed already.
+	p.mu.Unlock()
+	p.set(refusing, true)
+	return func() {
+		p.set(forwarding, false)
+		p.listen()
+	}
+}
 
 // Outage closes all connections, and closes new ones at once until end is called.
 func (p *Proxy) Outage() (end func()) {

@@ -119,12 +119,18 @@ const MinIOKey = "payroll"
 // StartMinIO starts a server with the bucket S3Bucket, and returns when it stores objects. It has no TLSAddress.
 func StartMinIO(t testing.TB) *S3Server {
 	t.Helper()
+	return StartMinIOIn(t, t.TempDir())
+}
+
+// StartMinIOIn is StartMinIO with an empty folder for its data.
+func StartMinIOIn(t testing.TB, data string) *S3Server {
+	t.Helper()
 	Connectors(t)
 	minio, err := Find("minio")
 	if err != nil {
 		t.Fatal("minio is not installed: see .ci/servers/s3.mk")
 	}
-	data, s := t.TempDir(), &S3Server{Address: fmt.Sprintf("127.0.0.1:%d", freeport.For(t))}
+	s := &S3Server{Address: fmt.Sprintf("127.0.0.1:%d", freeport.For(t))}
 	if err := os.Mkdir(filepath.Join(data, S3Bucket), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -465,7 +465,7 @@ var importRules = []importRule{
 		why:      "it runs pipelines in Benthos and in the engine side by side, in one process, so that hundreds take seconds",
 	},
 	{
-		packages: []string{"test/e2e/connectors"},
+		packages: []string{"test/e2e/connectors", "test/e2e/alarms"},
 		ours:     []string{"test/e2e/cluster", "test/e2e/compat/released", "test/e2e/compat/trial", "proto/gen/...", "internal/freeport", "internal/testserver"},
 		anyThird: true,
 		why:      "it drives the binary from outside, and counts with the client library of each server",
