@@ -36,8 +36,7 @@ func (m *Message) reach(toOnError bool) ports.WriteState {
 // unless every produce was definitely refused.
 func (m *Message) lastingWrites(kept bool) ports.Writes {
 	w := m.writes
-	refused := m.failures.refused && w.Whole == ports.NotSent
-	if kept && m.entry.stage == stageProducing && w.Here && !refused {
+	if kept && m.entry.stage == stageProducing && w.Here && !m.wasOnlyRefused() {
 		w.Whole = ports.MaybeSent
 	}
 	if m.at.route.String() != m.policy.Route.String() { // the next attempt may count other services
@@ -46,10 +45,19 @@ func (m *Message) lastingWrites(kept bool) ports.Writes {
 	return w
 }
 
+// wasOnlyRefused reports whether the last produce was definitely refused, and no earlier one may have arrived. A retry in another term
+// begins as ports.InDoubt (see resumeDoubt). That is no evidence of a write: the stored failure would record one that had no answer.
+func (m *Message) wasOnlyRefused() bool {
+	w := m.writes
+	onlyAssumed := w.Whole == ports.InDoubt && m.origin.isFromStore() && !w.Unanswered && len(m.children.known) == 0
+	return m.failures.refused && (w.Whole == ports.NotSent || onlyAssumed)
+}
+
 // hasNeedlessMark reports whether the mirror has recorded a produce although no receiver has anything of the message.
 func (m *Message) hasNeedlessMark() bool {
 	w := m.lastingWrites(true)
-	return m.entry.stage == stageProducing && w.Whole == ports.NotSent && !w.Unanswered && len(m.children.known) == 0
+	unsent := w.Whole == ports.NotSent || m.wasOnlyRefused()
+	return m.entry.stage == stageProducing && unsent && !w.Unanswered && len(m.children.known) == 0
 }
 
 // A produce to a receiver that removes duplicates is not recorded, and a prompt repeat needs no mark. But an edit changes the key, and

@@ -595,3 +595,14 @@
   events: {48: standby, 67: backup, 74: restore}
   blackout: 2
   memory: 2048
+
+# Another master retries a refused message after its last service, and the receiver refuses it again.
+- seed: 1994
+  source: sender
+  receiver: to_table
+  groups: true
+  settings: {acknowledge: late, max-takeovers: "2", pool: "1", retry: '{max: 0, steps: all}'}
+  releases: [{services: [{type: now0}, {type: write1}]}]
+  messages: [{name: m0}, {name: m1}, {name: m2}, {name: m3}, {name: m4, bad: producer}, {name: m5}, {name: m6}]
+  faults: 24
+  events: {41: fail, 81: crash, 96: drop, 111: retry, 153: crash, 168: handover, 197: retry}
