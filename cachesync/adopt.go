@@ -15,6 +15,7 @@ import (
 // after the seal of its term. Before a snapshot replaces that node's table, the new master adopts these messages by writing them to its own
 // log. The new master already has the messages received before the seal, and ignores the former master's later progress on them, with one
 // exception: a message that the former master was producing is marked as a possible duplicate, because a receiver may have it.
+// That also holds if the new master has recorded a produce of its own: its host takes that record back after a refusal, and must get the report.
 
 // Adopted calls taken with the messages adopted from returning nodes since Lead returned, each once, until ctx ends. It also reports
 // messages that were already in flight here and that a returning node made possible duplicates. All reported messages are committed and in
@@ -140,7 +141,7 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 	if g == nil {
 		return false, errTermEnded
 	}
-	ops, taken, err := r.newsLocked(o, e)
+	ops, taken, err := r.newsLocked(g, o, e)
 	if len(ops) == 0 {
 		return false, err
 	}
@@ -163,10 +164,14 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 
 // newsLocked returns the changes to write for a message that is in flight on a diverged log: the whole message if it is new here (taken is
 // true), or only the possible-duplicate mark if it is already in flight here.
-func (r *Replicator) newsLocked(o *offering, e *cluster.Entry) (ops []cluster.Op, taken bool, err error) {
+func (r *Replicator) newsLocked(g *masterState, o *offering, e *cluster.Entry) (ops []cluster.Op, taken bool, err error) {
 	o.inFlight[e.MessageID] = true
+	reportedBefore := g.sentElsewhere[e.MessageID]
+	if e.PossibleDuplicate {
+		g.sentElsewhere[e.MessageID] = true
+	}
 	if here, open := r.table.Entry(e.MessageID); open {
-		if !e.PossibleDuplicate || here.PossibleDuplicate {
+		if !e.PossibleDuplicate || (here.PossibleDuplicate && reportedBefore) {
 			return nil, false, nil
 		}
 		here.PossibleDuplicate = true
@@ -212,7 +217,7 @@ func (r *Replicator) keepOwnLocked(g *masterState) {
 	messages, o := 0, offering{log: r.table.Log(), inFlight: map[string]bool{}, found: Elsewhere{Peer: r.config.NodeID}}
 	for c := range g.exchange.own.Chunks(viewChunk) {
 		for i := range c.Entries {
-			ops, taken, _ := r.newsLocked(&o, &c.Entries[i])
+			ops, taken, _ := r.newsLocked(g, &o, &c.Entries[i])
 			if taken {
 				messages++
 			}

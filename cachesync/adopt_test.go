@@ -322,6 +322,47 @@ func TestRepeatIsKnownAfterReunion(t *testing.T) {
 	}
 }
 
+// A refusal on the new master proves nothing about the produce of a master that was cut off, whether the hold precedes the reunion or not.
+func TestRefusalKeepsTheDoubtOfAnotherMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newNetwork(t, 1, nil)
+		defer net.stop()
+		a, b := net.start("a"), net.start("b")
+		net.start("c")
+		lead(t, a, 1)
+		refuse := func(id string) {
+			commit(t, b, 2, cluster.Op{Kind: cluster.OpHeld, MessageID: id, Reason: "refused", Step: cluster.NotDelivered}, cluster.Committed)
+		}
+		all := []string{"after", "before", "only-here"}
+		for _, id := range all {
+			commit(t, a, 1, received(id), cluster.Committed)
+		}
+		net.cut("a", "b")
+		net.cut("a", "c")
+		time.Sleep(3 * time.Second)
+		commit(t, a, 1, producing("after"), cluster.Committed)
+		commit(t, a, 1, producing("before"), cluster.Committed)
+		lead(t, b, 2)
+		for _, id := range all {
+			commit(t, b, 2, producing(id), cluster.Committed)
+		}
+		refuse("before")
+		taken := adoptions(t, b)
+		net.heal()
+		time.Sleep(3 * time.Second)
+		refuse("after")
+		refuse("only-here")
+		if got := ids(taken()); !slices.Equal(got, []string{"after", "before"}) {
+			t.Errorf("reported %v", got)
+		}
+		for _, e := range b.Table().Entries {
+			if e.State != cluster.EntryHeld || e.PossibleDuplicate != (e.MessageID != "only-here") {
+				t.Errorf("%+v", e)
+			}
+		}
+	})
+}
+
 // A node that was away for longer than anybody remembers has a message that only it held, and one that was finished long ago. Nobody
 // can tell which is which: both wait for an operator.
 func TestNodeThatWasAwayForTooManyTerms(t *testing.T) {

@@ -42,6 +42,9 @@ func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle
 	r.mu.Lock()
 	g := r.leadingLocked(term)
 	if g != nil {
+		if op.Kind == cluster.OpHeld && op.Step == cluster.NotDelivered && g.sentElsewhere[op.MessageID] {
+			op.Step = ""
+		}
 		r.settler.expectHelp(true)
 		r.writeLocked(g, op, quiet, settle)
 		r.settler.expectHelp(false)

@@ -35,6 +35,9 @@ type masterState struct {
 	lostMaster string
 	// began is the position of this node before the seal. It does not change.
 	began cluster.Position
+	// sentElsewhere has the ids of the messages that a diverged log had as possible duplicates. cluster.NotDelivered does not clear their
+	// marks, because the host may have decided on it before it got the report of Adopted.
+	sentElsewhere map[string]bool
 }
 
 // stage is the phase of a term that this node leads.
@@ -176,6 +179,7 @@ func (r *Replicator) beginTerm(term cluster.Term) (*masterState, []*link, error)
 	g := &masterState{term: term, stage: promising, opened: make(chan struct{}), links: make(map[string]*link), sets: inSyncSets{offered: r.promise.Record}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.lostMaster, g.began = lost, r.table.Position()
+	g.sentElsewhere = make(map[string]bool)
 	r.masterState = g
 	g.sets.recorder = newQuorumRecorder(r, g)
 	r.publishLocked()

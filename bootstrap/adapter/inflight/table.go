@@ -105,6 +105,10 @@ func (t *Table) Put(w Waiting) {
 	t.edit(w.MessageID, func(r *row) {
 		t.puts++
 		w.arrived, w.number = false, cmp.Or(w.number, t.puts) // a message that is put back keeps its place
+
+		if r.claim != nil && r.claim.SentElsewhere() { // MarkSent may have come after the last step of its worker
+			w.Merge(ports.SentElsewhere())
+		}
 		t.setWaitingLocked(r, &w)
 	})
 }
