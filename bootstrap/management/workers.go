@@ -129,6 +129,41 @@ type UplinkOptions struct {
 	TokenFile, CAFile string
 }
 
+// tlsConfig reads the CA file, so that a replaced one counts for the next connection.
+func (o UplinkOptions) tlsConfig() (*tls.Config, error) {
+	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	if o.CAFile == "" {
+		return secure, nil
+	}
+	var err error
+	if secure.RootCAs, err = certs.LoadPool(o.CAFile); err != nil {
+		return nil, fmt.Errorf("worker.ca.file: %w", err)
+	}
+	return secure, nil
+}
+
+func (o UplinkOptions) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	secure, err := o.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	if secure.ServerName, _, err = net.SplitHostPort(address); err != nil {
+		return nil, err
+	}
+	plain, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, httpReadTimeout)
+	defer cancel()
+	conn := tls.Client(plain, secure)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = plain.Close() // the handshake has the cause
+		return nil, err
+	}
+	return conn, nil
+}
+
 // Uplink is a worker's connection to its cluster. It is safe for concurrent use.
 type Uplink struct {
 	options UplinkOptions
@@ -141,16 +176,12 @@ type Uplink struct {
 
 // NewUplink reads the files, and connects to nothing yet. The error begins with the property that is at fault.
 func NewUplink(node string, options UplinkOptions) (*Uplink, error) {
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
-	if options.CAFile != "" {
-		var err error
-		if secure.RootCAs, err = certs.LoadPool(options.CAFile); err != nil {
-			return nil, fmt.Errorf("worker.ca.file: %w", err)
-		}
+	if _, err := options.tlsConfig(); err != nil {
+		return nil, err
 	}
 	u := &Uplink{options: options, node: node, client: &http.Client{
 		Transport: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: secure, TLSHandshakeTimeout: httpReadTimeout,
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, DialTLSContext: options.dialTLS,
 			IdleConnTimeout: httpIdleTimeout / 2, MaxIdleConnsPerHost: 4,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/internal/connect"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -28,6 +29,8 @@ type config struct {
 	// endpoint is http://host:port, or https:// for TLS; with the protocol http it may have a path.
 	endpoint *url.URL
 	protocol string
+	// caFile and headersFile may be empty. stamp identifies the version of them that tls and headers are from.
+	caFile, headersFile, stamp string
 	// tls is nil without TLS.
 	tls *tls.Config
 	// headers go with each request: what a collector with a login wants.
@@ -52,13 +55,23 @@ func parseConfig(premain contract.Premain) (config, error) {
 	}
 	cfg.endpoint, err = parseEndpoint(cmp.Or(settings.String("trace.endpoint"), standard), cfg.protocol)
 	faults = append(faults, err)
-	if cfg.endpoint != nil && cfg.endpoint.Scheme == "https" {
-		cfg.tls, err = tlsConfig(settings.String("trace.ca.file"))
-		faults = append(faults, err)
-	}
-	cfg.headers, err = readHeaders(settings.String("trace.headers.file"))
-	return cfg, errors.Join(append(faults, err)...)
+	cfg.caFile, cfg.headersFile = settings.String("trace.ca.file"), settings.String("trace.headers.file")
+	faults = append(faults, cfg.readFiles())
+	return cfg, errors.Join(faults...)
 }
+
+// readFiles sets stamp, tls and headers.
+func (c *config) readFiles() error {
+	var tlsErr, headersErr error
+	c.stamp = connect.Stamp(c.caFile, c.headersFile)
+	if c.endpoint != nil && c.endpoint.Scheme == "https" {
+		c.tls, tlsErr = tlsConfig(c.caFile)
+	}
+	c.headers, headersErr = readHeaders(c.headersFile)
+	return errors.Join(tlsErr, headersErr)
+}
+
+func (c *config) filesChanged() bool { return c.stamp != connect.Stamp(c.caFile, c.headersFile) }
 
 // readHeaders reads "Name: value" lines; empty ones and those that begin with # do not count. The values are usually secrets, so errors do
 // not quote them.

@@ -69,7 +69,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	if err != nil {
 		return contract.Manifest{}, fmt.Errorf("endpoint %s: %w", redact.URL(cfg.endpoint.String()), err)
 	}
-	p.outbox = newOutbox(newSpans(cfg, premain, p.version), exporter, p.log)
+	p.outbox = newOutbox(newSpans(cfg, premain, p.version), &renewingExporter{spanExporter: exporter, cfg: cfg, log: p.log}, p.log)
 	p.log.Info("steps are exported as spans", "endpoint", redact.URL(cfg.endpoint.String()), "protocol", "otlp/"+cfg.protocol, "sample", cfg.sample)
 	return contract.Manifest{Name: name, Version: p.version, Interests: interests(cfg.sample)}, nil
 }
