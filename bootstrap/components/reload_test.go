@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -68,6 +70,28 @@ func TestReloadKeepsResources(t *testing.T) {
 	}
 	if !isNew(add(after(t, two, components.Options{Resources: parse(t, fmt.Sprintf(kept, "6m", "other"))}), "other")) {
 		t.Error("a cache outlives a reload that was given up")
+	}
+}
+
+func TestReloadRecreatesAResourceWhoseFileHasChanged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "token")
+	resources := fmt.Sprintf("processor_resources: [{label: login, mapping: 'root = file(%q).string()'}]", filepath.ToSlash(path))
+	must(t, os.WriteFile(path, []byte("old"), 0o600))
+	one := factory(t, components.Options{Resources: parse(t, resources)})
+	token := func(from *components.Factory) string {
+		t.Helper()
+		out, err := processor(t, from, "resource: login").Process(t.Context(), batch(""))
+		must(t, err)
+		return contents(t, out[0])[0]
+	}
+	if got := token(one); got != "old" {
+		t.Errorf("before the rotation: %q", got)
+	}
+	must(t, os.WriteFile(path, []byte("rotated"), 0o600))
+	two := after(t, one, components.Options{Resources: parse(t, resources)})
+	must(t, errors.Join(two.ChangeOver(t.Context()), one.Close(t.Context())))
+	if got := token(two); got != "rotated" {
+		t.Errorf("after the reload: %q", got)
 	}
 }
 

@@ -207,7 +207,14 @@ func (r *Runtime) eagerResources() []resource {
 
 // madeFrom returns a text that is equal for equal resources.
 func (r *Runtime) madeFrom(res resource) string {
-	return res.text() + r.Uses(res.node)
+	return res.text() + r.filesOf(res) + r.Uses(res.node)
+}
+
+func (r *Runtime) filesOf(res resource) string {
+	if r.config.Files == nil {
+		return ""
+	}
+	return r.config.Files(res.node)
 }
 
 func (r resource) text() string {
@@ -220,7 +227,7 @@ func (r resource) text() string {
 // Uses returns, as text, the resources that a component names, directly or through other resources.
 func (r *Runtime) Uses(node *yaml.Node) (text string) {
 	for _, res := range r.needed(node) {
-		text += res.kind + " " + res.text()
+		text += res.kind + " " + res.text() + r.filesOf(res)
 	}
 	return text
 }

@@ -39,6 +39,8 @@ const componentsField = "components"
 type Config struct {
 	// Resources is a resolved mapping of Benthos resources (cache_resources, rate_limit_resources, ...), or nil.
 	Resources *yaml.Node
+	// Files, if not nil, returns a fingerprint of the files that a resource names. A reload recreates a resource whose files have changed.
+	Files func(*yaml.Node) string
 	// StrictInputs applies the rule of package uncaught to input resources. They process a message before any workflow has it.
 	StrictInputs bool
 	// ProbesWebsockets permits the additional connections that detect a frozen websocket server.
