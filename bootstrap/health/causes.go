@@ -45,15 +45,6 @@ func blameHeartbeats(v View, reasons []Reason) {
 	}
 }
 
-// blamePause corrects the advice for standbys whose obstacle is the pause.
-func blamePause(v View, reasons []Reason) {
-	for i := range reasons {
-		if r := &reasons[i]; v.Paused && r.Code == CannotLead && strings.Contains(r.Text, "promotions are paused") {
-			r.Remedy = resumeNow
-		}
-	}
-}
-
 // blameStep corrects the advice for messages that are late or absent because a step of their workflow cannot work.
 func blameStep(reasons []Reason) {
 	for i := range reasons {

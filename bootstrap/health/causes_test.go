@@ -50,9 +50,16 @@ func TestFirstRemedyIsTheOneThatWorks(t *testing.T) {
 		code, remedy, text, never string
 	}{
 		{"paused", func(o *Observations) { o.Own.View.Master, o.Own.View.Paused = "", true }, NoMaster, "Run `bootstrap resume`", "", "Start the nodes"},
-		{"paused standby", func(o *Observations) {
+		{"paused standbys", func(o *Observations) {
+			v := &o.Own.View
+			v.Paused, v.Members[0].Obstacle, v.Members[1].Obstacle = true, "promotions are paused, by a", "promotions are paused, by a"
+		}, Paused, "Run `bootstrap resume`", "", "take over from"},
+		{"the pause is no fault of a standby", func(o *Observations) {
 			o.Own.View.Paused, o.Own.View.Members[0].Obstacle = true, "promotions are paused, by a"
-		}, CannotLead, "Run `bootstrap resume`", "", "read its log"},
+		}, Paused, "Run `bootstrap resume`", "", "cannot take over"},
+		{"a fault of a standby during a pause", func(o *Observations) {
+			o.Own.View.Paused, o.Own.View.Members[0].Obstacle = true, "its check fails"
+		}, CannotLead, "Run `bootstrap status`", "its check fails", "take over from"},
 		{"paused without a majority", func(o *Observations) {
 			noMajority(o)
 			o.Own.View.Paused = true

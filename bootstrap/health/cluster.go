@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -12,6 +13,9 @@ const forgetAfter = 24 * time.Hour
 const moreStandbys = "Start another standby, lower cachesync.min.insync, or set cachesync.alone=go-on."
 
 const whyNotReady = "A standby is running, and `bootstrap status` there shows why it is not ready. Correct that."
+
+// pauseObstacle begins the obstacle of a standby in a paused cluster.
+const pauseObstacle = "promotions are paused"
 
 const resumeNow = "Run `bootstrap resume`. No node is promoted while the cluster is paused."
 
@@ -85,6 +89,12 @@ func (m Member) mayLead() bool { return m.Alive && !m.Witness && !m.Observer }
 
 func (m Member) isReady() bool { return m.mayLead() && m.Obstacle == "" }
 
+// isFault reports whether a standby has an obstacle other than the pause, which has a reason of its own.
+func (v View) isFault(obstacle string) bool {
+	waitsForResume := v.Paused && strings.HasPrefix(obstacle, pauseObstacle)
+	return obstacle != "" && !waitsForResume
+}
+
 func (v View) isMissing(m Member) bool { return !m.Alive && v.expected(m) }
 
 // expected reports whether the cluster is incomplete without a member.
@@ -101,11 +111,11 @@ func (o *Observations) members(v View) (reasons []Reason) {
 		switch {
 		case v.isMissing(m):
 			reasons = append(reasons, o.missing(v, m))
-		case m.Alive && m.Obstacle != "" && !m.Witness && !m.Observer && m.Node != v.Master:
+		case m.mayLead() && v.isFault(m.Obstacle) && m.Node != v.Master:
 			reasons = append(reasons, cannotLead(m.Node, m.Obstacle))
 		}
 	}
-	if v.Unready != "" { // only in this node's own view, which counts if there is none from the master
+	if v.isFault(v.Unready) { // only in this node's own view, which counts if there is none from the master
 		reasons = append(reasons, cannotLead(o.Own.Node, v.Unready))
 	}
 	return reasons
@@ -183,7 +193,7 @@ func (v View) wouldWait(next Member) bool {
 // standbys judges whether the cluster would survive the loss of the master, whose view v is.
 func standbys(v View) []Reason {
 	r := Reason{Code: NoStandby, Level: Degraded, Remedy: "Start a standby. If one is running, `bootstrap status` shows why it is not ready."}
-	hasUnready := slices.ContainsFunc(v.Members, func(m Member) bool { return m.mayLead() && !m.isReady() })
+	hasUnready := slices.ContainsFunc(v.Members, func(m Member) bool { return m.mayLead() && v.isFault(m.Obstacle) })
 	if hasUnready || v.hasLaggingStandby() {
 		r.Remedy = whyNotReady
 	}
@@ -192,7 +202,7 @@ func standbys(v View) []Reason {
 		r.Text = "no standby is in sync, so only " + v.Master + " has the messages in flight"
 	case v.Replicas != nil && v.Replicas.InSync < v.Replicas.Wanted:
 		r.Text = fmt.Sprintf("too few standbys are in sync: %d, and cachesync.min.insync is %d", v.Replicas.InSync, v.Replicas.Wanted)
-	case !slices.ContainsFunc(v.Members, Member.isReady):
+	case !slices.ContainsFunc(v.Members, func(m Member) bool { return m.mayLead() && !v.isFault(m.Obstacle) }):
 		r.Text = "no standby can take over from " + v.Master
 	default:
 		return nil

@@ -43,7 +43,6 @@ func Judge(o Observations) Verdict {
 	}
 	blameStep(v.Reasons)
 	blameHeartbeats(view, v.Reasons)
-	blamePause(view, v.Reasons)
 	blameLoopback(&o.Own, v.Reasons)
 	blameKey(&o.Own, v.Reasons)
 	blameGeneration(&o.Own, v.Reasons)

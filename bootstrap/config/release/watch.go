@@ -40,6 +40,9 @@ func (l *Loaded) Watch() *Watch {
 			w.files = append(w.files, watched{path: r.path, local: true})
 		}
 	}
+	for _, path := range keyFiles(l.Config) {
+		w.files = append(w.files, watched{path: path, local: true})
+	}
 	for i := range w.files {
 		f := &w.files[i]
 		f.refresh()
