@@ -45,6 +45,8 @@ type Flight struct {
 	// Step is the last service that has finished, Reason why the message is held, has failed, or waits at its step.
 	Step, Reason string
 	Received     time.Time
+	// Due is when its last planned wait ends or has ended; zero if it has had none.
+	Due time.Time
 	// Bytes is the size of what waits, PossibleDuplicate: a receiver may have it.
 	Bytes             int64
 	PossibleDuplicate bool
@@ -78,7 +80,7 @@ func flightOf(id string, w *inflight.Waiting, owner inflight.Owner) Flight {
 		p := owner.Progress()
 		return Flight{
 			MessageID: id, Workflow: p.Workflow, Activity: ActivityWorking, At: p.At, Producing: p.Producing, Step: p.Step, Reason: p.Reason,
-			Received: p.Received,
+			Received: p.Received, Due: p.Due,
 		}
 	case w != nil:
 		return Flight{

@@ -229,7 +229,7 @@ func TestUnconnected(t *testing.T) {
 		t.Error(got)
 	}
 	w.eventually(t, "the log says so", func() bool {
-		return strings.Contains(w.log.String(), "there is no connection; the workflow waits for it")
+		return strings.Contains(w.log.String(), "a step is unable to work; the workflow waits for it")
 	})
 	if n := strings.Count(w.log.String(), `level=ERROR msg="Failed to connect to socket`); n != 1 {
 		t.Errorf("%d lines for one reason\n%s", n, w.log.String())
@@ -237,7 +237,7 @@ func TestUnconnected(t *testing.T) {
 	listener, err := net.Listen("tcp", address)
 	must(t, err)
 	defer listener.Close()
-	w.eventually(t, "the connection is back", func() bool { return missing() == nil && strings.Contains(w.log.String(), "connected again") })
+	w.eventually(t, "the connection is back", func() bool { return missing() == nil && strings.Contains(w.log.String(), "the step works again") })
 }
 
 // A message that waits for a receiver to which there is no connection does not hold up a stop: nothing of it was sent.

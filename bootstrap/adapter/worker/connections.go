@@ -65,7 +65,7 @@ func (c *connection) check(log *slog.Logger, since time.Time) *stats.Unconnected
 	err := c.unconnected()
 	switch {
 	case err == nil && c.logged:
-		log.Info("connected again", "step", c.at, "after", time.Since(c.since).Round(time.Second))
+		log.Info("the step works again", "step", c.at, "after", time.Since(c.since).Round(time.Second))
 		fallthrough
 	case err == nil:
 		c.since, c.logged = time.Time{}, false
@@ -74,7 +74,7 @@ func (c *connection) check(log *slog.Logger, since time.Time) *stats.Unconnected
 		c.since = since
 	case !c.logged:
 		c.logged = true
-		log.Warn("there is no connection; the workflow waits for it", "step", c.at, "since", c.since.Format(time.RFC3339), "error", err)
+		log.Warn("a step is unable to work; the workflow waits for it", "step", c.at, "since", c.since.Format(time.RFC3339), "error", err)
 	}
 	return &stats.Unconnected{Step: c.at, Since: c.since, Error: redact.ErrorText(err)}
 }

@@ -226,7 +226,7 @@ func (p *write) produceAlone(ctx context.Context, b ports.Batch) error {
 func (p *write) timedOut(limit time.Duration) error {
 	late := fmt.Errorf("not produced within %s, which is retry.timeout", limit)
 	if why := p.producer.Unconnected(); why != nil {
-		late = fmt.Errorf("%w: no connection: %w", late, why)
+		late = fmt.Errorf("%w: the producer is unable to work: %w", late, why)
 	}
 	parts, named := errors.AsType[*component.PartErrors](p.err)
 	if !named || len(parts.Failed) >= p.payload.Batches()[p.order.Batch].Parts() {

@@ -127,7 +127,7 @@ func (t *task) Progress() inflight.Progress {
 		p.Reason = retry.String()
 	} else if p.At == w.Producer.ID {
 		if err := w.Producer.Unconnected(); err != nil {
-			p.Reason = fmt.Sprintf("there is no connection: %v; it is made as soon as that works", err)
+			p.Reason = fmt.Sprintf("the producer is unable to work: %v; it is tried again automatically", err)
 		}
 	}
 	return p

@@ -170,6 +170,9 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 	switch f.Activity {
 	case adapter.ActivityWorking:
 		m.State, m.Activity, m.At, m.Reason, m.NodeId = MessageReceived, activityWorking, Text(f.At), Text(f.Reason), nodeID
+		if f.Reason == "" && time.Now().Before(f.Due) {
+			m.Reason = "waits as planned, until " + f.Due.UTC().Format(time.RFC3339) + " at the latest"
+		}
 		if f.Producing {
 			m.State = MessageProducing
 		}

@@ -31,6 +31,11 @@ func TestOverlay(t *testing.T) {
 	}{
 		{adapter.Flight{Activity: adapter.ActivityWorking, At: "next", Step: "stamp"}, "received", "working", "next", ""},
 		{adapter.Flight{Activity: adapter.ActivityWorking, Producing: true}, "producing", "working", "", ""},
+		{adapter.Flight{Activity: adapter.ActivityWorking, Due: time.Unix(5, 0)}, "received", "working", "", ""},
+		{
+			adapter.Flight{Activity: adapter.ActivityWorking, Due: time.Date(2200, 1, 2, 3, 0, 0, 0, time.UTC)},
+			"received", "working", "", "waits as planned, until 2200-01-02T03:00:00Z at the latest",
+		},
 		{adapter.Flight{Activity: adapter.ActivityQueued}, "held", "waiting", "", "waits for a free worker"},
 		{adapter.Flight{Activity: adapter.ActivityAwaited}, "held", "waiting", "", "waits for its source to deliver it again"},
 		{adapter.Flight{Activity: adapter.ActivityStopped}, "held", "waiting", "", "waits for the start of its workflow"},
