@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/role/floating"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/diskspace"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // The codes of the health reasons about fitness.
@@ -104,7 +105,7 @@ func (d *diskProbe) run(context.Context) error {
 	return err
 }
 
-// fitnessReasons turns findings into health reasons. These are shown without a login, so the errors go to the log only.
+// fitnessReasons turns findings into health reasons. These are shown without a login, so the full errors go to the log only.
 type fitnessReasons struct {
 	node  string
 	moves bool
@@ -131,7 +132,7 @@ func (f *fitnessReasons) of(faults []fitness.Fault, move *fitness.Move) (reasons
 		}
 		reason := health.Reason{
 			Code: unfitCode, Level: health.Degraded, Workflow: fault.Workflow, Step: fault.Name, Since: f.since[fault.Name],
-			Text: fmt.Sprintf("%s fails or is too slow on %s", fault.Name, f.node), Remedy: remedy,
+			Text: withCause(fmt.Sprintf("%s fails or is too slow on %s", fault.Name, f.node), fault.Text), Remedy: remedy,
 		}
 		if unmet, is := errors.AsType[*unmetNeed](fault.Cause); is {
 			reason.Text, reason.Remedy = unmet.text, unmet.remedy+" "+remedy
@@ -145,4 +146,12 @@ func (f *fitnessReasons) of(faults []fitness.Fault, move *fitness.Move) (reasons
 		})
 	}
 	return reasons
+}
+
+// withCause appends the part of an error that a health reason may show, if there is one.
+func withCause(text, failure string) string {
+	if cause := redact.Cause(failure); cause != "" {
+		return text + ": " + cause
+	}
+	return text
 }

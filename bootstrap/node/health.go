@@ -81,7 +81,7 @@ func (r *runner) notifyTakeover(c host.Change) {
 		return
 	}
 	r.commands.ActivityLog.Add(time.Now(), "", activity.Counts{activity.Takeovers: 1})
-	text := fmt.Sprintf("%s has taken over in term %s, after term %s: %s; of the messages in flight %d were replayed, %d held and %d dropped",
+	text := fmt.Sprintf("%s has taken over in term %s, after term %s: %s; of the messages in flight %d were replayed, %d held or failed, and %d dropped",
 		c.Node, c.Term, p.After, c.Reason, p.Replayed, p.Held, p.Dropped)
 	if p.Gap != "" {
 		text += "; MESSAGES MAY BE MISSING: " + p.Gap

@@ -130,7 +130,7 @@ func (r *runner) probeConnections(ctx context.Context, cfg *spec.Config, failure
 	return func() { _ = factory.Close(context.WithoutCancel(ctx)) } // nothing of it has been opened
 }
 
-// testFailures turns the results of connection tests into health reasons. These leave out the errors, which name servers, accounts and
+// testFailures turns the results of connection tests into health reasons. These leave out the full errors, which name accounts and
 // files: the verdict is shown without a login.
 type testFailures struct {
 	nodeID string
@@ -154,7 +154,7 @@ func (f *testFailures) record(c *Connection, err error, regular bool) {
 		}
 		f.byPath[c.Path] = health.Reason{
 			Code: connectionTestCode, Level: health.Degraded, Workflow: c.Workflow, Step: step, Since: time.Now(),
-			Text:   fmt.Sprintf("the connection test of %s (%s) fails on %s", c.Path, c.Type, f.nodeID),
+			Text:   withCause(fmt.Sprintf("the connection test of %s (%s) fails on %s", c.Path, c.Type, f.nodeID), err.Error()),
 			Remedy: fmt.Sprintf("run bootstrap test-connection on %s for the error; after correcting it, bootstrap reload repeats the test at once", f.nodeID),
 		}
 	case err == nil && failing:

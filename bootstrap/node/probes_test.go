@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/role/fitness"
 )
 
 func TestReasonsOfConnectionTests(t *testing.T) {
@@ -27,5 +28,17 @@ func TestReasonsOfConnectionTests(t *testing.T) {
 	}
 	if f.record(&connections[1], nil, false); len(board.Reasons()) != 0 {
 		t.Errorf("after the correction, got %v", board.Reasons())
+	}
+}
+
+func TestReasonsOfProbesNameTheCause(t *testing.T) {
+	var board health.Board
+	full, log := errors.New("the disk of the folder /srv/partner7 is full: no space left on device"), slog.New(slog.DiscardHandler)
+	tests := &testFailures{nodeID: "node-2", log: log, board: &board, byPath: map[string]health.Reason{}}
+	tests.record(&Connection{Path: "out"}, full, true)
+	probes := fitnessReasons{node: "node-2", log: log}
+	reasons := append(board.Reasons(), probes.of([]fitness.Fault{{Text: full.Error(), Repeated: true}}, nil)...)
+	if text := fmt.Sprint(reasons); strings.Count(text, "on node-2: no space left on device") != 2 || strings.Contains(text, "partner7") {
+		t.Errorf("want two reasons with the cause, and without the path; got %s", text)
 	}
 }

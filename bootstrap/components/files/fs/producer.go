@@ -167,7 +167,7 @@ func (p *Producer) TestConnection(context.Context) error {
 		return err
 	}
 	if space, err := diskspace.Of(p.config.Directory); err == nil && space.Total > 0 && space.Free < minRoom {
-		return fmt.Errorf("the disk of the folder %s is full", p.config.Directory)
+		return fmt.Errorf("the disk of the folder %s is full: no space left on device", p.config.Directory)
 	}
 	return cmp.Or(p.storage.mount.Test(), Usable(p.config.Directory, p.config.Create))
 }
