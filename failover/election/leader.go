@@ -107,7 +107,9 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	}
 }
 
-func leads(term cluster.Term) string { return term.Node + " leads in term " + term.String() }
+const leadsInTerm = " leads in term "
+
+func leads(term cluster.Term) string { return term.Node + leadsInTerm + term.String() }
 
 // newer reports whether next replaces current. Within a term, the later heartbeat wins. Across terms, a live master wins over a silent one,
 // and otherwise the higher term wins.

@@ -184,6 +184,14 @@ func (m *Machine) followsAnother() bool {
 	return m.fresh(&m.leader) && m.leader.term.Node != m.cfg.ID
 }
 
+// lostItsMaster reports whether a node that follows no master became a standby by following one. Its reason still names that first
+// master, which need not be the last.
+func (m *Machine) lostItsMaster() bool {
+	last := m.leader.term
+	followedAnother := !last.IsZero() && last.Node != m.cfg.ID
+	return m.role.reason == leads(last) || followedAnother && strings.Contains(m.role.reason, leadsInTerm)
+}
+
 // explain returns the reason for the current role as text, including what prevents a standby from becoming master.
 func (m *Machine) explain() (text, obstacle string) {
 	switch master := m.role.master(); {
@@ -204,7 +212,7 @@ func (m *Machine) explain() (text, obstacle string) {
 		text = "listens for a master"
 	case m.role.reason == reasonResigned:
 		text = "this node has resigned, and no node leads yet"
-	case m.role.reason == leads(m.leader.term):
+	case m.lostItsMaster():
 		text = m.leader.term.Node + " led in term " + m.leader.term.String() + ": " + m.suspicion(0).String()
 	default:
 		text = m.role.reason
