@@ -255,6 +255,47 @@ func TestNothingIsSentBeforeTheChoiceIsCommitted(t *testing.T) {
 	}
 }
 
+// commitObserver is a ports.Progress that only reports its commits.
+type commitObserver struct {
+	ports.Progress
+	committed func()
+}
+
+func (o commitObserver) Commit() { o.committed() }
+
+// The last branch waits for its receiver, and the master may crash meanwhile.
+func TestAcceptedPartsAreCommittedWhileAnotherBranchWaits(t *testing.T) {
+	const waits = "{to: {name: offline}}"
+	for _, text := range []string{
+		"all: [A, " + waits + "]",
+		"fallback: [A, " + waits + "]",
+		"switch: {cases: [{check: this == 1, output: A}, {output: " + waits + "}]}",
+	} {
+		t.Run(text, func(t *testing.T) {
+			r, table := newTargets(map[string]error{"a:2": errRefused}), &ports.PartWrites{}
+			to := r.open(t, text)
+			ctx := within(t)
+			stopping, stop := context.WithCancel(ctx)
+			defer stop()
+			committed := 0
+			progress := commitObserver{committed: func() {
+				committed = table.CountAccepted()
+				if committed > 0 {
+					stop()
+				}
+			}}
+			b := batch("1", "2")
+			b.SetMeta(ports.MetaMessageID, "m")
+			err := to.Produce(ports.WithCall(ctx, func(c *ports.Call) {
+				c.Notes, c.Writes.Parts, c.Progress, c.Stopping = r, table, progress, stopping
+			}), b)
+			if err == nil || committed != 1 {
+				t.Errorf("%d accepted writes were committed before the result %v, want 1", committed, err)
+			}
+		})
+	}
+}
+
 func TestPrimaryThatDoesNotOpen(t *testing.T) {
 	r := newTargets(map[string]error{"open a": errRefused, "open b": errDown})
 	to := r.open(t, "fallback: [A, B, C]")

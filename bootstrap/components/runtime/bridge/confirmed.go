@@ -1,11 +1,21 @@
 package bridge
 
 import (
+	"context"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/confirmed"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
+
+// CommitAccepted is for a producer whose branch has accepted parts while other branches have yet to finish. It commits what the rows have
+// recorded, so that a takeover does not repeat those parts. It does nothing unless the call has a ports.Progress.
+func CommitAccepted(ctx context.Context) {
+	if progress := ports.CallOf(ctx).Progress; progress != nil {
+		progress.Commit()
+	}
+}
 
 // ConfirmedParts returns the record for confirmed.Of. It is nil if the receiver removes duplicates, or if the call has parts that their
 // names do not distinguish.

@@ -266,7 +266,7 @@ func (g *group) Grouping() ports.Grouping { return g.members.CommonGrouping() }
 // only their commits to the mirror.
 func (g *group) ProduceGroup(ctx context.Context, messages ports.Group) []error {
 	return InSections(ctx, len(messages.Writes), func(i int) []error { //nolint:contextcheck // each message has its own
-		return []error{g.Produce(messages.Writes[i].Context, messages.Writes[i].Batch)}
+		return []error{g.Produce(ports.WithoutProgress(messages.Writes[i].Context), messages.Writes[i].Batch)}
 	})
 }
 
@@ -331,6 +331,10 @@ func (m calledMember) Produce(ctx context.Context, parts []*component.Message) e
 	}
 	for at, part := range parts {
 		m.rows[part.Origin].Record(m.index, ports.FailureAt(err, at))
+	}
+	isLast := m.index == len(m.group.members)-1
+	if !isLast && !m.member.Idempotent() {
+		CommitAccepted(ctx)
 	}
 	return err
 }

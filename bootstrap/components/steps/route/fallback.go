@@ -96,6 +96,7 @@ func (a *attempt) failOver(ctx context.Context, branch int, due []int, walks []w
 	if err := a.choices.commit(); err != nil {
 		return err
 	}
+	bridge.CommitAccepted(ctx) // the parts that the previous branch has accepted
 	batch := a.batchFor(branch, due)
 	if branch > 0 {
 		for at, m := range batch.MessagesFor(message.WritesNowhere) {

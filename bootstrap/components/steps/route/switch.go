@@ -202,12 +202,25 @@ func (a *attempt) sendToChosen(ctx context.Context) (temporary error) {
 			}
 		}
 	}
+	var unfinished atomic.Int64
+	for _, parts := range due {
+		if len(parts) > 0 {
+			unfinished.Add(1)
+		}
+	}
 	var running sync.WaitGroup
 	for branch, parts := range due {
-		if len(parts) > 0 {
-			batch := a.batchFor(branch, parts)
-			running.Go(func() { results[branch] = a.send(ctx, branch, batch) })
+		if len(parts) == 0 {
+			continue
 		}
+		batch := a.batchFor(branch, parts)
+		running.Go(func() {
+			results[branch] = a.send(ctx, branch, batch)
+			othersRun := unfinished.Add(-1) > 0
+			if othersRun && !a.Members[branch].Idempotent() {
+				a.commitAccepted(ctx, branch, parts, results[branch])
+			}
+		})
 	}
 	running.Wait()
 	for branch, parts := range due {
@@ -222,4 +235,14 @@ func (a *attempt) sendToChosen(ctx context.Context) (temporary error) {
 		}
 	}
 	return temporary
+}
+
+// commitAccepted records the parts that a branch has accepted, without waiting for slower branches. It is safe for concurrent use.
+func (a *attempt) commitAccepted(ctx context.Context, branch int, parts []int, result error) {
+	for at, i := range parts {
+		if ports.FailureAt(result, at) == nil {
+			a.progress[i].Record(branch, nil)
+		}
+	}
+	bridge.CommitAccepted(ctx)
 }
