@@ -5,6 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterspec "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
@@ -26,6 +30,66 @@ func TestEveryBuiltinDeclaresItsClaim(t *testing.T) {
 		}
 		if faults := fmt.Sprint(options.Err()); strings.Contains(faults, "does not declare it so") {
 			t.Errorf("the declaration of the %s %s reads an option that it lacks: %s", kind, name, faults)
+		}
+	}
+}
+
+// declaredWith returns the declaration of a component for some options, which need not be complete.
+func declaredWith(t *testing.T, definition component.Definition, options string) component.Declaration {
+	t.Helper()
+	if definition.Declare == nil {
+		return component.Declaration{}
+	}
+	var document yaml.Node
+	must(t, yaml.Unmarshal([]byte(options), &document))
+	return definition.Declare(component.Parse(definition.Spec.Options, component.FromYAML(document.Content[0]), ""), component.Env{})
+}
+
+// A producer that lacks Claim or KeysByPath by mistake loses a safety check without notice. So each has a row here, even if it needs neither.
+func TestEveryBuiltinProducerDeclaresItsChecks(t *testing.T) {
+	type checks struct{ claim, keysByPath bool }
+	neither := map[string]checks{"{}": {}}
+	wanted := map[string]map[string]checks{ // by type and options
+		"kafka": {"{}": {keysByPath: true}, "{transactional-id: a}": {claim: true}},
+		"all":   neither, "amqp": neither, "file": neither, "fs": neither, "ftp": neither, "http": neither, "http_client": neither,
+		"jetstream": neither, "reply": neither, "s3": neither, "sftp": neither, "sql": neither, "subprocess": neither,
+	}
+	for _, definition := range components.Builtin() {
+		name := definition.Spec.Name
+		if definition.Spec.Kind != component.KindProducer {
+			continue
+		}
+		if wanted[name] == nil {
+			t.Errorf("decide whether the producer %s needs the Claim or KeysByPath of component.Declaration, and add its row here", name)
+		}
+		for options, want := range wanted[name] {
+			declared := declaredWith(t, definition, options)
+			if got := (checks{claim: declared.Claim != nil, keysByPath: declared.KeysByPath}); got != want {
+				t.Errorf("the producer %s with %s declares %+v, want %+v", name, options, got, want)
+			}
+		}
+	}
+}
+
+// The checks of a renamed workflow find it by the usual names of its consumer's options.
+func TestEveryBuiltinConsumerIsRecognisedAfterARename(t *testing.T) {
+	withoutSource := map[string]bool{"cron": true, "subprocess": true}
+	for _, definition := range components.Builtin() {
+		name := definition.Spec.Name
+		if definition.Spec.Kind != component.KindConsumer || withoutSource[name] {
+			continue
+		}
+		version := func(id string) *adapterspec.Config {
+			options := map[string]string{"another-option": id}
+			for _, option := range definition.Spec.Options {
+				options[option.Name] = "the same"
+			}
+			consumer := ports.Spec{Type: name, Path: "a/c/" + id + "/consumer", Node: &yaml.Node{}}
+			must(t, consumer.Node.Encode(map[string]map[string]string{name: options}))
+			return &adapterspec.Config{Channels: []adapterspec.ChannelConfig{{Workflows: []adapterspec.WorkflowConfig{{Consumer: consumer}}}}}
+		}
+		if len(adapterspec.Successions(version("old"), version("new"))) != 1 {
+			t.Errorf("no option of the consumer %s identifies its source; use a name in sourceOptions of package spec, or add one there", name)
 		}
 	}
 }

@@ -30,9 +30,10 @@ func (a *analyzer) tables(root *steptree.Step, exempt func(*steptree.Step) bool)
 	return func(ctx context.Context) (names []string, _ error) {
 		for _, u := range users {
 			own, proven := u.tables(ctx)
-			if names = append(names, own...); !proven {
+			if !proven {
 				return nil, fmt.Errorf("%s is not a plain insert or query, or may use other tables through a view, trigger or function", u.id)
 			}
+			names = append(names, own...)
 		}
 		return names, nil
 	}
