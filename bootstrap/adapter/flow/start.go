@@ -30,7 +30,8 @@ const reasonNoSource = "the message is a streamed file, and that file is gone or
 func newMessage(p *Policy, id string, content *payload.Payload, splits Splits) *Message {
 	m := &Message{id: id, policy: p, payload: content, origin: origin{resends: p.Source.Waits() && !p.Source.Transient}}
 	m.effects = make([]Effect, 0, 4)
-	if m.at.route, m.children.known = p.Route, splits; len(splits) > 0 {
+	m.at.route, m.children.known = p.Route, splits
+	if len(splits) > 0 {
 		m.expose(ports.InDoubt)
 	}
 	return m
@@ -164,7 +165,8 @@ func (m *Message) locate(r *Record, envelope *record.Envelope, l *Loaded) (err e
 		}
 		m.expose(ports.MaybeSent)
 	}
-	if m.keys.otherProducer = b.Route != "" && envelope.Layout != p.Layout; m.keys.otherProducer && envelope.Layout != "" && m.writes.Unanswered {
+	m.keys.otherProducer = b.Route != "" && envelope.Layout != p.Layout
+	if m.keys.otherProducer && envelope.Layout != "" && m.writes.Unanswered {
 		m.expose(ports.MaybeSent)
 	}
 	if b.Route != p.Route.String() { // the table has counted other services

@@ -47,7 +47,7 @@ type Payload struct {
 
 // Shape describes the message as it was loaded, or as the last service left it. It does not change while a producer takes the parts.
 type Shape struct {
-	// Sizes has the number of parts of each batch.
+	// Sizes has the number of parts of each batch. Rewind restores only this field: the service that runs again sets the others.
 	Sizes []int
 	// Names has the name of each part. It is nil for a delivery that has passed no service.
 	Names []ports.PartName

@@ -81,7 +81,8 @@ func (e *encoder) encodeResult(batches []ports.Batch, envelope *record.Envelope,
 	if err != nil {
 		return Snapshot{batches: batches}, err
 	}
-	if original == nil || int64(len(encoded)+len(original)) > room/2 {
+	originalFits := int64(len(encoded)+len(original)) <= room/2
+	if original == nil || !originalFits {
 		original = e.forOnError
 	}
 	whole := e.complete(encoded, original, encodedEnvelope)

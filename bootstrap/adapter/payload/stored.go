@@ -78,17 +78,20 @@ func Seal(codec ports.Codec, f ports.Failed) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, damage := record.ParseEnvelope(codec.Envelope(sealed))     // a retry reports damage
-	if e.OriginalAt != "" || e.HasOriginal || e.Uncaught != nil { // a retry begins with the files, which an operator may edit
+	e, damage := record.ParseEnvelope(codec.Envelope(sealed)) // a retry reports damage
+	hasEarlierVersions := e.OriginalAt != "" || e.HasOriginal || e.Uncaught != nil
+	if hasEarlierVersions { // a retry begins with the files, which an operator may edit
 		e.OriginalAt, e.HasOriginal, e.Uncaught = "", false, nil
 		sealed = codec.WithEnvelope(slices.Clip(sealed), e.Encode())
 	}
 	needsDigests := damage == nil && e.Stored == nil && !record.IsPositional(codec.Format(sealed))
-	if needsDigests {
-		if batches, damage := codec.Unmarshal(sealed); damage == nil {
-			e.Past, e.Stored = e.PastAfter(f.Step), DigestsOf(batches...)
-			sealed = codec.WithEnvelope(slices.Clip(sealed), e.Encode())
-		}
+	if !needsDigests {
+		return sealed, nil
+	}
+	batches, damage := codec.Unmarshal(sealed)
+	if damage == nil {
+		e.Past, e.Stored = e.PastAfter(f.Step), DigestsOf(batches...)
+		sealed = codec.WithEnvelope(slices.Clip(sealed), e.Encode())
 	}
 	return sealed, nil
 }

@@ -15,7 +15,7 @@ import (
 type Envelope struct {
 	// Route is the Route that the recorded step belongs to.
 	Route string `json:"route,omitempty"`
-	// Writers are those of the workflow when it received the message.
+	// Writers are the steps that sent keys to a receiver when the workflow received the message.
 	Writers []ports.Writer `json:"writers,omitempty"`
 	// Layout is the ports.Inspection.Layout of the producer at that time, if it removed duplicates. Only that producer may get the message
 	// without a record.
@@ -38,7 +38,7 @@ type Envelope struct {
 	Revision Revision `json:"revision,omitzero"`
 	// OriginalAt is the step at which the message was stored as it was received. The payload then contains that original.
 	OriginalAt string `json:"originalAt,omitempty"`
-	// HasOriginal says that the payload of an unfinished message contains the original, in case it fails on another master.
+	// HasOriginal is set if the payload of an unfinished message contains the original, in case it fails on another master.
 	HasOriginal bool `json:"hasOriginal,omitempty"`
 	// Uncaught has the parts that are on their way from a failure to a handler.
 	Uncaught map[ports.PartName]Uncaught `json:"uncaught,omitempty"`

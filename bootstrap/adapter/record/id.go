@@ -75,7 +75,7 @@ const MetaFirstAttempt = "first-attempt"
 // FirstAttempt is the identity under which a step got a part before the part was split off. The step's receiver may have the part under a
 // key that it derived from this identity, so every later attempt of that step presents the same one.
 type FirstAttempt struct {
-	// Step is the id of the service or producer. MessageID is that of the parent, or of its batch.
+	// Step is the id of the service or producer. MessageID is the id that this step got: the parent's, or the id of its batch.
 	Step, MessageID string
 	// Place locates the part in its batch. For a service, Index is Attempt.Before.
 	Place
