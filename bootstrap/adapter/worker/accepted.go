@@ -4,74 +4,90 @@ import (
 	"context"
 	"errors"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// skipsAccepted reports whether an attempt leaves out accepted writes. A sender that gets an answer needs all writes again, because any of
+// acceptedWrites keeps the notes that record which parts of one message the receivers have accepted.
+type acceptedWrites struct {
+	loop    *Loop
+	id      string
+	payload *payload.Payload
+	// inheritsProgress is set if an earlier attempt has left a record.ProgressNote.
+	inheritsProgress bool
+}
+
+// areRecorded reports whether the message has a ports.PartWrites.
+func (a *acceptedWrites) areRecorded() bool {
+	w := a.loop.Workflow
+	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && !record.IsPositional(a.payload.Format())
+}
+
+// areSkipped reports whether an attempt leaves out accepted writes. A sender that gets an answer needs all writes again, because any of
 // them may make that answer.
-func (t *task) skipsAccepted() bool {
-	return t.recordsParts() && !t.loop.Workflow.Policy.Source.Answered
+func (a *acceptedWrites) areSkipped() bool {
+	return a.areRecorded() && !a.loop.Workflow.Policy.Source.Answered
 }
 
-// recordsParts reports whether the message has a ports.PartWrites.
-func (t *task) recordsParts() bool {
-	w := t.loop.Workflow
-	return !w.Config.Legacy.RewritesAccepted && !w.Policy.AllNodes && !record.IsPositional(t.payload.Format())
-}
-
-// loadWrites reads what the notes of the message record about its writes.
-func (t *task) loadWrites() (w ports.Writes) {
-	notes := messageNotes{t}
-	if t.record != nil && notes.Get(record.RepeatedNote) != "" {
+// load reads what the notes of the message record about its writes. resumed is false for a new delivery.
+func (a *acceptedWrites) load(resumed bool) (w ports.Writes) {
+	notes := &a.loop.term.notes
+	if resumed && notes.read(a.id, record.RepeatedNote) != "" {
 		w = ports.SentElsewhere()
 	}
-	if t.recordsParts() {
-		progress, _ := readProgress(notes)
-		t.inheritsProgress = progress != ""
-		w.Parts = ports.ParsePartWrites(t.payload.Envelope.Occurrence, notes.Get(record.AcceptedNote)+progress)
+	if a.areRecorded() {
+		progress, _ := readProgress(notes, a.id)
+		a.inheritsProgress = progress != ""
+		w.Parts = ports.ParsePartWrites(a.payload.Envelope.Occurrence, notes.read(a.id, record.AcceptedNote)+progress)
 	}
 	return w
 }
 
-// partWrites returns nil unless the task skipsAccepted.
+// exist reports whether an earlier attempt has delivered parts of the message.
+func (a *acceptedWrites) exist() bool {
+	return a.inheritsProgress || a.loop.term.notes.read(a.id, record.AcceptedNote) != ""
+}
+
+// commit commits rows of a table after a failure. If the mirror does not take them, those parts are written again, with the mark.
+func (a *acceptedWrites) commit(table *ports.PartWrites, parts ...ports.Digest) {
+	a.loop.term.offerNotes(a.put(nil, table, parts...))
+}
+
+// put sets the record.AcceptedNote on this node, and appends the changes for the mirror.
+func (a *acceptedWrites) put(ops []cluster.Op, table *ports.PartWrites, parts ...ports.Digest) []cluster.Op {
+	if table.Len() == 0 {
+		return ops
+	}
+	text, notes := table.Encode(parts...), &a.loop.term.notes
+	if text != "" && text != notes.read(a.id, record.AcceptedNote) {
+		ops = notes.change(ops, a.id, record.AcceptedNote, text)
+		notes.put(a.id, record.AcceptedNote, text)
+	}
+	return ops
+}
+
+// partWrites returns nil unless the accepted writes of the task are skipped.
 func (t *task) partWrites() *ports.PartWrites {
-	if !t.skipsAccepted() {
+	if !t.accepted.areSkipped() {
 		return nil
 	}
 	return t.message.Writes().Parts
 }
 
-// noteAccepted commits rows of a table after a failure. If the mirror does not take them, those parts are written again, with the mark.
-func (t *task) noteAccepted(table *ports.PartWrites, parts ...ports.Digest) {
-	t.loop.term.offerNotes(t.putAccepted(nil, table, parts...))
-}
-
-// noteUnfinished is noteAccepted for the messages that a group has left unfinished behind its first. They may wait for a whole outage of
+// noteUnfinished is acceptedWrites.commit for the messages that a group has left unfinished behind its first. They may wait for a whole outage of
 // one receiver, during which another can forget their keys.
 func (l *Loop) noteUnfinished(writes []*write) {
 	var ops []cluster.Op
 	previous := writes[0].task
 	for _, p := range writes {
 		if p.task != previous && p.err != nil && !errors.Is(p.err, ports.ErrNotAttempted) && !component.IsContent(p.err) && !p.isEnding() {
-			ops, previous = p.putAccepted(ops, p.partWrites()), p.task
+			ops, previous = p.accepted.put(ops, p.partWrites()), p.task
 		}
 	}
 	l.term.offerNotes(ops)
-}
-
-// putAccepted sets the record.AcceptedNote on this node, and appends the changes for the mirror.
-func (t *task) putAccepted(ops []cluster.Op, table *ports.PartWrites, parts ...ports.Digest) []cluster.Op {
-	if table.Len() == 0 {
-		return ops
-	}
-	if text, notes := table.Encode(parts...), &t.loop.term.notes; text != "" && text != (messageNotes{t}).Get(record.AcceptedNote) {
-		ops = notes.change(ops, t.id, record.AcceptedNote, text)
-		notes.put(t.id, record.AcceptedNote, text)
-	}
-	return ops
 }
 
 // offerNotes makes one attempt to commit notes, and reports whether that has succeeded.
@@ -102,11 +118,6 @@ func (p *write) recordAccepted() {
 			p.partWrites().Raise(p.partWrites().Part(b, i), ports.WriterOf(b.Digest(i), writer), ports.Accepted)
 		}
 	}
-}
-
-// hasAccepted reports whether an earlier attempt has delivered parts of the message.
-func (t *task) hasAccepted() bool {
-	return t.inheritsProgress || (messageNotes{t}).Get(record.AcceptedNote) != ""
 }
 
 // produceRest gives the workflow's producer the parts of a batch that it has not accepted.

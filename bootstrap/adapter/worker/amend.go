@@ -66,18 +66,18 @@ func (t *task) amendOutcome(ctx context.Context, request flow.Request) flow.Even
 			return flow.Event{Result: flow.Refused, Err: ports.ErrRefused}
 		}
 	case flow.RecordDoubt:
-		err = t.recordDoubt(ctx)
+		err = t.settler.recordDoubt(ctx)
 	default:
 		err = fmt.Errorf("unknown request %T", request)
 	}
 	return halted(err)
 }
 
-func (t *task) readReceipt() flow.Event {
-	if t.loop.term.Receipt == nil {
+func (l *Loop) readReceipt(id string) flow.Event {
+	if l.term.Receipt == nil {
 		return flow.Event{}
 	}
-	receipt, err := t.loop.term.Receipt(t.loop.ctx, t.id)
+	receipt, err := l.term.Receipt(l.ctx, id)
 	e := failed(err)
 	e.Receipt = record.Receipt(receipt)
 	return e

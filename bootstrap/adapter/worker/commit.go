@@ -71,7 +71,7 @@ func (t *task) sharesCommit() bool {
 	case flow.Receive:
 		return t.loop.ctx.Err() == nil
 	case flow.RecordProducing:
-		return t.loop.ctx.Err() == nil && t.message.JoinsGroup() && t.dropping() == nil
+		return t.loop.ctx.Err() == nil && t.message.JoinsGroup() && t.operator.dropping() == nil
 	case flow.Finish, flow.Release:
 		return t.message.IsEnding()
 	}
@@ -120,7 +120,7 @@ func (t *task) insist() flow.Event {
 		defer cancel()
 		return t.offerUntilHalted(ctx, l.term.lastWriter())
 	case flow.RecordProducing:
-		if t.dropping() != nil {
+		if t.operator.dropping() != nil {
 			return t.interruption()
 		} else if l.term.Unmirrored {
 			return flow.Event{}
@@ -131,7 +131,7 @@ func (t *task) insist() flow.Event {
 		}
 		return e
 	case flow.Finish:
-		t.prepareEndOfPart()
+		l.prepareEndOfPart(t.id)
 	}
 	t.deferred = nil
 	return l.despiteStop(func(ctx context.Context) flow.Event { return t.offerUntilHalted(ctx, l.lateWriter) })

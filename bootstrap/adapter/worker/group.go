@@ -31,9 +31,9 @@ func (w *worker) share(t *task) (followers []*task) {
 		return nil
 	}
 	for _, member := range group[:members] {
-		member.endedEarly = pace.LooksAhead && member.isEnding()
+		member.group.endedEarly = pace.LooksAhead && member.isEnding()
 	}
-	endsLater := func(t *task) bool { return t.isEnding() && !t.endedEarly }
+	endsLater := func(t *task) bool { return t.isEnding() && !t.group.endedEarly }
 	if w.commit(slices.DeleteFunc(slices.Clone(group[:members]), endsLater)...); pace.Groups {
 		w.produceGroup(group[:members], pace)
 	}
@@ -56,41 +56,14 @@ func (t *task) groupPace() flow.Pace {
 	if t.place != nil { // the conditions may have changed since its reception
 		l.Workflow.Stats.SetPace(pace)
 	}
-	pace.RunsAhead = pace.RunsAhead && t.fits(pace)
+	pace.RunsAhead = pace.RunsAhead && t.group.fits(pace)
 	return pace
-}
-
-// fits reports whether a pace holds for all branches that the task will take.
-func (t *task) fits(pace flow.Pace) bool { return !pace.Selective || len(t.loneBatches()) == 0 }
-
-// loneBatches returns the indexes of the batches whose branches would not recognise the repeat of a group.
-func (t *task) loneBatches() []int {
-	if t.lone == nil {
-		t.lone = []int{}
-		for i, b := range t.payload.Batches() {
-			if !t.loop.Workflow.Ledger.Recognises(b) {
-				t.lone = append(t.lone, i)
-			}
-		}
-	}
-	return t.lone
-}
-
-// groupable returns the most batches, beginning with the current one, that the task may add to a group.
-func (t *task) groupable(pace flow.Pace) int {
-	if r, produces := t.request.(flow.Produce); produces && pace.Selective {
-		lone := t.loneBatches()
-		if next, _ := slices.BinarySearch(lone, r.Batch); next < len(lone) {
-			return lone[next] - r.Batch
-		}
-	}
-	return maxGroup
 }
 
 // joinsGroup reports whether nothing but the commit of its produce has to precede the next write of the task.
 func (t *task) joinsGroup() bool {
 	w := t.loop.Workflow
-	return t.message.JoinsGroup() && len(t.written) == 0 && !t.hasAccepted() && t.deploymentNotes().areCurrent(len(w.Services)) &&
+	return t.message.JoinsGroup() && len(t.group.written) == 0 && !t.accepted.exist() && t.deploymentNotes().areCurrent(len(w.Services)) &&
 		t.checkCredentials(w.Credentials.readBy[w.Producer.ID], t.payload.Batches()...) == nil
 }
 
@@ -119,7 +92,7 @@ func (w *worker) recruit(group []*task, pace flow.Pace) (_ []*task, members int)
 			t.advance()
 		}
 		w.putDown(t)
-		if group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.payload.Batches()); !t.isEnding() && (!t.joinsGroup() || !t.fits(pace)) {
+		if group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.payload.Batches()); !t.isEnding() && (!t.joinsGroup() || !t.group.fits(pace)) {
 			return group, len(group) - 1
 		}
 	}
@@ -147,10 +120,10 @@ func writesOf(group []*task, pace flow.Pace) (writes []*write) {
 	for _, t := range group {
 		if t.isEnding() {
 			continue
-		} else if !t.joinsGroup() || t.failing() != nil || t.ownInterruption().Result != flow.OK {
+		} else if !t.joinsGroup() || t.operator.failing() != nil || t.ownInterruption().Result != flow.OK {
 			break
 		}
-		requests, all := t.message.Produces(min(maxGroup-len(writes), t.groupable(pace)))
+		requests, all := t.message.Produces(min(maxGroup-len(writes), t.group.groupable(t.request, pace)))
 		for i := range requests {
 			writes = append(writes, &write{task: t, order: &requests[i]})
 		}
@@ -187,19 +160,13 @@ func (w *worker) produceGroup(group []*task, pace flow.Pace) {
 	w.call(writes)
 	for _, one := range writes {
 		if !errors.Is(one.err, ports.ErrNotAttempted) {
-			one.written = append(one.written, one)
+			one.group.written = append(one.group.written, one)
 		}
 	}
 	for _, t := range group {
-		for t.setScope(); t.isWritten(); {
+		for t.setScope(); t.group.hasWritten(t.request); {
 			t.advance()
 		}
 	}
 	w.loop.noteUnfinished(writes)
-}
-
-// isWritten reports whether a group has performed the request of the task.
-func (t *task) isWritten() bool {
-	r, produces := t.request.(flow.Produce)
-	return produces && len(t.written) > 0 && t.written[0].order.Batch == r.Batch
 }

@@ -22,12 +22,12 @@ func (t *task) load(r flow.Load) flow.Event {
 		load = t.loadRecord
 	}
 	loaded, err := load()
-	t.joinTrace()
+	t.timing.joinTrace()
 	t.progress.showBookmark(t.payload)
 	if err != nil {
 		return failed(err)
 	}
-	loaded.Writes = t.loadWrites()
+	loaded.Writes = t.accepted.load(t.record != nil)
 	return flow.Event{Loaded: loaded}
 }
 
@@ -37,7 +37,7 @@ func (t *task) loadDelivery() (loaded flow.Loaded, err error) {
 	if d.Batch == nil {
 		return loaded, errors.New("the delivery has no content")
 	}
-	t.findParent(d.Batch) // before the id of the sender is replaced
+	t.log.findParent(d.Batch) // before the id of the sender is replaced
 	d.Batch.SetMeta(ports.MetaMessageID, t.id)
 	w.Credentials.dropUnread(0, d.Batch)
 

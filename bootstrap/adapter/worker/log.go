@@ -13,21 +13,43 @@ const LostText = "a message is lost unless its sender repeats it: it is unfinish
 func (t *task) note(n *flow.Note) {
 	l := t.loop
 	l.Workflow.Stats.Observe(n)
-	t.work.Observe(n)
+	t.timing.work.Observe(n)
 	switch n.Kind {
 	case flow.NoteProduced:
 		l.produceFailures.Store(0)
 	case flow.NoteProducerFailed:
 		l.producerFailed(n.Err)
 	default:
-		t.log(n)
+		t.log.write(n)
 	}
 }
 
-func (t *task) log(n *flow.Note) {
-	log := t.loop.Workflow.Log
+// setScope gives the log lines of the task's worker the id of the message, and that of the message that it came from.
+func (t *task) setScope() {
+	switch {
+	case t.worker.scope == nil:
+		return
+	case t.delivery != nil && t.record == nil && t.payload.Batches() != nil: // loadDelivery has looked
+	case len(t.payload.Batches()) > 0:
+		t.log.findParent(t.payload.Batches()[0])
+	case t.delivery != nil && t.delivery.Batch != nil:
+		t.log.findParent(t.delivery.Batch)
+	}
+	t.worker.scope.Set(t.id, t.log.cameFrom)
+}
+
+// messageLog writes the log lines of one message.
+type messageLog struct {
+	loop *Loop
+	id   string
+	// cameFrom is the id of the message that this one came from. releasedBy is Retry.Who.
+	cameFrom, releasedBy string
+}
+
+func (m *messageLog) write(n *flow.Note) {
+	log := m.loop.Workflow.Log
 	line := func(write func(string, ...any), text string, attrs ...any) {
-		write(text, append([]any{"message-id", t.id}, attrs...)...)
+		write(text, append([]any{"message-id", m.id}, attrs...)...)
 	}
 	switch n.Kind {
 	case flow.NoteIllegal:
@@ -52,7 +74,7 @@ func (t *task) log(n *flow.Note) {
 	case flow.NoteRetried:
 		line(log.Info, "a message is retried at an operator's request", "step", n.Step)
 	case flow.NoteReleased:
-		line(log.Warn, "a held message is released at an operator's request", "step", n.Step, "reason", n.Text, "by", t.retry.Who)
+		line(log.Warn, "a held message is released at an operator's request", "step", n.Step, "reason", n.Text, "by", m.releasedBy)
 	case flow.NoteNobodyWaits:
 		line(log.Warn, "a request was replayed, and no sender is waiting for its response", "step", n.Step)
 	case flow.NoteFenced:
@@ -78,32 +100,18 @@ func (t *task) log(n *flow.Note) {
 	}
 }
 
-// setScope gives the log lines of the task's worker the id of the message, and that of the message that it came from.
-func (t *task) setScope() {
-	switch {
-	case t.worker.scope == nil:
-		return
-	case t.delivery != nil && t.record == nil && t.payload.Batches() != nil: // loadDelivery has looked
-	case len(t.payload.Batches()) > 0:
-		t.findParent(t.payload.Batches()[0])
-	case t.delivery != nil && t.delivery.Batch != nil:
-		t.findParent(t.delivery.Batch)
-	}
-	t.worker.scope.Set(t.id, t.cameFrom)
-}
-
 // httpHeaderMessageID is ports.HeaderMessageID for a message that another workflow has sent over HTTP.
 const httpHeaderMessageID = "Message-Id"
 
 // findParent sets cameFrom, if log lines need it: to MetaParentID, or else to the id under which another workflow has sent the message.
-func (t *task) findParent(batch ports.Batch) {
-	if t.loop.term.LogContext == nil || t.cameFrom != "" {
+func (m *messageLog) findParent(batch ports.Batch) {
+	if m.loop.term.LogContext == nil || m.cameFrom != "" {
 		return
 	}
 	defer func() { _ = recover() }() // it is only for log lines
 	for i, key := range [...]string{ports.MetaParentID, ports.MetaMessageID, ports.HeaderMessageID, httpHeaderMessageID} {
-		if id := batch.Meta(key); id != "" && (i == 0 || id != t.id) {
-			t.cameFrom = redact.Shorten(id, redact.MaxName)
+		if id := batch.Meta(key); id != "" && (i == 0 || id != m.id) {
+			m.cameFrom = redact.Shorten(id, redact.MaxName)
 			return
 		}
 	}

@@ -95,6 +95,9 @@ func (n *noteTable) get(key string, ids ...string) (text string) {
 	return text
 }
 
+// read returns a note of a message, or else of its nearest ancestor that has one.
+func (n *noteTable) read(id, key string) string { return n.get(key, lineage(id)...) }
+
 func (n *noteTable) hasAny(id string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -174,7 +177,7 @@ func (t *task) endNotes(outcome flow.Outcome) {
 type messageNotes struct{ *task }
 
 func (m messageNotes) Get(key string) string {
-	return m.loop.term.notes.get(key, lineage(m.id)...)
+	return m.loop.term.notes.read(m.id, key)
 }
 
 // Set writes with the context of the workflow: a write that retry.timeout has cut off could leave a note that this node does not know of.

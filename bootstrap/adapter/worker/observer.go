@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// This file times the nested steps and the waits of a message, and places its steps in a trace.
+// This file times the nested steps of a message and the waits of a worker.
 
 // NestedStep is a service or a branch inside a component.
 type NestedStep struct {
@@ -29,31 +29,6 @@ type NestedStep struct {
 // receivedTrace returns the trace context of a delivery's sender.
 func receivedTrace(d *ports.Delivery) component.TraceContext {
 	return cmp.Or(ports.ValidTrace(d.Trace), ports.TraceInMetadata(d.Batch.Meta))
-}
-
-// joinTrace gives a message that has its envelope a span, if an agent traces.
-func (t *task) joinTrace() {
-	w := t.loop.Workflow
-	if w.Tracer != nil && t.watch.Span == (profiler.Span{}) {
-		t.watch.Span = w.Step.Probe.Within(cmp.Or(profiler.ParseTraceParent(t.payload.Envelope.Trace.Parent), w.Tracer.Trace(t.id)))
-	}
-}
-
-// stopWork reports the pass of the message through its workflow.
-func (t *task) stopWork(failed bool) {
-	t.workStart.Span = t.watch.Span // it was not known at the start
-	t.watch.Stop(&t.loop.Workflow.Step.Probe, t.workStart, failed)
-}
-
-// observed returns the context for a call of a service or a producer.
-func (t *task) observed(ctx context.Context, step *Step, lap stats.Lap) context.Context {
-	if step.Nested != nil && t.trail != nil && t.nested == nil {
-		t.nested = &nestedTimes{}
-	}
-	if step.HookedInside {
-		ctx = ports.WithApprover(ctx, t.loop.approver(step, t.id))
-	}
-	return observer{watch: t.watch, steps: step.Nested, trace: t.payload.Envelope.Trace, times: t.nested}.within(ctx, lap.Span)
 }
 
 // observer implements ports.Observer for the steps inside one span. It does not refer to its task, which it may outlive.

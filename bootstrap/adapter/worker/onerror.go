@@ -22,15 +22,15 @@ func (p *write) serveAndProduce(ctx context.Context, given ports.Batch) error {
 		if err := p.interruptionError(); err != nil {
 			return err
 		}
-		start := p.watch.Start(&s.Probe)
+		start := p.timing.watch.Start(&s.Probe)
 		r := flow.Serve{Identity: p.order.Identity, Naming: payload.ByNumber(p.order.Format, s.ID)}
 		r.Attempt = ports.Attempt{MessageID: p.order.ID, Step: s.ID, Repeated: p.order.Duplicate, Term: p.loop.term.name}
 		r.Identity.Scope = r.Identity.Scope.Within(s.ID)
-		made, err := process(p.observed(ctx, &s.Step, start), s.Service, r, batches, false)
+		made, err := process(p.timing.observed(ctx, &s.Step, start), s.Service, r, batches, false)
 		if err == nil && len(made.Failed) > 0 {
 			err = made.Reason()
 		}
-		if p.watch.Stop(&s.Probe, start, err != nil); err != nil {
+		if p.timing.watch.Stop(&s.Probe, start, err != nil); err != nil {
 			return fmt.Errorf("%s: %w", s.ID, err)
 		}
 		batches = made.Batches()

@@ -35,7 +35,7 @@ func newPartProgress(t *task) *partProgress {
 	if table == nil || t.loop.term.Unmirrored || t.payload.Shape.Parts(0) < 2 || w.Producer.Idempotent() {
 		return nil
 	}
-	_, pages := readProgress(messageNotes{t})
+	_, pages := readProgress(&t.loop.term.notes, t.id)
 	return &partProgress{
 		term:    t.loop.term,
 		id:      t.id,
@@ -47,10 +47,10 @@ func newPartProgress(t *task) *partProgress {
 }
 
 // readProgress returns the text of all pages of a message, and their number.
-func readProgress(notes ports.Notes) (text string, pages int) {
+func readProgress(notes *noteTable, id string) (text string, pages int) {
 	var all strings.Builder
 	for {
-		page := notes.Get(record.ProgressNote(pages + 1))
+		page := notes.read(id, record.ProgressNote(pages+1))
 		if page == "" {
 			return all.String(), pages
 		}

@@ -12,8 +12,7 @@ import (
 
 // prepareEndOfPart is called before a message is recorded as done. If it is a part, each ancestor that the mirror has is also recorded as
 // producing, for masters that do not know these marks. An ancestor that waits for an operator is not: any change would end its hold.
-func (t *task) prepareEndOfPart() {
-	l, id := t.loop, t.id
+func (l *Loop) prepareEndOfPart(id string) {
 	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(id) {
 		parent := part.Parent
 		splits, forOperator := l.term.Table.HasSplits(parent)
@@ -31,9 +30,7 @@ func (t *task) prepareEndOfPart() {
 }
 
 // finishParts performs flow.FinishParts.
-func (t *task) finishParts(e flow.FinishParts) {
-	l := t.loop
-	l.sendDeferred(t)
+func (l *Loop) finishParts(e flow.FinishParts) {
 	for _, id := range e.IDs {
 		if e.Contained {
 			l.term.markSplit(id)

@@ -20,7 +20,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 
 	case flow.ReadReceipt:
 		defer counts.Waited(stats.WaitMirror, stats.Now())
-		return t.readReceipt()
+		return t.loop.readReceipt(t.id)
 	case flow.Save:
 		return t.save(r)
 	case flow.Serve:
@@ -36,16 +36,18 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	case flow.SplitOff:
 		return t.splitOff(&r)
 	case flow.Store:
-		t.noteAccepted(t.message.Writes().Parts)
+		t.accepted.commit(t.message.Writes().Parts)
 		defer counts.Waited(stats.WaitStore, stats.Now())
-		return t.store(&r)
+		e, changes := t.settler.store(t.message, &r)
+		t.deferred = append(t.deferred, changes...)
+		return e
 	case flow.ReadReply:
 		return t.readReply()
 	case flow.Acknowledge:
 		defer counts.Waited(stats.WaitAcknowledgement, stats.Now())
 		return t.source.acknowledge(r)
 	case flow.Pause:
-		t.noteAccepted(t.message.Writes().Parts)
+		t.accepted.commit(t.message.Writes().Parts)
 		defer counts.Waited(stats.WaitRetry, stats.Now())
 		return t.worker.pause(t, r)
 	}
@@ -63,9 +65,9 @@ func (t *task) apply(effect flow.Effect) {
 	l, table := t.loop, t.loop.term.Table
 	switch e := effect.(type) {
 	case flow.Rest:
-		t.rest(&e)
+		t.settler.rest(&e)
 	case flow.PutBack:
-		t.putBack(e)
+		t.settler.putBack(e)
 	case flow.Park:
 		settle := t.source.takeSettle()
 		if t.delivery != nil && t.delivery.Parked != nil {
@@ -93,11 +95,12 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.MarkParts:
 		t.markParts()
 	case flow.FinishParts:
-		t.finishParts(e)
+		l.sendDeferred(t)
+		l.finishParts(e)
 	case flow.ForgetCorrection:
 		_ = l.lateWriter.Release(l.term.Work, ports.CorrectionPrefix+t.id) // if this is halted, so is the next step
 	case flow.RemoveStored:
-		t.removeStored()
+		t.settler.removeStored()
 	case flow.AwaitStandby:
 		t.provisional = t.wasOutOfReach()
 		t.worker.awaitStandby(t.id)
@@ -127,7 +130,7 @@ func (t *task) beginSpan(e flow.Begin) {
 			t.partProgress = newPartProgress(t)
 		}
 		t.progress.setStep(&t.producer.ID)
-		t.produceStart = t.watch.Start(&t.producer.Probe)
+		t.timing.produceStart = t.timing.watch.Start(&t.producer.Probe)
 	case flow.SpanTrial:
 		t.endTrial = t.worker.beginTrial(t, e.Step)
 	}
@@ -137,17 +140,17 @@ func (t *task) closeSpan(e flow.Close) {
 	l := t.loop
 	switch e.Span {
 	case flow.SpanWork:
-		t.stopWork(e.Failed)
+		t.timing.stopWork(e.Failed)
 		if e.Left {
 			l.order.messageLeft()
 		}
 	case flow.SpanProduce:
-		t.watch.Stop(&t.producer.Probe, t.produceStart, e.Failed)
+		t.timing.watch.Stop(&t.producer.Probe, t.timing.produceStart, e.Failed)
 		t.progress.setStep(nil)
 		t.partProgress.end()
-		t.producer, t.written, t.partProgress = nil, nil, nil
+		t.producer, t.group.written, t.partProgress = nil, nil, nil
 		if e.Failed {
-			t.noteAccepted(t.message.Writes().Parts)
+			t.accepted.commit(t.message.Writes().Parts)
 		}
 	case flow.SpanTrial:
 		t.endTrial()

@@ -26,9 +26,9 @@ type write struct {
 
 // produce performs flow.Produce.
 func (t *task) produce(r *flow.Produce) (e flow.Event) {
-	p, shared := &write{task: t, order: r}, t.isWritten()
+	p, shared := &write{task: t, order: r}, t.group.hasWritten(t.request)
 	if shared {
-		p, t.written = t.written[0], t.written[1:]
+		p = t.group.takeWritten()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for _, a := range p.answers {
@@ -39,11 +39,11 @@ func (t *task) produce(r *flow.Produce) (e flow.Event) {
 	} else if e = t.interruption(); e.Result != flow.OK {
 		return e
 	} else {
-		t.wroteAlone = true
+		t.group.wroteAlone = true
 		t.worker.call([]*write{p})
 	}
 	p.recordAccepted()
-	moreInGroup := shared && p.err == nil && len(t.written) > 0 // the last result of the group commits them all
+	moreInGroup := shared && p.err == nil && len(t.group.written) > 0 // the last result of the group commits them all
 	if t.partProgress != nil && !moreInGroup && !p.endsMessage() {
 		t.partProgress.Commit()
 	}
@@ -113,7 +113,7 @@ func (l *Loop) callProducer(ctx context.Context, writes []*write) (results []err
 		if err != nil {
 			return forAll(err)
 		}
-		group[i] = ports.Write{Batch: b, Context: ports.WithCall(p.observed(ctx, &p.producer.Step, p.produceStart), func(c *ports.Call) {
+		group[i] = ports.Write{Batch: b, Context: ports.WithCall(p.timing.observed(ctx, &p.producer.Step, p.timing.produceStart), func(c *ports.Call) {
 			if p.describe(c); len(writes) > 1 {
 				c.Answer = p.keepAnswer
 			}
@@ -216,7 +216,7 @@ func (p *write) produceAlone(ctx context.Context, b ports.Batch) error {
 	}
 	if ctx = p.source.response.in(ctx); len(p.producer.Services) > 0 {
 		return p.serveAndProduce(ctx, b)
-	} else if p.order.Cause == nil && p.partWrites() != nil && p.hasAccepted() {
+	} else if p.order.Cause == nil && p.partWrites() != nil && p.accepted.exist() {
 		return p.produceRest(ctx, b)
 	}
 	return p.producer.Produce(ctx, b)

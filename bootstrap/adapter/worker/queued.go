@@ -10,9 +10,9 @@ import (
 // A claimed message may wait in a queue for as long as an earlier one is retried. An operator's order to drop or fail it does not wait for
 // that: a temporary worker carries it out, and the queue then skips the message. No step runs under such an order, so nothing overtakes.
 
-// queued is the state of a task in a queue.
-type queued struct {
-	// inQueue is set from enqueue to dequeue. Only the goroutine that takes the token from idle may run the task meanwhile.
+// queueState decides which goroutine may run a task that waits in a queue: the one that takes it out, or one that carries out an order.
+type queueState struct {
+	// inQueue is set from enter to leave. Only the goroutine that takes the token from idle may run the task meanwhile.
 	inQueue bool
 	idle    chan struct{}
 	// obeyed says that an order has ended the task. It has released everything but its place.
@@ -21,51 +21,74 @@ type queued struct {
 	predecessor *string
 }
 
+// enter is called before the task is put into a queue. The caller has the token.
+func (q *queueState) enter(o *order, id string) {
+	q.inQueue = true
+	if q.idle == nil {
+		q.idle, q.predecessor = make(chan struct{}, 1), o.enqueued(id)
+	}
+}
+
+// leave waits for the token if the task is in a queue, and reports whether it was.
+func (q *queueState) leave() bool {
+	if !q.inQueue {
+		return false
+	}
+	<-q.idle
+	q.inQueue = false
+	return true
+}
+
+// tryTakeToken returns false if another goroutine has the task.
+func (q *queueState) tryTakeToken() bool {
+	select {
+	case <-q.idle:
+		return true
+	default:
+		return false
+	}
+}
+
+func (q *queueState) returnToken() { q.idle <- struct{}{} }
+
 // enqueue is called before a task with a claim is put into a queue.
 func (t *task) enqueue() {
-	t.inQueue = true
-	if t.idle == nil {
-		t.idle, t.predecessor = make(chan struct{}, 1), t.loop.order.enqueued(t.id)
-	}
+	t.queued.enter(t.loop.order, t.id)
 	t.awaitOrders()
 }
 
 func (t *task) awaitOrders() {
 	obey := func() { t.loop.term.Background.Go(t.obey) }
 	t.claim.OnOrder(obey)
-	if t.idle <- struct{}{}; t.isOrdered() {
+	t.queued.returnToken()
+	if t.operator.hasOrder() {
 		obey()
 	}
 }
 
-func (t *task) isOrdered() bool { return t.dropping() != nil || t.failing() != nil }
-
 // dequeue is called before a task is used that may come from a queue. It returns false if the task has ended there.
 func (t *task) dequeue() bool {
-	if t.inQueue {
-		<-t.idle
-		t.inQueue = false
+	if t.queued.leave() {
 		t.claim.OnOrder(nil)
 	}
-	if t.obeyed && t.place != nil {
+	if t.queued.obeyed && t.place != nil {
 		t.loop.queue.leave(t)
 	}
-	return !t.obeyed
+	return !t.queued.obeyed
 }
 
 // obey carries out the order for a queued task, unless another goroutine has the task.
 func (t *task) obey() {
-	select {
-	case <-t.idle:
-	default:
+	q := &t.queued
+	if !q.tryTakeToken() {
 		return
 	}
-	if !t.obeyed && t.isOrdered() {
-		t.loop.order.takenOut(t.id, t.predecessor)
-		t.loop.withWorker(func(w *worker) { t.obeyed = w.obey(t) })
+	if !q.obeyed && t.operator.hasOrder() {
+		t.loop.order.takenOut(t.id, q.predecessor)
+		t.loop.withWorker(func(w *worker) { q.obeyed = w.obey(t) })
 	}
-	if t.obeyed {
-		t.idle <- struct{}{}
+	if q.obeyed {
+		q.returnToken()
 		return
 	}
 	t.awaitOrders()
@@ -75,7 +98,7 @@ func (t *task) obey() {
 func (w *worker) obey(t *task) bool {
 	w.cancel()
 	for begun := w.attach(t); begun && !t.hasEnded(); t.advance() {
-		if t.endRefusedFail(t.request) || !t.isOrdered() {
+		if t.endRefusedFail(t.request) || !t.operator.hasOrder() {
 			w.putDown(t)
 			return false
 		}

@@ -21,7 +21,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	s, pure := &w.Services[r.Service], w.Policy.Services[r.Service].Pure
 	first := r.Service == 0 && w.Step.Hook != nil
 	// A pure service does no harm on a node that has just lost its role, so it skips the gate, which has to read the clock.
-	if !pure || first || s.IsHooked() || t.loop.ctx.Err() != nil || t.dropping() != nil {
+	if !pure || first || s.IsHooked() || t.loop.ctx.Err() != nil || t.operator.dropping() != nil {
 		if e := t.interruption(); e.Result != flow.OK {
 			return e
 		}
@@ -36,7 +36,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 		return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err}))
 	}
 	t.progress.setStep(&s.ID)
-	t.serveStart = t.watch.Start(&s.Probe)
+	t.timing.serveStart = t.timing.watch.Start(&s.Probe)
 	undivided := r.Naming.ByContent && content.Batches()[0].Name(0) == 0
 	made, err := t.process(r, content.Batches(), content.IsShared())
 	if undivided && made.Parts > 1 {
@@ -50,7 +50,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 		made.Failed = nil // failed parts continue with their errors on them
 	}
 	t.progress.setStep(nil)
-	t.watch.Stop(&s.Probe, t.serveStart, err != nil || len(made.Failed) > 0)
+	t.timing.watch.Stop(&s.Probe, t.timing.serveStart, err != nil || len(made.Failed) > 0)
 	switch {
 	case err != nil:
 		s.Counts.Failed(err)
@@ -70,7 +70,7 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (payloa
 		r.Attempt = ports.Attempt{}
 	}
 	s := &w.Services[r.Service]
-	ctx := t.observed(t.source.response.in(t.worker.ctx), &s.Step, t.serveStart)
+	ctx := t.timing.observed(t.source.response.in(t.worker.ctx), &s.Step, t.timing.serveStart)
 	if r.Attempt.MessageID != "" {
 		ctx = ports.WithCall(ctx, func(c *ports.Call) {
 			c.Writes.Parts, c.Claims, c.Owners = t.partWrites(), cmp.Or(t.message.Writes().Parts, &t.ownClaims), &t.owners
@@ -183,11 +183,12 @@ func (t *task) splitOff(r *flow.SplitOff) flow.Event {
 	}
 	child := l.newTask(id, content)
 	child.worker, child.claim, child.parent = t.worker, claim, t
-	child.watch.Inherit(&t.watch)
+	child.operator = t.operator
+	child.timing.watch.Inherit(&t.timing.watch)
 	child.progress.setReceived(t.progress.received())
 	l.term.notes.keepFor(id)
 	if table := t.message.Writes().Parts; r.First != nil && table != nil { // a part that a pure service has failed reads its parent's note
-		child.noteAccepted(table, table.Part(part, 0))
+		child.accepted.commit(table, table.Part(part, 0))
 	}
 	child.start(r.Child.With(content))
 	child.run()

@@ -27,8 +27,6 @@ type task struct {
 	retry    *Retry
 	digest   string
 	sender   sender
-	// cameFrom is the id of the message that this one came from, for log lines.
-	cameFrom string
 	// retryID is ports.Call.RetryID.
 	retryID string
 
@@ -45,55 +43,51 @@ type task struct {
 	deferred []cluster.Op
 	// owesCommit says that the deferred changes and the worker's previous end wait for the first note of the producer.
 	owesCommit bool
-	// written are the writes that a group has made ahead of their requests, in order.
-	written []*write
-	// ownClaims is the ports.Call.Claims of services unless the task recordsParts.
+	// ownClaims is the ports.Call.Claims of services unless the accepted writes are recorded.
 	ownClaims ports.PartWrites
 	owners    ports.Owners
-	// lone caches loneBatches; nil before its first call.
-	lone []int
-	// wroteAlone says that it has made a write outside of a group.
-	wroteAlone bool
-	// endedEarly says that its end is committed before the writes of its group, because a repeated lookup might not filter it again.
-	endedEarly bool
 	// anonymous says that the engine has made its id, offered that a commit has had its reception.
 	anonymous, offered bool
 	// returned says that its notes are kept for the next delivery of the id.
 	returned bool
 	// resumes is set if order.beginResumption has counted it.
 	resumes bool
-	// inheritsProgress is set if an earlier attempt has left a record.ProgressNote.
-	inheritsProgress bool
-	// unstored is the message as the store has failed to take it, or nil.
-	unstored *ports.Failed
 	// provisional says that it is a suspect whose trials are a flow.ProvisionalTrial.
 	provisional bool
+	// endTrial ends the open flow.SpanTrial.
+	endTrial func()
+	// producer is that of the open flow.SpanProduce, or nil. partProgress may be nil even then.
+	producer     *Producer
+	partProgress *partProgress
 
-	source   source
-	payload  *payload.Payload
-	progress progress
-	spans
-	queued
+	payload *payload.Payload
 	// trail is nil unless the history records the message. original is Replay.Original.
 	trail    *trail
 	original string
-}
 
-// spans is what the open spans of a message need for their end.
-type spans struct {
-	work                                stats.Work
-	watch                               stats.Stopwatch
-	workStart, serveStart, produceStart stats.Lap
-	nested                              *nestedTimes
-	producer                            *Producer
-	partProgress                        *partProgress
-	endTrial                            func()
+	// Each of these does one job for the message. settler is set when the state machine starts.
+	source   source
+	operator operatorOrders
+	queued   queueState
+	group    groupMember
+	accepted acceptedWrites
+	settler  settler
+	progress progress
+	timing   timing
+	log      messageLog
 }
 
 func (l *Loop) newTask(id string, content *payload.Payload) *task {
-	t := &task{id: id, loop: l, payload: content, source: source{loop: l, id: id}}
-	t.watch = stats.NewStopwatch(id, l.term.name)
-	return t
+	return &task{
+		id:       id,
+		loop:     l,
+		payload:  content,
+		source:   source{loop: l, id: id},
+		group:    groupMember{workflow: l.Workflow, payload: content},
+		accepted: acceptedWrites{loop: l, id: id, payload: content},
+		timing:   timing{loop: l, id: id, trace: &content.Envelope.Trace, watch: stats.NewStopwatch(id, l.term.name)},
+		log:      messageLog{loop: l, id: id},
+	}
 }
 
 func (l *Loop) deliveryTask(d *ports.Delivery) *task {
@@ -112,6 +106,7 @@ func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 func (l *Loop) replayTask(r Replay) *task {
 	t := l.newTask(r.Record.MessageID, payload.New(&l.payloads))
 	t.claim, t.record, t.digest = r.Claim, &r.Record, record.Receipt(r.Record.Receipt).Digest()
+	t.operator.claim = r.Claim
 	t.original, t.sender.tag = r.Original, record.Receipt(r.Record.Receipt).Sender()
 	return t
 }
@@ -128,7 +123,7 @@ func (t *task) tryClaim() (claimed bool, released <-chan struct{}) {
 		claim.Release()
 		return false, nil
 	}
-	t.claim = claim
+	t.claim, t.operator.claim = claim, claim
 	return true, nil
 }
 
@@ -160,7 +155,7 @@ func (t *task) awaitClaim(w *worker) bool {
 // size returns about how many bytes the message has now.
 func (t *task) size() (bytes int64) {
 	switch {
-	case !t.inQueue && t.payload.Batches() != nil:
+	case !t.queued.inQueue && t.payload.Batches() != nil:
 		if bytes = int64(t.payload.EncodedSize()); bytes == 0 {
 			for _, b := range t.payload.Batches() {
 				bytes += b.Size()
@@ -192,6 +187,7 @@ func (t *task) begin() bool {
 	policy, table := &t.loop.Workflow.Policy, t.loop.term.Table
 	switch {
 	case t.retry != nil:
+		t.log.releasedBy = t.retry.Who
 		t.source.settle, t.retryID = table.Unpark(t.id), rand.Text()
 		t.start(flow.Retried(policy, t.record, t.payload, table.Splits(t.id), t.retry.Order, t.source.settle != nil))
 	case t.delivery == nil:
@@ -212,7 +208,9 @@ func (t *task) start(m *flow.Message) {
 	if t.message = m; t.source.settle == nil && t.digest != "" && t.loop.Workflow.Policy.Responds {
 		t.source.response = &response{}
 	}
+	t.settler = settler{loop: t.loop, id: t.id, payload: t.payload, progress: &t.progress, log: &t.log, record: t.record, retry: t.retry}
 	t.trail = openTrail(t)
+	t.timing.forHistory = t.trail != nil
 	t.step(flow.Event{})
 }
 
@@ -262,7 +260,7 @@ func (t *task) hasEnded() bool {
 	return ended || t.message == nil // a refused delivery has no state machine
 }
 
-func (t *task) isEnding() bool { return t.endedEarly || t.hasEnded() || t.message.IsEnding() }
+func (t *task) isEnding() bool { return t.group.endedEarly || t.hasEnded() || t.message.IsEnding() }
 
 // run performs requests until the message has ended.
 func (t *task) run() {
@@ -282,21 +280,18 @@ func (t *task) release() {
 		t.loop.order.endResumption()
 	}
 	t.memory.Release()
-	t.work.End(t.payload.EncodedSize())
+	t.timing.work.End(t.payload.EncodedSize())
 	if end, _ := t.request.(flow.End); t.retry != nil {
 		t.retry.Outcome <- end.Outcome
 	}
 }
 
-// dropping returns the order to drop the message, or its parent; nil if there is none.
-func (t *task) dropping() *inflight.Drop {
-	switch {
-	case t.parent != nil:
-		return t.parent.dropping()
-	case t.claim != nil:
-		return t.claim.Dropping()
+// whole returns the task of which t is a part, or t itself.
+func (t *task) whole() *task {
+	if t.parent != nil {
+		return t.parent.whole()
 	}
-	return nil
+	return t
 }
 
 func (t *task) facts() flow.Facts {
@@ -304,8 +299,8 @@ func (t *task) facts() flow.Facts {
 	f := flow.Facts{
 		Format: l.term.Understood(), Unmirrored: l.term.Unmirrored,
 		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
-		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
-		Response: t.source.response.get(), Failing: t.failing() != nil,
+		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.operator.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
+		Response: t.source.response.get(), Failing: t.operator.failing() != nil,
 	}
 	f.SentElsewhere = f.SentElsewhere || t.mayPrecedeRestore()
 	if l.order.isBlocked() {
@@ -332,7 +327,7 @@ func (t *task) interruption() flow.Event {
 // ownInterruption is interruption without the gate.
 func (t *task) ownInterruption() flow.Event {
 	switch {
-	case t.dropping() != nil:
+	case t.operator.dropping() != nil:
 		return flow.Event{Result: flow.DropOrdered}
 	case t.place != nil && t.loop.order.isBlocked(): // it has begun before the earlier message was left
 		return halted(t.loop.stopping())

@@ -220,7 +220,7 @@ func (r *trail) recordStep(t *task, e *flow.Event) {
 	} else if event.Err != nil {
 		event.Err = errors.New((&flow.Failure{Step: event.Step, Err: event.Err}).Text())
 	}
-	event.Detail = t.nested.appendTo(event.Detail)
+	event.Detail = t.timing.nested.appendTo(event.Detail)
 	t.worker.answered.Store(nil)
 	r.Add(event)
 }

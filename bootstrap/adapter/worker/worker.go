@@ -165,7 +165,7 @@ func (w *worker) end(t *task) {
 	switch {
 	case t.hasEnded():
 		w.finish(t)
-	case t.place != nil && w.ending == nil && t.message.MayOverlap(l.pace(), !t.wroteAlone):
+	case t.place != nil && w.ending == nil && t.message.MayOverlap(l.pace(), !t.group.wroteAlone):
 		l.ends.add(t)
 	case w.ending != nil || l.term.Unmirrored || l.slots != nil:
 		w.commit(t)
@@ -268,7 +268,7 @@ func (w *worker) attach(t *task) bool {
 		if t.delivery == nil {
 			_ = budget.Grow(w.ctx, int64(len(t.record.Payload))) // if the workflow stops meanwhile, the first step notices that
 		}
-		t.work, t.workStart = w.loop.Workflow.Stats.Begin(), t.watch.Start(&w.loop.Workflow.Step.Probe)
+		t.timing.startWork()
 	}
 	if t.worker = w; t.claim == nil && !t.awaitClaim(w) {
 		t.start(flow.Untaken(&w.loop.Workflow.Policy, t.arrival(), t.payload, w.loop.stopping(), false))
@@ -304,7 +304,7 @@ func (w *worker) forget(t *task) {
 	w.current.Store(nil)
 	w.answered.Store(nil)
 	w.scope.Set("", "")
-	if t.isOrdered() {
+	if t.operator.hasOrder() {
 		w.cancel()
 		w.renew()
 	}

@@ -1,0 +1,59 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// timing measures the pass of one message through its workflow, and places its steps in a trace.
+type timing struct {
+	loop *Loop
+	id   string
+	// trace is the trace context in the envelope of the message. It is empty until the message is loaded.
+	trace *component.TraceContext
+
+	work  stats.Work
+	watch stats.Stopwatch
+	// These are the starts of the whole pass, of the latest service and of the open flow.SpanProduce.
+	workStart, serveStart, produceStart stats.Lap
+	// forHistory is set if the history records the message. nested then has the times of the steps inside the current component.
+	forHistory bool
+	nested     *nestedTimes
+}
+
+// startWork is called when the first worker takes the message.
+func (t *timing) startWork() {
+	w := t.loop.Workflow
+	t.work = w.Stats.Begin()
+	t.workStart = t.watch.Start(&w.Step.Probe)
+}
+
+// joinTrace gives a message that has its envelope a span, if an agent traces.
+func (t *timing) joinTrace() {
+	w := t.loop.Workflow
+	if w.Tracer != nil && t.watch.Span == (profiler.Span{}) {
+		t.watch.Span = w.Step.Probe.Within(cmp.Or(profiler.ParseTraceParent(t.trace.Parent), w.Tracer.Trace(t.id)))
+	}
+}
+
+// stopWork reports the pass of the message through its workflow.
+func (t *timing) stopWork(failed bool) {
+	t.workStart.Span = t.watch.Span // it was not known at the start
+	t.watch.Stop(&t.loop.Workflow.Step.Probe, t.workStart, failed)
+}
+
+// observed returns the context for a call of a service or a producer.
+func (t *timing) observed(ctx context.Context, step *Step, lap stats.Lap) context.Context {
+	if step.Nested != nil && t.forHistory && t.nested == nil {
+		t.nested = &nestedTimes{}
+	}
+	if step.HookedInside {
+		ctx = ports.WithApprover(ctx, t.loop.approver(step, t.id))
+	}
+	return observer{watch: t.watch, steps: step.Nested, trace: *t.trace, times: t.nested}.within(ctx, lap.Span)
+}
