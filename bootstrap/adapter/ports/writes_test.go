@@ -1,7 +1,6 @@
 package ports_test
 
 import (
-	"reflect"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -18,7 +17,7 @@ func TestMergeOfWrites(t *testing.T) {
 		}
 		tables = append(tables, w)
 	}
-	same := reflect.DeepEqual
+	same := sameStates
 	for i, a := range tables {
 		for k, b := range tables {
 			c, both := tables[i*k%len(tables)], a.Merge(b)
@@ -31,6 +30,23 @@ func TestMergeOfWrites(t *testing.T) {
 			}
 		}
 	}
+}
+
+// sameStates compares two tables of TestMergeOfWrites. The order in which their writes were accepted does not count.
+func sameStates(a, b ports.Writes) bool {
+	first, second := a.Parts, b.Parts
+	a.Parts, b.Parts = nil, nil
+	if first == nil || second == nil {
+		return a == b && first == second
+	}
+	for part := range ports.Digest(3) {
+		for writer := range ports.Digest(3) {
+			if first.State(part, writer) != second.State(part, writer) {
+				return false
+			}
+		}
+	}
+	return a == b && first.Occurrence == second.Occurrence && first.CountAccepted() == second.CountAccepted()
 }
 
 func TestStoredFormOfWrites(t *testing.T) {
