@@ -183,6 +183,7 @@ FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS|TestCol
 .PHONY: connectors
 connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
 	$(call if-affected,$(sort $(CONNECTOR_TESTS)),UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=25m -skip='$(FURTHER_RELAYS)',$$packages))
+	$(call if-affected,./test/e2e/alarms,UNDERSTUDY_CONNECTORS=1 $(call go-test,-count=1 -vet=off -timeout=15m -run=TestAlarms/servers,$$packages))
 
 .PHONY: debs
 debs: ## list the Debian packages that make connectors needs
