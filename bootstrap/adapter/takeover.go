@@ -86,6 +86,8 @@ type takeover struct {
 	records []flow.Record
 	// onTrial has the reason for holding each message that the last master left on trial.
 	onTrial map[string]string
+	// sinceProgress is the result of record.TakeoversSinceProgress.
+	sinceProgress map[string]int
 	// releases remove the marks of messages that are not among the entries.
 	releases []func()
 }
@@ -119,6 +121,9 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 	for _, e := range entries {
 		if ports.IsMark(e.MessageID) {
 			continue
+		}
+		if takeovers, found := t.sinceProgress[e.MessageID]; found {
+			e.Takeovers = min(e.Takeovers, takeovers)
 		}
 		if err := t.admit(ctx, flow.Record{Entry: e}, byID); err != nil {
 			return err
@@ -157,6 +162,7 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 
 func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID map[string]*ports.Entry) {
 	t.onTrial = map[string]string{}
+	t.sinceProgress = record.TakeoversSinceProgress(entries)
 	if finished := t.InheritNotes(entries); t.claims == nil { // otherwise the messages may be those of this term
 		t.ForgetNotes(slices.Sorted(maps.Keys(finished))...)
 	}
@@ -263,7 +269,9 @@ func (t *takeover) holdOnTrial(ctx context.Context) error {
 		if l := t.loopOf(e.WorkflowID); t.FellSilent && l != nil && !l.Workflow.Policy.IsSuspect(&t.records[i]) {
 			continue
 		}
-		if strings.HasPrefix(reason, flow.ProvisionalTrial) {
+		// The trial of many parts is long. If one of them is poison, the next trial begins with it, and has no progress.
+		progressed := t.sinceProgress[e.MessageID] == 1
+		if progressed || strings.HasPrefix(reason, flow.ProvisionalTrial) {
 			t.records[i].Retrial = true
 			continue
 		}

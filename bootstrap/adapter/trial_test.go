@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -86,6 +87,44 @@ func TestTrial(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				w.expect(t, test.want...)
+				stop(t, a)
+			})
+		})
+	}
+}
+
+// A master that has delivered further parts of a message does not count against that message.
+func TestConfirmedPartsAreProgress(t *testing.T) {
+	page := func(number, takeovers int, text string) ports.Entry {
+		e := ports.Entry{Takeovers: takeovers}
+		e.MessageID, e.Payload = record.NoteMark("a", record.ProgressNote(number)), []byte(text)
+		return e
+	}
+	trial := ports.Entry{Takeovers: 1}
+	trial.MessageID, trial.Payload = ports.TrialPrefix+"a", []byte("it may be what ends them")
+	first, further, rewritten := page(1, 3, "a1 b1\n"), page(2, 1, "a2 b2\n"), page(2, 1, "a1 b2\n")
+	tests := map[string]struct {
+		marks            []ports.Entry
+		tried, delivered bool
+	}{
+		"a further part":            {marks: []ports.Entry{first, further}, delivered: true},
+		"no further part":           {marks: []ports.Entry{first}, tried: true, delivered: true},
+		"a part with other content": {marks: []ports.Entry{first, rewritten}, tried: true, delivered: true},
+		"a trial with progress":     {marks: []ports.Entry{first, further, trial}, tried: true, delivered: true},
+		"a trial without progress":  {marks: []ports.Entry{first, rewritten, trial}},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				w.shared = true
+				entries := append(slices.Clone(test.marks), taken(3, "a", cluster.EntryProducing, "same"))
+				a := w.start(t, workflowText("services: [{id: same, do: x}]"), entries...)
+				time.Sleep(time.Minute)
+				events := w.calls()
+				tried, delivered := slices.Contains(events, onTrial), slices.Contains(events, "mirror done a")
+				if tried != test.tried || delivered != test.delivered {
+					t.Errorf("tried alone: %v, delivered: %v, in %q", tried, delivered, events)
+				}
 				stop(t, a)
 			})
 		})

@@ -20,11 +20,13 @@ const (
 	// RepeatedNote is set for a message that may have sent its split-off parts too. Their own entries cannot record that, because any
 	// change would end a hold.
 	RepeatedNote = "(parts repeated)"
+	// progressPrefix begins the key of a ProgressNote.
+	progressPrefix = "(progress)"
 )
 
 // ProgressNote returns the key of a page of the writes that were accepted during an attempt, in the encoding of an AcceptedNote. Pages count
 // from 1, without gaps. Versions up to 0.5.0 ignore them, and repeat those writes with the mark.
-func ProgressNote(page int) string { return "(progress)" + strconv.Itoa(page) }
+func ProgressNote(page int) string { return progressPrefix + strconv.Itoa(page) }
 
 // SkippedNote returns the key of the note that counts the removed services which a message has left out after a step of its route. Without
 // it, the route would not show which step may have the message, and a service that is added later could change or move its parts.

@@ -37,7 +37,7 @@ func TestCrashRepeatsOneWriteOfASplitMessage(t *testing.T) {
 func TestProgressOutlastsSeveralCrashes(t *testing.T) {
 	const orders = 200
 	p := newSplitPlan("split", orders)
-	p.Settings, p.Events = map[string]string{"max-takeovers": "0"}, map[int]string{450: "crash", 600: "crash", 900: "crash"}
+	p.Events = map[int]string{450: "crash", 600: "crash", 900: "crash"}
 	w := simulate(t, p)
 	report(t, w)
 	if w.master.term.Number != 4 || len(w.writes) > orders+len(p.Events) {
