@@ -296,6 +296,25 @@ func TestAcceptedPartsAreCommittedWhileAnotherBranchWaits(t *testing.T) {
 	}
 }
 
+// Which branch finishes last is open. Even if it is the one that succeeds, its part is committed before the pause.
+func TestAcceptedPartsAreCommittedBeforeASwitchRetries(t *testing.T) {
+	r, table := newTargets(map[string]error{"a": errDown}), &ports.PartWrites{}
+	to := r.open(t, "switch: {retry_until_success: true, cases: [{check: this == 1, output: A}, {output: B}]}")
+	ctx := within(t)
+	stopping, stop := context.WithCancel(ctx)
+	stop()
+	committed := 0
+	progress := commitObserver{committed: func() { committed = table.CountAccepted() }}
+	b := batch("1", "2")
+	b.SetMeta(ports.MetaMessageID, "m")
+	err := to.Produce(ports.WithCall(ctx, func(c *ports.Call) {
+		c.Notes, c.Writes.Parts, c.Progress, c.Stopping = r, table, progress, stopping
+	}), b)
+	if err == nil || committed != 1 {
+		t.Errorf("%d accepted writes were committed before the result %v, want 1", committed, err)
+	}
+}
+
 func TestPrimaryThatDoesNotOpen(t *testing.T) {
 	r := newTargets(map[string]error{"open a": errRefused, "open b": errDown})
 	to := r.open(t, "fallback: [A, B, C]")

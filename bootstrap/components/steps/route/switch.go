@@ -92,6 +92,7 @@ func (s *Switch) Produce(ctx context.Context, batch ports.Batch) error {
 		if err = a.end(); temporary == nil || !s.untilSuccess || endsWork(err) {
 			return err
 		}
+		bridge.CommitAccepted(ctx) // the engine gets no result to commit until all branches have succeeded
 		pause := pauses.Next()
 		if ports.CallOf(ctx).Retrying(temporary, pause); !ports.CallOf(ctx).Writes.Unanswered {
 			ctx = ports.WithCall(ctx, func(c *ports.Call) { c.Writes.Unanswered = true })
