@@ -158,6 +158,8 @@ type factory struct {
 	closing    time.Duration // what a producer takes to close
 	changeOver func()        // nil: nothing
 	away       func() error  // why producers have no connection; nil: they have one
+	// producing, if not nil, is called at the start of each produce.
+	producing func(context.Context)
 }
 
 func (f *factory) Inspect(ports.Spec) ports.Inspection {
@@ -348,6 +350,9 @@ type producer struct {
 
 func (p *producer) Open(context.Context) error { return p.world.call("open %s", p.id) }
 func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
+	if producing := p.world.factory.producing; producing != nil {
+		producing(ctx)
+	}
 	x := b.(*batch)
 	extra := ""
 	for _, key := range []string{ports.MetaPossibleDuplicate, ports.MetaErrorStep, ports.MetaError} {

@@ -35,6 +35,9 @@ func newPartProgress(t *task) *partProgress {
 	if table == nil || t.loop.term.Unmirrored || t.payload.Shape.Parts(0) < 2 || w.Producer.Idempotent() {
 		return nil
 	}
+	if t.message.MayGetOtherParts() { // a marked repeat is better than a part that is left out in place of another
+		return nil
+	}
 	_, pages := readProgress(&t.loop.term.notes, t.id)
 	return &partProgress{
 		term:    t.loop.term,
