@@ -130,7 +130,7 @@ func (c *Client) attempt(ctx context.Context, messages []*component.Message, d d
 		return nil, &component.ContentError{Err: err}
 	}
 	for held := c.shared.holds.postpone(address, errHeld); held != nil; held = c.shared.holds.postpone(address, errHeld) {
-		held = c.shared.hide(fmt.Errorf("%s %s: %w", c.verb, plainURL(address), held))
+		held = ports.Rejected(c.shared.hide(fmt.Errorf("%s %s: %w", c.verb, plainURL(address), held)))
 		if c.failsOver {
 			return nil, held
 		}
@@ -170,8 +170,8 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 	if c.dumpLevel != "" {
 		c.dump(ctx, "request", place, request.Header, body)
 	}
-	var sent atomic.Int32 // net/http repeats a request after a redirect, and if a reused connection ends without an answer
-	request = request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{WroteHeaders: func() { sent.Add(1) }}))
+	var seen traffic
+	request = request.WithContext(httptrace.WithClientTrace(request.Context(), seen.trace()))
 	response, err := c.http.Do(request) //nolint:bodyclose // read closes it, or passes it on
 	if err != nil {
 		if inner, is := errors.AsType[*url.Error](err); is {
@@ -179,6 +179,9 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = fmt.Errorf("no answer within %s (timeout): %w", c.timeout, err)
+		}
+		if seen.foundNoConnection() {
+			err = ports.Rejected(err)
 		}
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
@@ -192,7 +195,7 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 		c.tokens.doubted.Store(nil)
 	}
 	if err != nil {
-		if sent.Load() <= 1 && c.isDefiniteRefusal(response.StatusCode) {
+		if seen.requests.Load() <= 1 && c.isDefiniteRefusal(response.StatusCode) {
 			err = ports.Rejected(err)
 		} else {
 			err = ports.Inconclusive(err)
@@ -202,6 +205,30 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 	got.address = address
 	messages[0].Answer = "HTTP " + strconv.Itoa(response.StatusCode)
 	return got, nil
+}
+
+// traffic records what one call of http.Client.Do has done. It repeats a request after a redirect, and if a reused connection ends without
+// an answer.
+type traffic struct {
+	// asked is set once the call has asked for a connection, and connected once it has had any, also one to a proxy.
+	asked, connected atomic.Bool
+	requests         atomic.Int32
+}
+
+// foundNoConnection reports whether it is certain that nothing has been sent.
+func (t *traffic) foundNoConnection() bool { return t.asked.Load() && !t.connected.Load() }
+
+func (t *traffic) trace() *httptrace.ClientTrace {
+	return &httptrace.ClientTrace{
+		GetConn: func(string) { t.asked.Store(true) },
+		ConnectDone: func(_, _ string, err error) {
+			if err == nil {
+				t.connected.Store(true)
+			}
+		},
+		GotConn:      func(httptrace.GotConnInfo) { t.connected.Store(true) },
+		WroteHeaders: func() { t.requests.Add(1) },
+	}
 }
 
 // plainURL is a URL as messages show it: without login, query and fragment, which may be secret.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
 func TestOnlyADefiniteRefusalLeavesNoDoubt(t *testing.T) {
@@ -50,5 +51,38 @@ func TestOnlyADefiniteRefusalLeavesNoDoubt(t *testing.T) {
 				t.Errorf("%v gives the state %d, want %d", err, ports.StateAfter(err), test.want)
 			}
 		})
+	}
+}
+
+func TestARequestThatWasNeverSentLeavesNoDoubt(t *testing.T) {
+	down := "http://127.0.0.1:" + strconv.Itoa(freeport.For(t))
+	redirects := httptest.NewServer(http.RedirectHandler(down, http.StatusTemporaryRedirect))
+	defer redirects.Close()
+	drops := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer drops.Close()
+	for options, want := range map[string]ports.WriteState{
+		"url: " + down: ports.NotSent,
+		"url: " + drops.URL + "\nproxy_url: " + down:         ports.NotSent,
+		"url: " + down + "\nproxy_url: " + drops.URL:         ports.InDoubt,
+		"url: " + redirects.URL + "\nfollow_redirects: true": ports.InDoubt,
+	} {
+		if err := newTestSender(t, options+"\nretries: 1\nretry_period: 1ms").deliver(t, "m1", "order"); ports.StateAfter(err) != want {
+			t.Errorf("%q: %v gives the state %d, want %d", options, err, ports.StateAfter(err), want)
+		}
+	}
+}
+
+func TestARequestThatIsHeldBackLeavesNoDoubt(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "60")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	sender := newTestSender(t, "url: "+server.URL+"\nretries: 0")
+	sender.failsOver = true
+	for _, want := range []ports.WriteState{ports.InDoubt, ports.NotSent} {
+		if err := sender.deliver(t, "m1", "order"); ports.StateAfter(err) != want {
+			t.Errorf("%v gives the state %d, want %d", err, ports.StateAfter(err), want)
+		}
 	}
 }
