@@ -115,7 +115,7 @@ func (a *analyzer) instance(s *steptree.Step) (_ *bridge.Instance, faults []erro
 	}
 	built, err := bridge.Build(*s.Definition, a.options(s), a.env(s))
 	if err == nil {
-		built.Key = s.Key
+		built.Key, built.External = s.Key, a.types.isExternal(&s.Definition.Spec)
 	}
 	if declared := a.declared(s); err == nil && declared.RowOption != "" {
 		if rows := a.csvOrigin(s); rows.FromCSV {

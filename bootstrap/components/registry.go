@@ -89,14 +89,17 @@ type registry struct {
 	component.Registry
 	native  native.Types
 	runtime *benthos.Runtime
+	// external has the components that are not built in.
+	external []component.Definition
 }
 
 // fill registers the built-in components, those that are compiled into the program, and those of extra, which may be nil.
 func (r *registry) fill(extra *component.Registry) (faults []error) {
-	definitions := slices.Concat(bridged(), r.native.Definitions(), component.Default.Definitions())
+	r.external = component.Default.Definitions()
 	if extra != nil && extra != component.Default {
-		definitions = append(definitions, extra.Definitions()...)
+		r.external = slices.Concat(r.external, extra.Definitions())
 	}
+	definitions := slices.Concat(bridged(), r.native.Definitions(), r.external)
 	for kind, names := range kinds {
 		taken := r.unregistered(kind)
 		for _, definition := range definitions {
@@ -112,6 +115,11 @@ func (r *registry) fill(extra *component.Registry) (faults []error) {
 		}
 	}
 	return faults
+}
+
+// isExternal reports whether a type comes from a plugin, or from the user's own program.
+func (r *registry) isExternal(spec *component.Spec) bool {
+	return slices.ContainsFunc(r.external, func(d component.Definition) bool { return d.Spec.Kind == spec.Kind && d.Spec.Name == spec.Name })
 }
 
 // inBenthos reports whether Benthos has a registered type too.

@@ -148,6 +148,9 @@ func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch)
 	}
 	own, _ := message.Own(batch) // begin has checked the batch
 	err = partErrors(err, w.index, batch.Parts(), func(part int, err error) error { return p.classify(err, own.View(), part) })
+	if _, named := errors.AsType[*component.PartErrors](err); !named && batch.Parts() > 1 {
+		err = ports.Inconclusive(err) // an output may write some parts, and then return one error for all
+	}
 	if err = withRefusals(err, w.receipts); p.traits.failsWhole && !errors.Is(err, errNoStore) {
 		return asBatchError(err)
 	}

@@ -27,6 +27,8 @@ type Instance struct {
 	Key string
 	// Writes says to what the expressions in the options of a producer may write.
 	Writes message.Writes
+	// External is set for a component that is not built in.
+	External bool
 	// Problems receives the reports of an Outage.
 	Problems problem.Reporter
 

@@ -25,6 +25,9 @@ func (p port) failure(err error) error {
 // produceFailure is failure for the result of a Produce with so many parts.
 func (p port) produceFailure(err error, parts int) error {
 	named, is := errors.AsType[*component.PartErrors](err)
+	if !is && p.in.External && parts > 1 { // the API allows one error for all parts, even if some have been written
+		return ports.Inconclusive(p.failure(err))
+	}
 	if !is {
 		return p.failure(err)
 	}
