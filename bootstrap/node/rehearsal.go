@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,19 +182,18 @@ func (h *rehearsal) probes(needs []workflowNeed) (probes []host.Probe) {
 	return probes
 }
 
-// withFolders adds the folders of a component to its connection test.
+// withFolders adds the folders of a component to its connection test. A hook excuses no failure of that test.
 func (h *rehearsal) withFolders(test func(context.Context) error, folders []workflowNeed) func(context.Context) error {
 	return func(ctx context.Context) error {
+		var undecided error
 		for i := range folders {
-			if err := h.check(ctx, &folders[i]); err != nil {
+			if err := h.check(ctx, &folders[i]); errors.Is(err, errUndecided) {
+				undecided = err
+			} else if err != nil {
 				return err
 			}
 		}
-		err := test(ctx)
-		if err != nil && slices.ContainsFunc(folders, func(n workflowNeed) bool { return h.awaitsMount(&n) }) {
-			return errUndecided
-		}
-		return err
+		return cmp.Or(test(ctx), undecided)
 	}
 }
 

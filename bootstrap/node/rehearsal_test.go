@@ -115,3 +115,18 @@ func TestOnlyAddedNeedsCanRefuseARelease(t *testing.T) {
 		t.Errorf("added: %q, others: %q", added, others)
 	}
 }
+
+func TestAHookDoesNotExcuseAFailedConnectionTest(t *testing.T) {
+	h, empty := standbyRehearsal(), t.TempDir()
+	h.hooked = true
+	broken := errors.New("not usable")
+	for _, path := range []string{empty, filepath.Join(empty, "missing")} {
+		folders := []workflowNeed{needOfStep(need.Folder(path, func() error { return fs.Usable(path, false) }))}
+		if err := h.withFolders(func(context.Context) error { return broken }, folders)(t.Context()); !errors.Is(err, broken) {
+			t.Errorf("%s: %v, want the failure of the test", path, err)
+		}
+		if err := h.withFolders(func(context.Context) error { return nil }, folders)(t.Context()); err != nil && !errors.Is(err, errUndecided) {
+			t.Errorf("%s: %v, although the test has passed", path, err)
+		}
+	}
+}
