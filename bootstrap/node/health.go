@@ -89,7 +89,7 @@ func (r *runner) notifyTakeover(c host.Change) {
 	if p.Failed != "" {
 		text += "; its workload did not start"
 	}
-	clean := p.Gap == "" && p.Failed == "" && p.Held == 0 && p.Dropped == 0
+	clean := p.Gap == "" && p.Failed == "" && p.NewlyHeld == 0 && p.Dropped == 0
 	r.monitor.TookOver(monitor.Takeover{
 		After: p.After, Text: r.setup.secrets.Hide(text), Remedy: "`bootstrap takeovers` on " + c.Node + " has the full report.",
 		Harmless: clean && !r.engine.legacy().NotifiesHandovers,

@@ -217,7 +217,7 @@ func (m *Machine) compare(in Input, informed bool) {
 			c = change{r.Level, in.Now}
 		}
 		switch {
-		case !informed || in.Now.Sub(c.since) < m.config.Delay, opens && outage.holdsBack(r, c.since, in.Now):
+		case !informed || in.Now.Sub(c.since) < m.config.Delay, opens && outage.holdsBack(r, c.since, in.Now, m.config.Delay):
 			changes[key] = c
 		case r.Level == health.OK:
 			m.record(in.Now, Resolved, last.Reason)

@@ -16,6 +16,8 @@ const (
 	longestBuildUp = 5 * time.Minute
 	// aftermath is how long the symptoms of an outage may outlast it, as a backlog does.
 	aftermath = 15 * time.Minute
+	// probeLag is how long a probe may take to detect a repair: its pause, its timeout, and the report to the master.
+	probeLag = 10 * time.Second
 )
 
 // symptoms are the codes that an outage of a workflow can cause.
@@ -100,8 +102,16 @@ func (o *workflowOutage) continues(former health.Reason) bool {
 	return isSymptom(former) && o.reason.Level >= former.Level
 }
 
+// aftermathOf returns how long a symptom is attributed to an outage that has been resolved. delay is Config.Delay.
+func aftermathOf(r health.Reason, delay time.Duration) time.Duration {
+	if r.Code == "unfit" || r.Code == health.Silence { // nothing has to drain
+		return max(delay, probeLag)
+	}
+	return aftermath
+}
+
 // holdsBack reports whether a reason, which has lasted since some time, must not open an incident now.
-func (o *workflowOutage) holdsBack(r health.Reason, since, now time.Time) bool {
+func (o *workflowOutage) holdsBack(r health.Reason, since, now time.Time, delay time.Duration) bool {
 	switch {
 	case !isSymptom(r):
 		return false
@@ -110,7 +120,7 @@ func (o *workflowOutage) holdsBack(r health.Reason, since, now time.Time) bool {
 	case o.open != health.OK, o.reason.Level != health.OK:
 		return true
 	}
-	outlasts := !since.After(o.resolved) && now.Sub(o.resolved) < aftermath
+	outlasts := !since.After(o.resolved) && now.Sub(o.resolved) < aftermathOf(r, delay)
 	diverts := r.Code == health.RecentFailures && o.divertedForGood // an on-error can end a stall while the receiver is still down
 	if outlasts && !diverts {
 		return true

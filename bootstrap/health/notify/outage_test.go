@@ -74,3 +74,21 @@ func TestAMissingFolderIsOneIncident(t *testing.T) {
 	b.hold(time.Minute, folder, probe, server)
 	b.want(t, "opened | opened")
 }
+
+func TestAnAlarmThatOutlastsAnOutageIsNotifiedSoon(t *testing.T) {
+	t.Parallel()
+	stalled := reason(health.Stalled, health.Failing, 0)
+	for _, alarm := range []health.Reason{reason("unfit", health.Degraded, 0), reason(health.Silence, health.Failing, 0)} {
+		b := newBench()
+		b.hold(time.Minute, stalled, alarm)
+		b.hold(time.Minute, alarm)
+		b.want(t, "opened | resolved | opened")
+
+		b = newBench()
+		b.machine.config.Delay = time.Second
+		b.hold(time.Minute, stalled, alarm)
+		b.hold(probeLag, alarm) // the repair has not been detected yet
+		b.hold(time.Minute)
+		b.want(t, "opened | resolved")
+	}
+}

@@ -355,6 +355,25 @@ func TestReportOfAPromotion(t *testing.T) {
 	})
 }
 
+func TestReportOfAPromotionCountsNewHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStage(t, true)
+		s.workload.starting = func(ctx context.Context) {
+			for range 2 { // the second time, it is held already
+				if err := ports.Commit(ctx, s.workload.run.Mirror, ports.Held("m1", "why not")).Err; err != nil {
+					t.Error(err)
+				}
+			}
+		}
+		s.failover.become(contract.RoleReport{Role: contract.RoleMaster, Term: term7, Valid: 5 * time.Second})
+		time.Sleep(time.Second)
+		if changes := s.reported(); len(changes) != 1 || changes[0].Promoted.NewlyHeld != 1 {
+			t.Errorf("reports %+v, want one with a newly held message", changes)
+		}
+		s.end(t)
+	})
+}
+
 func TestReportOfADemotion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)

@@ -90,6 +90,8 @@ type PromotionReport struct {
 	Replayed int `json:"replayed"`
 	Held     int `json:"held"`
 	Dropped  int `json:"dropped"`
+	// NewlyHeld is the part of Held that had not failed or been held before the promotion. It is not stored.
+	NewlyHeld int `json:"-"`
 	// MirrorFrom is the node whose more complete mirror was copied; empty if none was.
 	MirrorFrom string `json:"mirror_from"`
 	// Gap is why messages of the predecessor may be missing. Empty if the mirror was complete.

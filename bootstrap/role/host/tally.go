@@ -20,6 +20,8 @@ type tally struct {
 	// inherited counts the messages in flight at the promotion. held and dropped count those that the takeover held or dropped; the rest
 	// are replayed. Guarded by mu.
 	inherited, held, dropped int
+	// newlyHeld is the part of held that was not held at the promotion. Guarded by mu.
+	newlyHeld int
 }
 
 // takingOver is the context key that marks the start of the workload. A change to the mirror under that context concerns an inherited
@@ -74,6 +76,8 @@ func (t *tally) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
 			before[i].held, before[i].known = t.begin(op.MessageID)
 		case cluster.OpStepped, cluster.OpProducing:
 			t.takeUp(op.MessageID)
+		case cluster.OpHeld:
+			before[i].held = t.isHeld(op.MessageID)
 		}
 	}
 	committed := t.Mirror.Commit(ctx, ops)
@@ -92,6 +96,9 @@ func (t *tally) Commit(ctx context.Context, ops []cluster.Op) ports.Committed {
 			case op.Kind == cluster.OpHeld:
 				t.set(op.MessageID, true)
 				t.decided(ctx, &t.held)
+				if !before[i].held && !ports.IsMark(op.MessageID) {
+					t.decided(ctx, &t.newlyHeld)
+				}
 			case op.Kind == cluster.OpResumed:
 				t.takeUp(op.MessageID)
 			}
@@ -119,6 +126,12 @@ func (t *tally) answered(id string, done bool, err error, before, known bool) {
 	case refused, done && err == nil:
 		t.end(id)
 	}
+}
+
+func (t *tally) isHeld(id string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open[id]
 }
 
 func (t *tally) takeUp(id string) {
@@ -168,8 +181,8 @@ func (t *tally) unfinished() []string {
 }
 
 // takenOver counts the messages that were in flight at the promotion, by outcome.
-func (t *tally) takenOver() (inherited, replayed, held, dropped int) {
+func (t *tally) takenOver() (inherited, replayed, held, newlyHeld, dropped int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.inherited, max(0, t.inherited-t.held-t.dropped), t.held, t.dropped
+	return t.inherited, max(0, t.inherited-t.held-t.dropped), t.held, t.newlyHeld, t.dropped
 }

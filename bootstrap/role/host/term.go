@@ -99,7 +99,7 @@ func (m *masterTerm) start(leading, starting context.Context, report *Change) er
 	}
 	p := report.Promoted
 	p.Seal, p.Start = Millis(sealed-began), Millis(m.opt.Clock()-sealed)
-	p.InFlight, p.Replayed, p.Held, p.Dropped = m.tally.takenOver()
+	p.InFlight, p.Replayed, p.Held, p.NewlyHeld, p.Dropped = m.tally.takenOver()
 	p.InFlight, p.Held = p.InFlight+backlogSize(run.Backlog), p.Held+backlogSize(run.Backlog)
 	return nil
 }
