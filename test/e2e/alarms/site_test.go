@@ -90,10 +90,17 @@ func (s *site) layOut(t *testing.T, options cluster.Options, workflows map[strin
 // variablesFile has the variables that differ between the nodes.
 const variablesFile = "node.properties"
 
+// rateLimit is the label of a resource that admits one message in each plannedWait.
+const rateLimit = "one_at_a_time"
+
 func (s *site) adapter(t *testing.T, workflows map[string]string) string {
 	t.Helper()
 	var text strings.Builder
-	fmt.Fprintf(&text, "adapter:\n  id: alarms\n  compatibility: %q\n  variables: [%s]\n  channels:\n    - workflows:\n", *levelFlag, variablesFile)
+	fmt.Fprintf(&text, "adapter:\n  id: alarms\n  compatibility: %q\n  variables: [%s]\n", *levelFlag, variablesFile)
+	if slices.ContainsFunc(slices.Collect(maps.Values(workflows)), func(settings string) bool { return strings.Contains(settings, rateLimit) }) {
+		fmt.Fprintf(&text, "  resources: {rate_limit_resources: [{label: %s, local: {count: 1, interval: %v}}]}\n", rateLimit, plannedWait)
+	}
+	text.WriteString("  channels:\n    - workflows:\n")
 	for _, id := range slices.Sorted(maps.Keys(workflows)) {
 		fmt.Fprintf(&text, "        - {id: %s, health: {stalled-after: %v, max-age: %v}, restart: %s, %s}\n", id, stalledAfter, maxAge, restarts, workflows[id])
 	}

@@ -105,6 +105,8 @@ func waits(t *testing.T, s *site) []situation {
 		}),
 		to("wait-collect", s.fromFolder(t, "wait-collect"), renamed("wait-collect"), "collect: {every: "+long+"}"),
 		to("wait-throttle", "throttle: {count: 1, per: "+long+"}, "+s.fromFolder(t, "wait-throttle"), renamed("wait-throttle")),
+		to("wait-sleep", s.fromFolder(t, "wait-sleep")+", services: [{sleep: {duration: "+long+"}}]", renamed("wait-sleep")),
+		to("wait-rate-limit", s.fromFolder(t, "wait-rate-limit")+", services: [{rate_limit: {resource: "+rateLimit+"}}]", renamed("wait-rate-limit")),
 		s.wait(wait{
 			name: "wait-batching", send: renamed("wait-batching"), received: web.received,
 			workflow: s.fromFolder(t, "wait-batching") + fmt.Sprintf(", producer: {http: {url: %q, timeout: 1m, batching: {count: 100, period: %s}}}", web.URL, long),
