@@ -60,6 +60,9 @@ func TestTakeoversHaveAllFields(t *testing.T) {
 	fields = func(of reflect.Type, object map[string]any) (missing []string) {
 		for i := range of.NumField() {
 			name := of.Field(i).Tag.Get("json")
+			if name == "-" { // it is in no report
+				continue
+			}
 			value, there := object[name]
 			kind := of.Field(i).Type.Kind()
 			if !there || kind == reflect.Slice && value == nil {
