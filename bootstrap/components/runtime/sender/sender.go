@@ -5,6 +5,7 @@
 package sender
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -94,7 +95,7 @@ func (r Rule) identifyByDefault(request Request, reading ports.Reading) ports.Se
 		}
 		login = append(login, v.name, v.text)
 		if v.separatesSenders(reading.Replies) {
-			account = append(account, v.name, accountIn(v.text))
+			account = append(account, v.name, cmp.Or(v.signer(), accountIn(v.text)))
 		}
 	}
 	login = append(login, request.InContent...)

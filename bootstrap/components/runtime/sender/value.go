@@ -36,11 +36,16 @@ var (
 	signature = regexp.MustCompile(`(?:(?:signature|hmac)(?:[-_]?(?:input|(?:v|sha|ed)?\d+))?|sig|dpop)$`)
 	// signedParameter matches the values that contain such a credential, as in the schemes Digest, OAuth and AWS4-HMAC-SHA256.
 	signedParameter = regexp.MustCompile(`(?i)[ ,](?:oauth_)?(?:signature|nonce)=`)
+	// parameter matches a name with its value in such a header.
+	parameter = regexp.MustCompile(`([\w*-]+)\s*=\s*("(?:[^"\\]|\\.)*"|[^\s,;]*)`)
 	// lasting matches the credentials that stay the same for months.
 	lasting = regexp.MustCompile(`(?:key|password|passwd|pwd|passphrase|secret)$`)
 )
 
 const tlsSubject = "http_server_tls_subject"
+
+// temporaryAWSKey is the prefix of the access keys of sessions.
+const temporaryAWSKey = "ASIA"
 
 func (v value) isCredential() bool {
 	// All cookies together include those of load balancers.
@@ -59,16 +64,39 @@ func (v value) mayBeLogin() bool {
 // separatesSenders reports whether a repeat with another value is refused. Without a reply to lose, it is refused only for a value that is
 // certain to be the same in each attempt.
 func (v value) separatesSenders(replies bool) bool {
-	isSigned := signature.MatchString(v.name) || signedParameter.MatchString(v.text)
-	if isSigned || ofConnection.MatchString(v.name) {
+	hasSigner := v.signer() != ""
+	if v.isSigned() && !hasSigner || ofConnection.MatchString(v.name) {
 		return false
 	}
 	_, isBasic := cutScheme(v.text, "basic")
-	isLasting := v.name == tlsSubject || v.isCredential() && (isBasic || lasting.MatchString(v.name))
+	isLasting := hasSigner || v.name == tlsSubject || v.isCredential() && (isBasic || lasting.MatchString(v.name))
 	if replies {
 		return v.named || isLasting
 	}
 	return v.named && isLasting
+}
+
+func (v value) isSigned() bool {
+	return signature.MatchString(v.name) || signedParameter.MatchString(v.text)
+}
+
+// signer returns the account that a signed value names, or "". It is not verified, so it must never decide who gets a reply.
+func (v value) signer() string {
+	if !v.isSigned() {
+		return ""
+	}
+	for _, match := range parameter.FindAllStringSubmatch(v.text, -1) {
+		text := strings.Trim(match[2], `"`)
+		switch strings.ToLower(match[1]) {
+		case "username", "username*", "oauth_consumer_key", "keyid":
+			return text
+		case "credential": // AWS appends a scope with the date to the key, and renews a temporary key within hours
+			if key, _, _ := strings.Cut(text, "/"); !strings.HasPrefix(key, temporaryAWSKey) {
+				return key
+			}
+		}
+	}
+	return ""
 }
 
 func cutScheme(text, scheme string) (rest string, found bool) {
