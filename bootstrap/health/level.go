@@ -25,8 +25,9 @@ func levels(reports []Report) []Reason {
 	if nodes := differing(reports, func(l Levels) string { return l.Assumed }); nodes != "" {
 		return []Reason{{
 			Code: LevelsDiffer, Level: Degraded,
-			Text:   "the adapter file sets no compatibility level, and the nodes give it different ones, so results depend on the node: " + nodes,
-			Remedy: "Set adapter.compatibility to the level whose results you want, and deploy the file. Give all nodes the same cluster.compatibility.",
+			Text: "the adapter file sets no compatibility level, and the nodes give it different ones, so results depend on the node: " + nodes,
+			Remedy: "To keep the results, set adapter.compatibility to the level of the nodes that have been in the cluster longest, and deploy the file, " +
+				"with --force if that lowers the level. Do not change cluster.compatibility before that.",
 		}}
 	}
 	if nodes := differing(reports, func(l Levels) string { return l.Cluster }); nodes != "" {

@@ -33,12 +33,14 @@ func (r *runner) newMonitor() *monitor.Monitor {
 		Compatibility: reportedLevel{&r.setup.level}, KeyForm: &r.setup.level.keys, UsesLocalTime: r.usesLocalTime, Values: &r.setup.values,
 	}
 	options.Loopback = r.setup.onLoopback()
-	options.Levels, options.MasterCompatibility = r.engine.levels, r.setup.level.settle
+	options.Levels, options.LevelStanding, options.SettleLevel = r.engine.levels, r.setup.level.standing, r.setup.level.settle
 	options.AcceptsWaiting = func() bool { return r.engine.Config() != nil && r.engine.legacy().WaitingIsHealthy }
 	for _, c := range channels(cfg) {
 		options.Channels = append(options.Channels, c)
 	}
-	return monitor.New(&monitored{runner: r, mark: r.engine.mark(healthMemory)}, options)
+	m := monitor.New(&monitored{runner: r, mark: r.engine.mark(healthMemory)}, options)
+	r.setup.level.askPeers = m.ExchangeWithPeers
+	return m
 }
 
 // watchHealth runs the monitor until stop is called. It outlasts ctx, so that it records the messages of the drain.

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
@@ -34,13 +34,14 @@ import (
 //
 // In other clusters, cluster.compatibility gives such a file its level from 0.6 on. A change of that property never changes the results
 // of a running file: the level at which the file has run is recorded, and is inherited like that of an upgraded cluster. A new
-// node cannot see in its data folder whether the cluster has run the file before, so its record is tentative until it meets a master or leads.
+// node cannot see in its data folder whether the cluster has run the file before, so its level is tentative, with or without the property, until
+// it meets a master or a node that has run the file, or leads.
 
 // levelName names the level's file in the data folder, and its text in the mirror.
 const levelName = "compatibility"
 
-// tentativeSuffix follows a tentative level in the file. The mirror never has one.
-const tentativeSuffix = " tentative"
+// tentativeName names the file that exists while the level is tentative. Older releases would refuse that word in the level's file.
+const tentativeName = "compatibility-tentative"
 
 const levelInterval = time.Second / 2
 
@@ -48,16 +49,23 @@ const levelInterval = time.Second / 2
 // no such file has run at the level of the cluster.
 type inheritedLevel struct {
 	stored replicated.Value
-	keys   keyForm
+	// storedTentative has no mark, because the mirror never has a tentative level.
+	storedTentative replicated.Value
+	keys            keyForm
 	// ofCluster is the level that cluster.compatibility gives to such files, or empty. It applies while level is empty.
 	ofCluster compatibility.Level
 	// worker is set on a node that gets every level from the master, because it needs no cluster.compatibility.
 	worker bool
+	// askPeers exchanges reports with the other nodes. It is set before the node is up, and may be nil.
+	askPeers func(context.Context)
 
 	mu    sync.Mutex
 	level string // guarded by mu
-	// tentative is set while level comes only from this node's property. It is guarded by mu.
+	// tentative is set while level, also an empty one, comes only from properties. It is guarded by mu.
 	tentative bool
+	// isNew is set until a node with an empty data folder starts its first file, and ran once the node is known to have started
+	// one without a level. Both are guarded by mu.
+	isNew, ran bool
 }
 
 // AssumedLevel returns the level that the node with this data folder gives to a file without one. It is empty if there is none.
@@ -75,15 +83,19 @@ func (s *setup) loadLevel(set *replicated.Set) error {
 	if err := l.load(s.cfg.DataDir, set); err != nil {
 		return err
 	}
-	if l.ofCluster != "" && l.Get() == "" && !l.worker && s.ranAtBase() {
+	if l.Get() != "" || l.worker {
+		return nil
+	}
+	history := release.Store{DataDir: s.cfg.DataDir}.History()
+	l.isNew, l.ran = len(history) == 0, s.ranAtBase(history)
+	if l.ofCluster != "" && l.ran {
 		l.Offer(string(compatibility.Base))
 	}
 	return nil
 }
 
 // ranAtBase reports whether the node has run a file without a level, to which a rollback can return. The caller has found no level recorded.
-func (s *setup) ranAtBase() bool {
-	history := release.Store{DataDir: s.cfg.DataDir}.History()
+func (s *setup) ranAtBase(history []*release.Release) bool {
 	if len(history) > 0 && interlok.IsXML(s.cfg.AdapterFile) { // the stored translation declares the level at which it ran
 		return !isOfCluster(history[0].DeclaredLevel())
 	}
@@ -96,11 +108,12 @@ func (l *inheritedLevel) load(dataDir string, set *replicated.Set) error {
 		_, err := os.Stat(filepath.Join(dataDir, name))
 		return err == nil
 	}
-	l.stored = replicated.Value{File: filepath.Join(dataDir, levelName), Set: set, Line: true, Encode: l.encode, Merge: func(text string, from replicated.Source) error {
-		level, tentative := strings.CutSuffix(text, tentativeSuffix)
-		if from == replicated.FromFile && tentative {
-			l.propose(level)
-		} else if from == replicated.FromFile {
+	l.storedTentative = replicated.Value{File: filepath.Join(dataDir, tentativeName), Encode: l.encodeTentative, Merge: func(string, replicated.Source) error {
+		l.tentative = true
+		return nil
+	}}
+	l.stored = replicated.Value{File: filepath.Join(dataDir, levelName), Set: set, Line: true, Encode: l.Get, Merge: func(level string, from replicated.Source) error {
+		if from == replicated.FromFile {
 			l.store(level, true)
 		} else {
 			l.set(level, true)
@@ -115,7 +128,7 @@ func (l *inheritedLevel) load(dataDir string, set *replicated.Set) error {
 	}
 	switch {
 	case has(levelName):
-		return l.stored.LoadFile()
+		return errors.Join(l.stored.LoadFile(), l.storedTentative.LoadFile())
 	case has("adapter-versions"): // 0.3.0 writes it at each start
 		l.level = string(compatibility.V03)
 	case has("lock") && has(failedFolder) && !has("history"):
@@ -134,8 +147,14 @@ func (l *inheritedLevel) save() error {
 			return fmt.Errorf("record the form of keys: %w", err)
 		}
 	}
-	if err := l.stored.SaveFile(); err != nil {
-		return fmt.Errorf("record the compatibility level: %w", err)
+	files := []*replicated.Value{&l.stored, &l.storedTentative}
+	if l.isTentative() { // a crash between the two writes must not make the level final
+		slices.Reverse(files)
+	}
+	for _, file := range files {
+		if err := file.SaveFile(); err != nil {
+			return fmt.Errorf("record the compatibility level: %w", err)
+		}
 	}
 	return nil
 }
@@ -154,23 +173,28 @@ func (l *inheritedLevel) assumed() compatibility.Level {
 	return cmp.Or(compatibility.Level(l.Get()), l.ofCluster)
 }
 
-// record saves that a file runs at the level of the cluster. It must precede the record of its release; see ranAtBase.
+// record saves that a file without a level runs. It must precede the record of its release; see ranAtBase.
 func (l *inheritedLevel) record(running *spec.Config) error {
-	if running.SetsLevel() || l.worker || !isOfCluster(running.Compatibility.Level) {
+	l.mu.Lock()
+	isNew := l.isNew
+	l.isNew = false
+	l.mu.Unlock()
+	level := running.Compatibility.Level
+	if running.SetsLevel() || l.worker || !isOfCluster(level) && !isNew {
 		return nil
 	}
-	if running.Compatibility.Level == l.ofCluster {
-		l.propose(string(l.ofCluster))
+	if level == cmp.Or(l.ofCluster, compatibility.Base) {
+		l.propose()
 	}
 	return l.save()
 }
 
-// propose records a tentative level, unless the node has a level.
-func (l *inheritedLevel) propose(level string) {
+// propose records the level of this node's property as tentative, unless the node has a level.
+func (l *inheritedLevel) propose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.level == "" && slices.Contains(compatibility.Levels(), level) {
-		l.level, l.tentative = level, true
+	if l.level == "" {
+		l.level, l.tentative, l.ran = string(l.ofCluster), true, true
 	}
 }
 
@@ -180,21 +204,37 @@ func (l *inheritedLevel) isTentative() bool {
 	return l.tentative
 }
 
-// settle replaces a tentative level by the one that the master reports. A master that reports none runs such a file at Base.
-func (l *inheritedLevel) settle(ofMaster string) {
-	if l.isTentative() {
-		l.store(cmp.Or(ofMaster, string(compatibility.Base)), false)
+// standing returns what the other nodes may conclude from the level that this node reports.
+func (l *inheritedLevel) standing() monitor.LevelStanding {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.tentative:
+		return monitor.LevelTentative
+	case !l.worker && (l.ran || l.level != ""):
+		return monitor.LevelHasRun
+	}
+	return ""
+}
+
+// settle replaces a tentative level by the one at which the cluster runs. A node that reports none runs such a file at Base.
+func (l *inheritedLevel) settle(reported string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if reported == "" && l.level != "" {
+		reported = string(compatibility.Base)
+	}
+	isValid := reported == "" || slices.Contains(compatibility.Levels(), reported)
+	if l.tentative && isValid {
+		l.level, l.tentative = reported, false
 	}
 }
 
-// encode returns the text for the file and the mirror.
-func (l *inheritedLevel) encode() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.tentative {
-		return l.level + tentativeSuffix
+func (l *inheritedLevel) encodeTentative() string {
+	if l.isTentative() {
+		return "tentative\n"
 	}
-	return l.level
+	return ""
 }
 
 // reportedLevel implements monitor.Inherited. It includes the level of the cluster, for the workers.
@@ -209,17 +249,24 @@ func (l *inheritedLevel) Get() string {
 	return l.level
 }
 
-// Offer takes the level of another node, unless this node has one that is not tentative. Only a worker needs that of the cluster from there.
+// Offer takes the level of another node, unless this node has one that is not tentative. That of a cluster may come from a mere property,
+// so it is final only for a worker. A new node without the property takes it tentatively, so that it does not lower a new cluster by leading.
 func (l *inheritedLevel) Offer(level string) {
 	if l.worker || !isOfCluster(compatibility.Level(level)) {
 		l.set(level, false)
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tentative && l.level == "" {
+		l.level = level
 	}
 }
 
-// set ignores the level of a cluster unless this node's property agrees, so that one misconfigured node cannot change the others.
+// set ignores the level of a cluster unless this node's property agrees or the node is new, so that one misconfigured node cannot change the others.
 func (l *inheritedLevel) set(level string, replace bool) {
 	foreign := isOfCluster(compatibility.Level(level)) && compatibility.Level(level) != l.ofCluster
-	if l.worker || !foreign {
+	if l.worker || !foreign || l.isTentative() {
 		l.store(level, replace)
 	}
 }
@@ -369,6 +416,9 @@ func (e *engine) watchOldMasters(ctx context.Context, commands *control.Service)
 func (e *engine) followMirror(ctx context.Context, run *ports.Run) error {
 	memory, level, supported := ports.NewMemory(run.InFlight, nil, nil), &e.setup.level, run.Format
 	level.set(memory.Recall(levelName), true)
+	if level.isTentative() && level.askPeers != nil { // the election may be faster than the first exchange of reports
+		level.askPeers(ctx)
+	}
 	level.keys.Offer(memory.Recall(keyFormName))
 	if supported == nil {
 		supported = component.Standalone{}.Format

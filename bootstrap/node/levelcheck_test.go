@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/health/monitor"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -128,8 +129,41 @@ func TestNewNodeTakesTheLevelAtWhichTheFileHasRun(t *testing.T) {
 			if err := level.save(); err != nil {
 				t.Fatal(err)
 			}
-			if got := startAtLevels(t, "", "0.6").level.encode(); got != c.want {
+			if got := startAtLevels(t, "", "0.6").level.Get(); got != c.want || level.isTentative() {
 				t.Errorf("the level is %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestNewNodeWithoutThePropertyFollowsItsCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		meet func(*inheritedLevel)
+		want compatibility.Level
+	}{
+		"a node that has run at 0.6":   {func(l *inheritedLevel) { l.settle("0.6") }, "0.6"},
+		"a mirror with 0.6":            {func(l *inheritedLevel) { l.set("0.6", true) }, "0.6"},
+		"it leads a new cluster":       {func(l *inheritedLevel) { l.Offer("0.6"); l.settle(l.Get()) }, "0.6"},
+		"a new node, then an old one":  {func(l *inheritedLevel) { l.Offer("0.6"); l.settle("") }, "0.3"},
+		"an old node, then a new lead": {func(l *inheritedLevel) { l.settle(""); l.Offer("0.6"); l.set("0.6", true); l.settle("0.6") }, "0.3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			startAtLevels(t, "", "") // it meets no other node
+			if text, err := os.ReadFile(levelName); err != nil || string(text) != "\n" {
+				t.Fatalf("an older release cannot read %q; error %v", text, err)
+			}
+			level := &startAtLevels(t, "", "").level
+			if got := level.standing(); got != monitor.LevelTentative {
+				t.Fatalf("the standing of a new node is %q", got)
+			}
+			c.meet(level)
+			if err := level.save(); err != nil {
+				t.Fatal(err)
+			}
+			s := startAtLevels(t, "", "")
+			if got := s.adapter.Compatibility.Level; got != c.want || s.level.standing() != monitor.LevelHasRun {
+				t.Errorf("the level is %q with the standing %q, want %q", got, s.level.standing(), c.want)
 			}
 		})
 	}

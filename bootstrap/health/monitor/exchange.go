@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
@@ -25,6 +26,24 @@ type envelope struct {
 	// Compatibility and KeyForm are the values of those Options.
 	Compatibility string `json:"compatibility,omitempty"`
 	KeyForm       string `json:"keyForm,omitempty"`
+	// LevelStanding qualifies Compatibility; empty before version 0.6.0.
+	LevelStanding LevelStanding `json:"levelStanding,omitempty"`
+}
+
+// LevelStanding says how certain a node is of the level for an adapter file that sets none. It is empty if no constant applies.
+type LevelStanding string
+
+const (
+	// LevelTentative is the standing of a new node, which does not know yet whether its cluster has run such a file.
+	LevelTentative LevelStanding = "tentative"
+	// LevelHasRun is the standing of a node whose cluster has run such a file at the reported level.
+	LevelHasRun LevelStanding = "has-run"
+)
+
+// settlesLevel reports whether Compatibility is the level at which the cluster runs a file that sets none.
+func (e *envelope) settlesLevel() bool {
+	fromMaster := e.Report.Node != "" && e.Report.Node == e.Report.View.Master
+	return e.LevelStanding == LevelHasRun || fromMaster && e.LevelStanding != LevelTentative
 }
 
 // Inherited is a value that a new node takes from the other nodes. It travels with the reports.
@@ -92,6 +111,17 @@ func (m *Monitor) exchange(ctx context.Context, node string) error {
 // ExchangeWith swaps reports with one node at once, if it can be queried.
 func (m *Monitor) ExchangeWith(ctx context.Context, node string) { _ = m.exchange(ctx, node) }
 
+// ExchangeWithPeers swaps reports with all members that are alive, at once.
+func (m *Monitor) ExchangeWithPeers(ctx context.Context) {
+	var exchanges sync.WaitGroup
+	for _, member := range m.options.view(m.node.Status(ctx)).Members {
+		if member.Alive && !member.Witness && member.Node != m.options.NodeID {
+			exchanges.Go(func() { m.ExchangeWith(ctx, member.Node) })
+		}
+	}
+	exchanges.Wait()
+}
+
 // Serve answers the exchange of another node.
 func (m *Monitor) Serve(request []byte) ([]byte, error) {
 	fromWorker, err := m.receive(request, time.Time{})
@@ -105,6 +135,9 @@ func (m *Monitor) Serve(request []byte) ([]byte, error) {
 
 func (m *Monitor) envelopeLocked(withWorkers bool) ([]byte, error) {
 	e := envelope{Report: m.own, Sent: time.Now(), State: m.stateLocked()}
+	if standing := m.options.LevelStanding; standing != nil { // before the level, which is final if its standing was
+		e.LevelStanding = standing()
+	}
 	if level := m.options.Compatibility; level != nil {
 		e.Compatibility, e.KeyForm = level.Get(), m.options.KeyForm.Get()
 	}
@@ -130,8 +163,8 @@ func (m *Monitor) receive(data []byte, asked time.Time) (fromWorker bool, err er
 		level.Offer(e.Compatibility)
 		m.options.KeyForm.Offer(e.KeyForm)
 	}
-	if m.options.MasterCompatibility != nil && e.Report.Node != "" && e.Report.Node == e.Report.View.Master {
-		m.options.MasterCompatibility(e.Compatibility)
+	if m.options.SettleLevel != nil && e.settlesLevel() {
+		m.options.SettleLevel(e.Compatibility)
 	}
 	offset := m.others[e.Report.Node].clockOffset
 	if !asked.IsZero() && !e.Sent.IsZero() {

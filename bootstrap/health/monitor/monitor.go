@@ -51,8 +51,10 @@ type Channel interface {
 type Options struct {
 	// Compatibility is the level of an upgraded cluster, and KeyForm the form of its keys. Both or neither may be nil.
 	Compatibility, KeyForm Inherited
-	// MasterCompatibility, which may be nil, gets the Compatibility in each report of the master, also an empty one.
-	MasterCompatibility func(level string)
+	// LevelStanding, which may be nil, qualifies the Compatibility of this node.
+	LevelStanding func() LevelStanding
+	// SettleLevel, which may be nil, gets the Compatibility, also an empty one, of each report that shows at which level the cluster runs.
+	SettleLevel func(level string)
 
 	NodeID, Cluster, DataDir string
 	// Values is the set that the stored state belongs to. It may be nil.
