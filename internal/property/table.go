@@ -52,8 +52,8 @@ func nodeSection() Section {
 			{
 				Key: "cluster.compatibility", Type: Choice, Choices: []string{"0.5", "0.6"}, Example: "0.6", Shared: true,
 				Users: []string{Host, Failover, CacheSync},
-				Help:  "The [level](../reference/compatibility.md#level-of-the-cluster) of the rules for key rotations, restores and changes of the members. From 0.6 on, also that of an adapter file that sets none.",
-				Note:  "Set it in every new cluster, as `bootstrap init` does. Term numbers can then need 64 bits.",
+				Help:  "The [level](../reference/compatibility.md#level-of-the-cluster) of the rules for key rotations, restores and changes of the members.",
+				Note:  "From 0.6 on, it is also the level of an adapter file that sets none. Set it in every new cluster, as `bootstrap init` does. Term numbers can then need 64 bits.",
 			},
 			{
 				Key: "data.dir", Type: Path, Default: "data", Users: []string{Host},
