@@ -171,7 +171,7 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 		c.dump(ctx, "request", place, request.Header, body)
 	}
 	var seen traffic
-	request = request.WithContext(httptrace.WithClientTrace(request.Context(), seen.trace()))
+	request = request.WithContext(httptrace.WithClientTrace(ctx, seen.trace()))
 	response, err := c.http.Do(request) //nolint:bodyclose // read closes it, or passes it on
 	if err != nil {
 		if inner, is := errors.AsType[*url.Error](err); is {
