@@ -22,6 +22,9 @@ func (n *Node) live(ctx context.Context) error {
 	for {
 		began := n.opt.Clock()
 		err := n.master(ctx, retry.Reset)
+		if _, neverWorked := errors.AsType[notStartedError](err); neverWorked && ctx.Err() != nil {
+			return nil // The stop has come while the workload was discarded, and has interrupted nothing.
+		}
 		if ctx.Err() != nil || errors.Is(err, ErrNotStopped) {
 			return err
 		}
@@ -61,7 +64,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 			n.log.Debug("stopped while the adapter was prepared", "error", err)
 			return nil
 		}
-		return err
+		return notStartedError{err}
 	}
 	defer func() {
 		n.election.set(func(h *health) {
@@ -78,7 +81,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 			return nil
 		}
 		n.election.doNotStand(err.Error())
-		return fmt.Errorf("start of the adapter: %w", err)
+		return notStartedError{fmt.Errorf("start of the adapter: %w", err)}
 	}
 	pass, term, err := n.open(ctx)
 	if err != nil {

@@ -124,6 +124,11 @@ type loggedError struct{ error }
 
 func (e loggedError) Unwrap() error { return e.error }
 
+// notStartedError marks a failure that has come before the workload was started.
+type notStartedError struct{ error }
+
+func (e notStartedError) Unwrap() error { return e.error }
+
 // ErrNotStopped means that the workload could not be stopped.
 var ErrNotStopped = errors.New("the work could not be stopped; this process ends, so that it does")
 

@@ -65,6 +65,28 @@ func TestBadCloseIsNoFailure(t *testing.T) {
 	})
 }
 
+// slowClose is a workload that takes a second to close.
+type slowClose struct{ *fakeWorkload }
+
+func (slowClose) Close(context.Context) error {
+	time.Sleep(time.Second)
+	return nil
+}
+
+// A standby whose start was vetoed exits cleanly, also if the stop comes while it discards its workload.
+func TestStopAfterAVetoIsClean(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		build := func(w *fakeWorkload) (host.Workload, error) { return slowClose{w}, nil }
+		s := setStage(t, true, build, func(s *stage, opt *host.Options) {
+			opt.Workload.Hook = &startHook{diary: s.diary, before: func(context.Context) error {
+				return &contract.VetoError{Reason: "the disk is being replaced"}
+			}}
+		})
+		synctest.Wait()
+		s.end(t)
+	})
+}
+
 func TestUnableDoesNotStand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		built := false
