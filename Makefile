@@ -183,18 +183,17 @@ FURTHER_RELAYS := TestFTPCount/(Pure-FTPd|ProFTPD)|TestS3Count/SeaweedFS|TestCol
 .PHONY: connectors
 connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
 	$(call if-affected,$(sort $(CONNECTOR_TESTS)),UNDERSTUDY_CONNECTORS=1 $(call race-test,-count=1 -p=2 -timeout=25m -skip='$(FURTHER_RELAYS)',$$packages))
-	$(call if-affected,./test/e2e/alarms,UNDERSTUDY_CONNECTORS=1 $(call go-test,-count=1 -vet=off -timeout=15m -run=TestAlarms/servers,$$packages))
 
 .PHONY: debs
 debs: ## list the Debian packages that make connectors needs
 	@echo $(sort $(CONNECTOR_DEBS))
 
-# Each release has passed all comparisons with its predecessors. So QUICK=1 runs the TRANSITIVE ones only with the latest release, and
-# the MIXED ones also with the oldest. Stored data and outputs are always compared with every release.
+# Each release has passed all comparisons with its predecessors. So QUICK=1 runs the TRANSITIVE and the MIXED ones only with the latest
+# release. Stored data and outputs are always compared with every release.
 BETWEEN    := (0.2.0|0.3.0|0.4.0)
 TRANSITIVE := Answers|PageRoutes|Commands|ExitCodes|Texts|Starts|Properties|WeaveFiles|EhcacheFiles|Init|Packages|API|Uses|ElectionRecords|Components
 MIXED      := RollingUpgrade|ReturnedFiles|PartIDs|Protocols|Hosts|OwnProgram|ComponentPlugin|Examples|AdapterFiles
-NOT_QUICK  := ^Test($(TRANSITIVE))$$/(0.1.0|$(BETWEEN))|^Test($(MIXED))$$/$(BETWEEN)|TestStored/$(BETWEEN)/rollback|TestRollingUpgrade/0.1.0/memory
+NOT_QUICK  := ^Test($(TRANSITIVE)|$(MIXED))$$/(0.1.0|$(BETWEEN))|TestStored/$(BETWEEN)/rollback
 
 .PHONY: compat
 compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both; QUICK=1 compares less with older ones
@@ -225,14 +224,14 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 
 .PHONY: netns
 netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
-	$(call if-affected,./test/e2e/netns,UNDERSTUDY_NETNS=1 $(call go-test,-short -count=1 -vet=off -timeout=30m,$$packages))
+	UNDERSTUDY_NETNS=1 $(call go-test,-short -count=1 -vet=off -timeout=30m,./test/e2e/netns)
 
 .PHONY: wine
 wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine
 	.ci/wine/run
 
-.PHONY: soak soak-systems soak-builds soak-generated soak-netns soak-saturated soak-servers soak-takeovers soak-workers soak-deployments
-soak: fuzz sim compat soak-systems soak-builds soak-generated soak-netns soak-saturated soak-servers soak-takeovers soak-workers soak-deployments ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
+.PHONY: soak soak-systems soak-builds soak-generated soak-netns soak-saturated soak-servers soak-takeovers soak-workers soak-deployments soak-alarms
+soak: fuzz sim compat soak-systems soak-builds soak-generated soak-netns soak-saturated soak-servers soak-takeovers soak-workers soak-deployments soak-alarms ## as root: what takes too long for make check: fuzz, sim, compat and the soak- targets
 
 soak-systems: ## as root: Wine, and the installed packages even if their files are unchanged
 	.ci/run packages wine
@@ -245,6 +244,9 @@ soak-generated: ## all generated cases, under the race detector
 
 soak-netns: ## as root: every network fault for every cluster size, and random faults; RUN=TestFaults selects tests
 	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=40m -run='$(RUN)' ./test/e2e/netns
+
+soak-alarms: connector-servers ## as root: the table of alarms, including the outages of SFTP, FTP, S3, Kafka and AMQP
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=20m -v ./test/e2e/alarms
 
 soak-deployments: ## 50 deployments during outages and takeovers
 	go test -count=1 -vet=off -timeout=40m -run=TestDeploymentsUnderFaults ./test/e2e -deployments=50

@@ -8,7 +8,7 @@
 // workflow with its name.
 //
 //	receivers   fs, http, PostgreSQL, MariaDB, JetStream and a program fail; see below
-//	servers     SFTP, FTP, S3, Kafka and AMQP fail; needs UNDERSTUDY_CONNECTORS=1
+//	servers     SFTP, FTP, S3, Kafka and AMQP fail; needs UNDERSTUDY_CONNECTORS=1, as in make soak-alarms
 //	takeover    an outage lasts through restarts of the workflow, a reload and a crash of the master
 //	standby-*   a standby lacks a port, a program or a folder
 //	waits       planned waits and idle sources
