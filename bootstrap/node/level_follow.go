@@ -30,7 +30,7 @@ func (e *engine) legacy() compatibility.Legacy { return control.Legacy(e.setup.c
 func (e *engine) followLevel(ctx context.Context) error {
 	supported := component.Format(e.host().Role().Forms)
 	if supported == component.FormatParts { // another node still runs 0.2.0
-		e.setup.level.Offer(string(compatibility.V02))
+		e.setup.level.Offer(string(compatibility.V02)) //nolint:forbidigo // it assigns the level of that release, and compares none
 	}
 	if supported == component.FormatParts || supported == component.FormatRows {
 		e.setup.level.keys.Offer(keysKept)

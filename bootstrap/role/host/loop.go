@@ -23,7 +23,7 @@ func (n *Node) live(ctx context.Context) error {
 		began := n.opt.Clock()
 		err := n.master(ctx, retry.Reset)
 		if _, neverWorked := errors.AsType[notStartedError](err); neverWorked && ctx.Err() != nil {
-			return nil // The stop has come while the workload was discarded, and has interrupted nothing.
+			return nil //nolint:nilerr // the stop has come while the workload was discarded, and has interrupted nothing
 		}
 		if ctx.Err() != nil || errors.Is(err, ErrNotStopped) {
 			return err
