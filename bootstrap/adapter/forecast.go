@@ -72,6 +72,9 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	if err != nil {
 		return nil, err
 	}
+	for _, s := range cfg.Stateful(factory) {
+		err = errors.Join(err, r.checkFormat(s.Workflow.ID, s.By))
+	}
 	successions := spec.Successions(a.cfg, cfg)
 	for _, u := range a.units() {
 		before, after := &u.workflow.Policy, policies[u.cfg.ID]

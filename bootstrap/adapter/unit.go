@@ -87,6 +87,9 @@ func (u *unit) open(r *run) *opening {
 	l := u.loop.Load()
 	r.Background.Go(func() {
 		if o.err == nil {
+			o.err = r.checkFormat(u.cfg.ID, u.workflow.stateKeeper)
+		}
+		if o.err == nil {
 			o.err = u.openComponents(r.consumerContext(ctx))
 		}
 		replays := u.concludeOpening(ctx, r, o.err)

@@ -17,6 +17,8 @@ import (
 type workflow struct {
 	*worker.Workflow
 	node *node
+	// stateKeeper is the result of spec.WorkflowConfig.KeepsState.
+	stateKeeper string
 }
 
 // workflow builds a workflow. The caller attaches it to the channel. Its children are in the order of starting: the producers first,
@@ -66,7 +68,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	w.Tracker, w.Tracer = b.tracker(cfg), b.options.Tracer
 	b.addTables(w, onErrors)
 	labelSteps(w)
-	return &workflow{Workflow: w, node: n}
+	return &workflow{Workflow: w, node: n, stateKeeper: cfg.KeepsState(b.traits, configsOf(handlers)...)}
 }
 
 // addTables sets what decides whether the lookups of a workflow may run ahead.
@@ -167,14 +169,18 @@ func (b *builder) passing(cfg *spec.WorkflowConfig, all []*errorHandler) int {
 	return spec.Passing(cfg.Steps(), nearest, b.traits)
 }
 
-// addSource describes the source of a workflow whose consumer and on-errors are built.
-func (b *builder) addSource(w *worker.Workflow, handlers []*errorHandler) {
-	cfg, onError := w.Config, &w.Policy.Errors
+func configsOf(handlers []*errorHandler) []*spec.ErrorHandler {
 	configs := make([]*spec.ErrorHandler, len(handlers))
 	for i, h := range handlers {
 		configs[i] = h.cfg
 	}
-	traits, ack := b.traits(cfg.Consumer), cfg.Acknowledgement(b.traits, configs...)
+	return configs
+}
+
+// addSource describes the source of a workflow whose consumer and on-errors are built.
+func (b *builder) addSource(w *worker.Workflow, handlers []*errorHandler) {
+	cfg, onError := w.Config, &w.Policy.Errors
+	traits, ack := b.traits(cfg.Consumer), cfg.Acknowledgement(b.traits, configsOf(handlers)...)
 	s := flow.Source{
 		Transient: traits.Transient, Redelivers: w.Consumer.Redelivers(), Shared: b.options.AllNodes,
 		EarlyAck: ack.Early, AlwaysEarly: ack.Always, EarlyResponse: ack.AfterResponse,

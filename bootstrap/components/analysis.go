@@ -193,12 +193,14 @@ func (a *analyzer) traits(s *steptree.Step) (traits ports.Traits) {
 	if d := s.Definition; d != nil {
 		traits.Answers, traits.Responds = d.Spec.Capabilities.Replies, d.Spec.Responds
 	}
+	traits.KeepsState = a.declared(s).KeepsState
 	if preparation := s.Preparation(); preparation != nil {
 		traits.Streams, traits.Uses = false, traits.Uses+a.traits(preparation).Uses
 	}
 	for _, child := range inside {
 		its := a.traits(child)
 		traits.Uses, traits.Answers, traits.Responds = traits.Uses+child.Path+its.Uses, traits.Answers || its.Answers, traits.Responds || its.Responds
+		traits.KeepsState = traits.KeepsState || its.KeepsState
 		if s.Routes {
 			traits.Streams, traits.Catches, traits.OnlyResponds = traits.Streams && its.Streams, traits.Catches && its.Catches, traits.OnlyResponds && its.OnlyResponds
 		}

@@ -194,7 +194,7 @@ func (s *checker) checkComponents(ctx context.Context) error {
 	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
 		s.surveySources(s.adapter, factory)
-		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory
+		err = errors.Join(s.checkState(s.adapter, factory), s.survey(factory)) //nolint:contextcheck // what it builds ends with the factory
 		if s.checkOnly {
 			err = errors.Join(append([]error{err}, factory.Build(ctx, s.ownPart(s.adapter).Specs)...)...)
 			for step := range s.ownPart(s.adapter).Specs {

@@ -206,7 +206,11 @@ func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
 // factory in use, nil if there is none.
 func (e *engine) checkAdapter(ctx context.Context, cfg *spec.Config, invalid error, before *components.Factory) (*components.Factory, error) {
 	factory, broken := e.assembly.factory(cfg, e.log, e.jobs, before) //nolint:contextcheck // a check in a plugin has a timeout of its own
-	if err := errors.Join(invalid, broken, spec.Check(cfg, factory), e.setup.checkAllNodes(cfg)); err != nil {
+	err := errors.Join(invalid, broken, spec.Check(cfg, factory), e.setup.checkAllNodes(cfg))
+	if err == nil {
+		err = e.setup.checkState(cfg, factory)
+	}
+	if err != nil {
 		return nil, errors.Join(err, factory.Close(ctx))
 	}
 	return factory, nil

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,8 +17,8 @@ import (
 
 // sources is what the node warns about in the consumers of one adapter file.
 type sources struct {
-	// volatile warns of messages that are acknowledged while they are only in memory; empty if there are none.
-	volatile string
+	// volatile warns of acknowledged messages and of state that are only in memory.
+	volatile []string
 	// inboxes belong to the goroutine of watchInboxes, which publishes a warning in stranded for each one with waiting files.
 	inboxes  []*fs.Inbox
 	stranded atomic.Pointer[[]string]
@@ -25,7 +26,8 @@ type sources struct {
 
 // surveySources replaces the sources by those of an adapter file.
 func (s *assembly) surveySources(cfg *spec.Config, factory *components.Factory) {
-	s.sources.Store(&sources{volatile: s.volatileWarning(cfg, factory), inboxes: factory.Inboxes(s.ownPart(cfg).Specs)})
+	volatile := slices.DeleteFunc([]string{s.volatileWarning(cfg, factory), s.stateWarning(cfg, factory)}, func(w string) bool { return w == "" })
+	s.sources.Store(&sources{volatile: volatile, inboxes: factory.Inboxes(s.ownPart(cfg).Specs)})
 }
 
 // sourceWarnings returns the current warnings about the sources.
@@ -34,9 +36,7 @@ func (s *assembly) sourceWarnings() (warnings []string) {
 	if current == nil {
 		return nil
 	}
-	if current.volatile != "" {
-		warnings = append(warnings, current.volatile)
-	}
+	warnings = append(warnings, current.volatile...)
 	if stranded := current.stranded.Load(); stranded != nil {
 		warnings = append(warnings, *stranded...)
 	}
@@ -44,11 +44,10 @@ func (s *assembly) sourceWarnings() (warnings []string) {
 }
 
 func (s *assembly) volatileWarning(cfg *spec.Config, factory *components.Factory) string {
-	onServers := s.cfg.NATSMirror && s.loads("nats")
-	mirrored := s.mayMirror()
-	if onServers || mirrored && s.cfg.Properties()["cachesync.store"] == "disk" {
+	if s.mirrorsDurably() {
 		return ""
 	}
+	mirrored := s.mayMirror()
 	var early []string
 	for _, channel := range cfg.Channels {
 		for i := range channel.Workflows {

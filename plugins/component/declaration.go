@@ -19,6 +19,9 @@ type Declaration struct {
 	Local bool
 	// Notes are what the component requires of other systems, where no node can observe it. -configcheck prints them.
 	Notes []string
+	// KeepsState is set if the component cannot work without the state that it keeps in the mirror. The node then refuses the workflow
+	// without a mirror and with nodes: all, warns of a mirror in memory, and starts the workflow only when all nodes support [FormatState].
+	KeepsState bool
 
 	// AvoidsDatabases is set for a consumer or a producer that can neither change a table nor see another step's write. The lookups of its
 	// workflow may then run ahead. The server of an HTTP request can do both.

@@ -199,8 +199,10 @@ const (
 	FormatKeys
 	// FormatReplies keeps the reply to a request with its id.
 	FormatReplies
+	// FormatState lets workflows keep state between messages: positions, aliases, the order of keys, and queues.
+	FormatState
 	// FormatNewest is the newest format of this release.
-	FormatNewest = FormatReplies
+	FormatNewest = FormatState
 )
 
 type hostKey struct{}

@@ -68,6 +68,8 @@ type Traits struct {
 	Gathers int
 	// Streams is set for a consumer whose messages leave their content in the source, and for a producer that can read it from there.
 	Streams bool
+	// KeepsState is set for a component that needs the mirror and component.FormatState for what it keeps between messages.
+	KeepsState bool
 	// Target describes what a service writes, such as a statement or a topic, but not to which server. It stands for a missing id in keys.
 	// It is empty for a service with nested steps.
 	Target string

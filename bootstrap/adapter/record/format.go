@@ -33,6 +33,9 @@ func IsPositional(format ports.FormatVersion) bool { return format < component.F
 // AllowsReplies reports whether a Receipt may contain a Reply. Versions up to 0.4.0 mistake it for a failure.
 func AllowsReplies(format ports.FormatVersion) bool { return format >= component.FormatReplies }
 
+// AllowsState reports whether workflows may keep state between messages. Versions up to 0.5.0 would ignore it, or take it for messages.
+func AllowsState(format ports.FormatVersion) bool { return format >= component.FormatState }
+
 // allowsPartKeys reports whether a split mark may contain FailedStep.Part. Version 0.4.0 reads the whole text as the id of the step.
 func allowsPartKeys(format ports.FormatVersion) bool { return format >= component.FormatReplies }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"gopkg.in/yaml.v3"
@@ -210,7 +211,7 @@ func Check(cfg *Config, factory ports.Factory) error {
 	if errors.Join(faults...) != nil {
 		return errors.Join(faults...)
 	}
-	faults = append(checkStreams(cfg, factory), checkResponses(cfg, factory)...)
+	faults = slices.Concat(checkStreams(cfg, factory), checkResponses(cfg, factory), checkState(cfg, factory))
 	if whole, is := factory.(interface {
 		CheckTogether(iter.Seq[ports.Spec]) []error
 	}); is {

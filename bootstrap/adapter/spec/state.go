@@ -1,0 +1,59 @@
+package spec
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// KeepsState names a setting or a component by which the workflow keeps state between messages in the mirror. It returns "" if there is
+// none. handlers are the on-errors that apply to the workflow, and may contain nil.
+func (c *WorkflowConfig) KeepsState(traits func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) string {
+	steps := append([]ports.Spec{c.Consumer}, c.Steps()...)
+	for _, h := range handlers {
+		steps = append(steps, h.Steps()...)
+	}
+	i := slices.IndexFunc(steps, func(s ports.Spec) bool { return s.Node != nil && s.Type != "" && traits(s).KeepsState })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("the %s %s", steps[i].Kind, steps[i].Type)
+}
+
+// Stateful is a workflow that keeps state between messages.
+type Stateful struct {
+	Workflow *WorkflowConfig
+	// By is the result of WorkflowConfig.KeepsState.
+	By string
+}
+
+// Errorf returns an error that begins with the place of the workflow, and with what keeps its state.
+func (s Stateful) Errorf(format string, args ...any) error {
+	at := s.Workflow.Consumer
+	return fmt.Errorf("%s:%d: workflow %s: %s keeps state in the mirror, %s", at.File, at.Node.Line, s.Workflow.ID, s.By, fmt.Sprintf(format, args...))
+}
+
+// Stateful returns the workflows that keep state between messages. The components must have passed their checks.
+func (c *Config) Stateful(factory ports.Factory) (all []Stateful) {
+	traits := func(s ports.Spec) ports.Traits { return traitsOf(factory, s) }
+	for _, channel := range c.Channels {
+		for i := range channel.Workflows {
+			w := &channel.Workflows[i]
+			if by := w.KeepsState(traits, w.OnError, channel.OnError, c.OnError); by != "" && w.Consumer.Node != nil {
+				all = append(all, Stateful{Workflow: w, By: by})
+			}
+		}
+	}
+	return all
+}
+
+// checkState reports the workflows that keep state, but have no mirror.
+func checkState(cfg *Config, factory ports.Factory) (faults []error) {
+	for _, s := range cfg.Stateful(factory) {
+		if s.Workflow.AllNodes {
+			faults = append(faults, s.Errorf("which a workflow with nodes: all does not have; set nodes: master"))
+		}
+	}
+	return faults
+}
