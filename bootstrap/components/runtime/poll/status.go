@@ -1,0 +1,76 @@
+package poll
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/poll/floor"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// status is what a reader shows to other goroutines.
+type status struct {
+	mu       sync.Mutex // guards the rest
+	position component.Position
+	newest   Value
+	// replaced is closed when position is out of date.
+	replaced <-chan struct{}
+	// due is when the first poll after position.CaughtUp was to begin.
+	due time.Time
+	// failure is why the latest read has failed.
+	failure error
+}
+
+func (s *status) loaded(position component.Position, replaced <-chan struct{}, due time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.position, s.newest, s.replaced, s.due, s.failure = position, Value{}, replaced, due, nil
+}
+
+func (s *status) saved(state *floor.State) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.position.Value, s.position.Remembered = state.Floor.Highest().String(), state.Remembered()
+}
+
+func (s *status) read(reached Value, failure error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failure = failure; failure == nil && reached.Compare(s.newest) > 0 {
+		s.newest, s.position.Newest = reached, reached.String()
+	}
+}
+
+func (s *status) completed(began, nextDue time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.position.CaughtUp, s.position.Waiting, s.due = began, false, nextDue
+}
+
+// waits records that the limit is reached, and reports whether that is new.
+func (s *status) waits() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	began := !s.position.Waiting
+	s.position.Waiting = true
+	return began
+}
+
+// current returns false if the reader has not loaded the latest state.
+func (s *status) current() (component.Position, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	position := s.position
+	position.Lag = max(time.Since(s.due), 0)
+	return position, s.replaced != nil && !isClosed(s.replaced)
+}
+
+func (s *status) problem() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.position.Refusal != "" && !isClosed(s.replaced) {
+		return errors.New(s.position.Refusal)
+	}
+	return s.failure
+}
