@@ -43,6 +43,7 @@ linters:
             - "**/bootstrap/adapter/flow/*.go"
             - "**/bootstrap/adapter/payload/*.go"
             - "**/bootstrap/adapter/record/*.go"
+            - "**/bootstrap/components/runtime/poll/floor/*.go"
             - "**/bootstrap/role/fitness/*.go"
             - "**/bootstrap/config/release/rollout/*.go"
             - "!$test"

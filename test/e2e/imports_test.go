@@ -427,6 +427,11 @@ var importRules = []importRule{
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
 	{
+		packages: []string{"bootstrap/components/runtime/poll/floor"},
+		std:      append([]string{"time", "regexp", "math/big", "crypto/sha256", "encoding/..."}, noIO...),
+		why:      "a core is pure: items and times in, messages and a state out",
+	},
+	{
 		packages: []string{"bootstrap/components/..."},
 		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/privatefile", "internal/spelling", "internal/durable", "internal/diskspace", "internal/textfile"},
 		third: []string{
