@@ -5,6 +5,7 @@ import (
 	dbsql "database/sql"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/sql"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
@@ -32,6 +34,7 @@ func TestMain(m *testing.M) {
 			for _, s := range servers {
 				s.end()
 			}
+			mysql8.end()
 		}()
 		return m.Run()
 	}()
@@ -84,6 +87,17 @@ var servers = map[string]*server{
 	}},
 }
 
+// mysql8 has a zone with summer time, and a mode in which it truncates values.
+var mysql8 = &server{driver: "mysql", signal: syscall.SIGTERM, make: func(s *server, dir string) ([]string, error) {
+	m, err := testserver.NewMySQL(context.Background(), dir)
+	if err != nil {
+		return nil, err
+	}
+	s.url, s.source = m.URL("mysql"), fmt.Sprintf("root@tcp(127.0.0.1:%d)/mysql", m.Port)
+	s.client = slices.Insert(m.Client("mysql"), 2, "--init-command=set time_zone = '+00:00', sql_mode = ''")
+	return slices.Concat([]string{"env", "TZ=CET-1CEST,M3.5.0,M10.5.0/3"}, m.Command(), []string{"--sql-mode=", "--max-allowed-packet=4M"}), nil
+}}
+
 // start runs the server.
 func (s *server) start() error {
 	s.process = exec.Command(s.argv[0], s.argv[1:]...)
@@ -96,7 +110,7 @@ func (s *server) start() error {
 		return err
 	}
 	defer func() { _ = db.Close() }()
-	for late := time.Now().Add(30 * time.Second); ; {
+	for late := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		if err = db.Ping(); err == nil || time.Now().After(late) {
 			return err
 		}
@@ -121,11 +135,25 @@ func (s *server) end() {
 
 // each runs a test with every database that is installed here. query makes and reads what the test needs.
 func each(t *testing.T, test func(t *testing.T, s *server, query func(text string) string)) {
+	onServers(t, servers, test)
+}
+
+// eachOfThree is each, and also runs the test with MySQL 8 if the servers of make connectors are in use.
+func eachOfThree(t *testing.T, test func(t *testing.T, s *server, query func(text string) string)) {
+	all := maps.Clone(servers)
+	all["MySQL"] = mysql8
+	onServers(t, all, test)
+}
+
+func onServers(t *testing.T, chosen map[string]*server, test func(t *testing.T, s *server, query func(text string) string)) {
 	if testing.Short() {
 		t.Skip("the test starts database servers; run without -short")
 	}
-	for name, s := range servers {
+	for name, s := range chosen {
 		t.Run(name, func(t *testing.T) {
+			if s == mysql8 {
+				testserver.Connectors(t)
+			}
 			s.once.Do(func() {
 				if s.dir, s.failure = os.MkdirTemp("", "sql"); s.failure == nil { //nolint:usetesting // other tests use it, too
 					if s.argv, s.failure = s.make(s, s.dir); s.failure == nil {

@@ -1,0 +1,9 @@
+# MySQL 8 and its client, from conda-forge. PostgreSQL and MariaDB come from Debian.
+MYSQL_VERSION := 8.4.2
+MYSQL         := $(TOOLS)/mysql-$(MYSQL_VERSION)/bin/mysqld
+
+CONNECTOR_SERVERS += $(MYSQL)
+CONNECTOR_TESTS   += ./bootstrap/components/connectors/sql ./test/e2e/connectors
+
+$(MYSQL):
+	$(call conda,mysql,$(MYSQL_VERSION),mysql-server=$(MYSQL_VERSION) mysql-client=$(MYSQL_VERSION))
