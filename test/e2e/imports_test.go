@@ -428,7 +428,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/components/runtime/poll/floor"},
-		std:      append([]string{"time", "regexp", "math/big", "crypto/sha256", "encoding/..."}, noIO...),
+		std:      append([]string{"context", "sync", "sync/...", "crypto/rand"}, noIO...),
 		why:      "a core is pure: items and times in, messages and a state out",
 	},
 	{
