@@ -68,6 +68,7 @@ linters:
           allow:
             - github.com/understudy-ha/understudy/internal/cluster$
             - github.com/understudy-ha/understudy/internal/cluster/generation$
+            - github.com/understudy-ha/understudy/internal/cluster/idtag$
             - github.com/understudy-ha/understudy/failover/election/quorum$
             - github.com/understudy-ha/understudy/failover/election/insync$
           deny:

@@ -58,7 +58,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 	if !found && !with.Mirrored {
 		return Dropped{}, fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
 	}
-	absent, err := r.writer().Done(r.Work, id) // a change that is on its way to the mirror cannot be taken back
+	absent, err := r.writer().Drop(r.Work, id) // a change that is on its way to the mirror cannot be taken back
 	switch {
 	case err != nil:
 		if found {
@@ -119,7 +119,7 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	if err != nil {
 		return a.notFailed(id, err)
 	}
-	if _, err := r.writer().Done(r.Work, id); err != nil { //nolint:contextcheck // a change that is on its way to the mirror cannot be taken back
+	if _, err := r.writer().Drop(r.Work, id); err != nil { //nolint:contextcheck // a change that is on its way to the mirror cannot be taken back
 		r.putBack(m)
 		return fmt.Errorf("message %s was not dropped: %w", id, err)
 	}

@@ -58,7 +58,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	w.Policy.Hooked = w.Policy.Agents || w.Step.Hook != nil || slices.ContainsFunc(w.Services, func(s worker.Service) bool { return s.IsHooked() })
 	w.Policy.Layout = b.factory.Inspect(cfg.Producer).Layout
 	consumer := cfg.Consumer
-	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
+	consumer.MayStream = len(cfg.Services) == 0 && consumer.MessageID == nil && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
 	if w.Consumer = b.consumer(n, consumer, counts.ReportLoss); w.Consumer != nil {
 		b.addSource(w, handlers)
 	}
@@ -184,7 +184,7 @@ func (b *builder) addSource(w *worker.Workflow, handlers []*errorHandler) {
 	s := flow.Source{
 		Transient: traits.Transient, Redelivers: w.Consumer.Redelivers(), Shared: b.options.AllNodes,
 		EarlyAck: ack.Early, AlwaysEarly: ack.Always, EarlyResponse: ack.AfterResponse,
-		Answered: ack.Answered, RepeatsMayDiffer: cfg.Consumer.Repeats == ports.RepeatsMayDiffer,
+		Answered: ack.Answered, Aliases: traits.Aliases, RepeatsMayDiffer: cfg.Consumer.Repeats == ports.RepeatsMayDiffer,
 	}
 	lateResult := cfg.Acknowledge == spec.AcknowledgeLate && onError.UntilSuccess // with an on-error the file says how a failure ends
 	switch {

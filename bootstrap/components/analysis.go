@@ -156,10 +156,16 @@ func (a *analyzer) identity(s *steptree.Step) (*benthos.Identity, error) {
 	if s.MessageID == nil {
 		return nil, nil
 	}
-	if d := s.Definition; d != nil && (d.Spec.QualifiedIDs || d.Spec.Capabilities.Redelivers) {
-		return nil, a.source(s.File).Fault(s.MessageID.Line, "message-id: %s names its messages itself; leave it out", s.Type)
+	aliases := namesItsMessages(s)
+	if aliases && !hasValue(s.Options, "batch", "", "1") && document.Value(s.Options, "records") != nil {
+		return nil, a.source(s.File).Fault(s.MessageID.Line, "message-id: it applies to each record, but batch makes one message of several; remove batch")
 	}
-	return benthos.ParseIdentity(a.source(s.File), s.MessageID)
+	return benthos.ParseIdentity(a.source(s.File), s.MessageID, aliases)
+}
+
+// namesItsMessages reports whether the ids of a consumer must stay its own, so that a message-id becomes an alias.
+func namesItsMessages(s *steptree.Step) bool {
+	return s.Definition != nil && (s.Definition.Spec.QualifiedIDs || s.Definition.Spec.Capabilities.Redelivers)
 }
 
 // isServed reports whether a step needs the shared HTTP server.
@@ -193,7 +199,7 @@ func (a *analyzer) traits(s *steptree.Step) (traits ports.Traits) {
 	if d := s.Definition; d != nil {
 		traits.Answers, traits.Responds = d.Spec.Capabilities.Replies, d.Spec.Responds
 	}
-	traits.KeepsState = a.declared(s).KeepsState
+	traits.KeepsState, traits.Aliases = a.declared(s).KeepsState, s.MessageID != nil && namesItsMessages(s)
 	if preparation := s.Preparation(); preparation != nil {
 		traits.Streams, traits.Uses = false, traits.Uses+a.traits(preparation).Uses
 	}

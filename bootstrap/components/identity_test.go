@@ -109,11 +109,9 @@ func TestMessageIDFaults(t *testing.T) {
 			t.Errorf("%s: %v", expression, err)
 		}
 	}
-	for _, own := range []string{"fs: {directory: in}", `cron: {schedule: "@daily"}`} {
-		typ, _, _ := strings.Cut(own, ":")
-		if _, err := named(t, "this.id", own, &logBuffer{}); err == nil || err.Error() != "adapter.yaml:1: message-id: "+typ+" names its messages itself; leave it out" {
-			t.Errorf("%s: %v", own, err)
-		}
+	_, err := named(t, "this.id", "fs: {directory: in, records: lines, batch: 10}", &logBuffer{})
+	if err == nil || !strings.Contains(err.Error(), "message-id: it applies to each record, but batch makes one message of several") {
+		t.Errorf("with batch: %v", err)
 	}
 }
 
@@ -211,7 +209,7 @@ func FuzzMessageID(f *testing.F) {
 				t.Errorf("a fault without its place: %v", fault)
 			}
 		}
-		identity, err := benthos.ParseIdentity(document.Source{File: "adapter.yaml"}, s.MessageID)
+		identity, err := benthos.ParseIdentity(document.Source{File: "adapter.yaml"}, s.MessageID, false)
 		if err != nil {
 			return
 		}

@@ -63,7 +63,22 @@ func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sa
 			err = errors.Join(err, benthos.NewIdentified(nil, identity, consumer, f.analyzer.common.Logger).Identify(&messages[i]))
 		}
 	}
-	return messages, note, errors.Join(err, wrongID)
+	return messages, withAliases(note, messages), errors.Join(err, wrongID)
+}
+
+// withAliases adds the aliases of a sample to its note. A trial has no mirror, so it processes repeats too.
+func withAliases(note string, messages []ports.Delivery) string {
+	var aliases []string
+	for i := range messages {
+		if messages[i].Alias != "" {
+			aliases = append(aliases, messages[i].Alias)
+		}
+	}
+	if len(aliases) == 0 {
+		return note
+	}
+	text := "message-id gives " + strings.Join(aliases, ", ") + "; a node does not deliver a message with a value that it has received before"
+	return strings.TrimPrefix(note+"; "+text, "; ")
 }
 
 func deliveryOf(part *component.Message) []ports.Delivery {

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/idtag"
 )
 
 // Limits bound the dedupe window. Nodes with different limits hold the same entries in flight, and only
@@ -43,7 +44,8 @@ const (
 	// InFlight: the operation is an OpReceived without a new receipt for a message that is already in flight, or an OpElsewhere for one
 	// that is already marked. Nothing is written. The entry keeps its progress, and the engine continues with it.
 	InFlight
-	// DoneBefore: the operation is an OpReceived or OpElsewhere for an id in the dedupe window. Nothing is written.
+	// DoneBefore: the operation is an OpReceived or OpElsewhere for an id in the dedupe window, or an OpReceived that claims an alias in
+	// use. Nothing is written.
 	DoneBefore
 	// Invalid: the operation is malformed or not allowed in the table's state.
 	Invalid
@@ -56,12 +58,14 @@ type Table struct {
 	notes    int // number of entries that are notes; see Notes
 	bytes    int
 	finished window
+	aliases  *aliases // shared with finished
 	seals    Seals
 }
 
 // New returns the empty table at position zero.
 func New(limits Limits) *Table {
-	return &Table{entries: newEntrySet(), finished: newWindow(limits)}
+	finished := newWindow(limits)
+	return &Table{entries: newEntrySet(), finished: finished, aliases: finished.aliases}
 }
 
 // Position returns the position of the last applied log entry.
@@ -89,7 +93,12 @@ func (t *Table) Finished(messageID string) (found, elsewhere bool) {
 }
 
 // Receipt returns the receipt of an id in the dedupe window; "" if there is none.
-func (t *Table) Receipt(messageID string) string { return t.finished.receipts[messageID] }
+func (t *Table) Receipt(messageID string) string {
+	if messageID == idtag.Probe {
+		return idtag.Supported
+	}
+	return t.finished.receipts[messageID]
+}
 
 // Entry returns a message in flight.
 func (t *Table) Entry(messageID string) (cluster.Entry, bool) {
@@ -118,7 +127,7 @@ func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 		} else if e != nil {
 			return InFlight, nil
 		}
-		if t.finished.contains(op.MessageID, op.Time.UnixMilli()) {
+		if t.finished.contains(op.MessageID, op.Time.UnixMilli()) || t.aliases.refuses(op, t.finished.limits) {
 			return DoneBefore, nil
 		}
 	}
@@ -214,13 +223,10 @@ func (t *Table) change(op *cluster.Op) {
 		})
 	case cluster.OpDone:
 		t.remove(old)
-		finished := Finished{
+		t.finished.add(Finished{
 			MessageID: op.MessageID, WorkflowID: old.WorkflowID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere,
-		}
-		if op.Receipt == cluster.KeepReceipt {
-			finished.Receipt = old.Receipt
-		}
-		t.finished.add(finished)
+			Receipt: finalReceipt(op, old),
+		})
 	case cluster.OpElsewhere:
 		if old == nil {
 			t.finished.add(Finished{
@@ -257,15 +263,18 @@ func (t *Table) change(op *cluster.Op) {
 func (t *Table) put(e *cluster.Entry) {
 	if old := t.entries.get(e.MessageID); old != nil {
 		t.bytes -= old.Size()
+		t.aliases.removeEntry(old)
 	} else if e.WorkflowID == "" {
 		t.notes++
 	}
 	t.entries.put(e)
+	t.aliases.addEntry(e)
 	t.bytes += e.Size()
 }
 
 func (t *Table) remove(e *cluster.Entry) {
 	t.entries.remove(e.MessageID)
+	t.aliases.removeEntry(e)
 	t.bytes -= e.Size()
 	if e.WorkflowID == "" {
 		t.notes--

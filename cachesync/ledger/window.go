@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/cluster/idtag"
 )
 
 // window is the dedupe window: a queue of finished ids for each workflow. Until an id expires, these rules decide whether it is kept, with
@@ -14,7 +16,7 @@ import (
 //   - A workflow has at most N ids, and all workflows together at most 2N.
 //   - Room is made by the workflow that has the most ids, so a fast workflow does not displace the ids of a slow one.
 //
-// Limits.Expired decides about age.
+// Ids with a tag do not count towards the 2N, so other workflows never displace them. Limits.ForReceipt and Limits.Expired decide about age.
 type window struct {
 	limits Limits
 	ids    map[string]int64 // id -> time of its last Done
@@ -27,10 +29,13 @@ type window struct {
 	// added counts the ids that were ever added, and length those in the queues. bytes is the approximate size of these in a snapshot.
 	added         uint64
 	length, bytes int
+	// tagged counts the ids in the queues that have a tag.
+	tagged  int
+	aliases *aliases
 	// latest is the workflow of the id that was added last.
 	latest string
-	// earliest is at most the time of the first id of each queue.
-	earliest int64
+	// nextExpiry is at most the expiry of the first id of each queue.
+	nextExpiry int64
 }
 
 // queue has the ids of one workflow.
@@ -75,28 +80,35 @@ func (q *queue) pop() {
 }
 
 func newWindow(limits Limits) window {
-	return window{limits: limits, ids: make(map[string]int64), receipts: make(map[string]string)}
+	return window{limits: limits, aliases: newAliases(), ids: make(map[string]int64), receipts: make(map[string]string)}
 }
 
 // contains reports whether the id is in the window and has not expired by nowMilli.
 func (w *window) contains(messageID string, nowMilli int64) bool {
 	finished, found := w.ids[messageID]
-	return found && !w.limits.Expired(finished, nowMilli)
+	return found && !w.limits.ForReceipt(w.receipts[messageID]).Expired(finished, nowMilli)
 }
+
+// expiry returns the time after which an id expires, if Limits.Clock confirms that.
+func (w *window) expiry(f *Finished) int64 {
+	return f.UnixMilli + w.limits.ForReceipt(f.Receipt).DedupeTime.Milliseconds()
+}
+
+func (f *Finished) isTagged() bool { return idtag.Of(f.Receipt).Kind != 0 }
 
 // prune drops the ids that have expired by nowMilli.
 func (w *window) prune(nowMilli int64) {
-	if !w.limits.Expired(w.earliest, nowMilli) {
+	if nowMilli <= w.nextExpiry {
 		return
 	}
-	w.earliest = math.MaxInt64
+	w.nextExpiry = math.MaxInt64
 	for _, q := range slices.Backward(w.queues) { // backwards, because an empty queue is removed
-		for q.len() > 0 && w.limits.Expired(q.oldest().UnixMilli, nowMilli) {
+		for q.len() > 0 && w.limits.ForReceipt(q.oldest().Receipt).Expired(q.oldest().UnixMilli, nowMilli) {
 			q.reach = 0
 			w.forgetOldest(q)
 		}
 		if q.len() > 0 {
-			w.earliest = min(w.earliest, q.oldest().UnixMilli)
+			w.nextExpiry = min(w.nextExpiry, w.expiry(&q.oldest().Finished))
 		}
 	}
 }
@@ -118,12 +130,17 @@ func (w *window) add(f Finished) {
 	q := w.queueOf(f.WorkflowID)
 	f.WorkflowID, w.latest = q.workflow, q.workflow // all ids of a workflow share one string
 	w.added++
-	q.push(numbered{f, w.added})
-	w.length, w.bytes, w.earliest = w.length+1, w.bytes+finishedSize(f), min(w.earliest, f.UnixMilli)
+	id := numbered{f, w.added}
+	q.push(id)
+	w.length, w.bytes, w.nextExpiry = w.length+1, w.bytes+finishedSize(f), min(w.nextExpiry, w.expiry(&f))
+	if f.isTagged() {
+		w.tagged++
+		w.aliases.addFinished(&id)
+	}
 	if full := w.overfull(q); full != nil {
 		full.reach = time.Duration(max(1, f.UnixMilli-full.oldest().UnixMilli)) * time.Millisecond
 		if w.forgetOldest(full); full.len() > 0 {
-			w.earliest = min(w.earliest, full.oldest().UnixMilli) // times need not ascend
+			w.nextExpiry = min(w.nextExpiry, w.expiry(&full.oldest().Finished)) // times need not ascend
 		}
 	}
 	if q.details > maxDetails {
@@ -145,11 +162,12 @@ func (w *window) overfull(grown *queue) (longest *queue) {
 	if grown.len() > count {
 		return grown
 	}
-	if w.length-count <= count {
+	if w.length-w.tagged-count <= count {
 		return nil
 	}
 	for _, q := range w.queues {
-		if (longest == nil || q.len() > longest.len()) && w.added-q.oldest().number >= uint64(count) {
+		mayShrink := w.added-q.oldest().number >= uint64(count) && !q.oldest().isTagged()
+		if mayShrink && (longest == nil || q.len() > longest.len()) {
 			longest = q
 		}
 	}
@@ -162,6 +180,10 @@ func (w *window) forgetOldest(q *queue) {
 		delete(w.ids, oldest.MessageID)
 		delete(w.elsewhere, oldest.MessageID)
 		delete(w.receipts, oldest.MessageID)
+	}
+	if oldest.isTagged() {
+		w.tagged--
+		w.aliases.removeFinished(oldest)
 	}
 	w.length, w.bytes = w.length-1, w.bytes-finishedSize(oldest.Finished)
 	if q.pop(); q.len() == 0 {

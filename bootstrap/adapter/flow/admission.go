@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/internal/cluster/idtag"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -39,6 +40,9 @@ type Arrival struct {
 	// or the delivery is no request.
 	Sender     record.SenderTag
 	Identified bool
+	// Tag is what the mirror is to remember beside the id, and Alias is Delivery.Alias.
+	Tag   idtag.Tag
+	Alias string
 	// Fault is Delivery.Fault.
 	Fault error
 	// Open says that the delivery has to be settled.
@@ -56,7 +60,8 @@ type admission struct{ *Message }
 func newAdmission(p *Policy, a Arrival, content *payload.Payload, splits Splits) admission {
 	m := newMessage(p, a.ID, content, splits)
 	m.origin.open, m.origin.owned, m.origin.anonymous = a.Open, p.Source.Transient, !a.Identified
-	m.entry.receipt = record.Receipt(a.Digest).WithSender(a.Sender)
+	m.entry.receipt = record.Receipt(a.Digest).WithSender(a.Sender).WithTag(a.Tag)
+	m.origin.alias = a.Alias
 	m.failures.fault = a.Fault
 	return admission{m}
 }
@@ -171,6 +176,8 @@ func (a admission) accept() {
 
 func (a admission) received(e Event) {
 	switch {
+	case e.Result == Repeat && a.amend():
+		a.awaitAny(Receive{}, a.received)
 	case e.Result == Repeat:
 		a.answerRepeat()
 	case e.Result == Refused:
@@ -217,6 +224,10 @@ func (a admission) receiveAtStop(why error) {
 		case OK:
 			a.become(stageReceived)
 		case Repeat:
+			if a.amend() {
+				a.receiveAtStop(why)
+				return
+			}
 			a.origin.owned = false
 		}
 		a.leave(why)
@@ -240,12 +251,12 @@ func (a admission) answerRepeat() {
 			fate = PartRepeated
 			a.noteSender(e.Receipt)
 			a.repeatResult(e.Receipt)
-			a.note(NoteRepeat, nil)
+			a.emit(Note{Kind: NoteRepeat, Text: a.origin.alias})
 		}
 		a.count(fate, a.parts)
 		a.acknowledge(Outcome{Kind: Repeated})
 	}
-	if a.entry.receipt == "" {
+	if a.entry.receipt.Digest() == "" {
 		answer(Event{})
 		return
 	}

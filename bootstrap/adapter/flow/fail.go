@@ -43,7 +43,7 @@ func (m *Message) noteFailure(f *Failure) {
 // fail gives the undelivered rest of a message to its on-errors.
 func (m *Message) fail(f *Failure) {
 	m.noteFailure(f)
-	d := diversion{Message: m, failure: f, taken: m.finish, untaken: func(err error) { m.unhandled(f, err) }}
+	d := diversion{Message: m, failure: f, taken: m.finishingUndelivered(), untaken: func(err error) { m.unhandled(f, err) }}
 	if m.keepsItsPlace(f) {
 		d.untilTaken(0)
 		return

@@ -15,7 +15,8 @@ import (
 // result returns the receipt of the message with a reply, which may be nil.
 func (m *Message) result(made *record.Reply) record.Receipt {
 	if made == nil || !record.AllowsReplies(m.facts.Format) {
-		return record.NewReceipt(m.entry.receipt.Digest(), m.policy.explain(m.origin.senderError)).WithSender(m.entry.receipt.Sender())
+		before := m.entry.receipt
+		return record.NewReceipt(before.Digest(), m.policy.explain(m.origin.senderError)).WithSender(before.Sender()).WithTag(before.Tag())
 	}
 	return m.entry.receipt.WithReply(*made)
 }

@@ -27,7 +27,7 @@ const (
 
 // newReply returns nil if no repeat can get the response.
 func (m *Message) newReply(made *component.Response) *record.Reply {
-	if made == nil || m.entry.receipt == "" || m.policy.Source.EarlyAck && !m.origin.open {
+	if made == nil || m.entry.receipt.Digest() == "" || m.policy.Source.EarlyAck && !m.origin.open {
 		return nil
 	}
 	r := &record.Reply{Status: made.Status, Headers: maps.Clone(made.Headers), Content: made.Content, After: m.at.step}
@@ -59,7 +59,7 @@ func (m *Message) settleReply(o Outcome, then func()) {
 	case o.Kind == Done && m.origin.senderError != nil:
 		m.origin.reply = nil
 	case m.origin.reply != nil:
-	case m.facts.Response == nil && m.policy.Source.Answered && m.origin.open && m.origin.senderError == nil && m.entry.receipt != "":
+	case m.facts.Response == nil && m.policy.Source.Answered && m.origin.open && m.origin.senderError == nil && m.entry.receipt.Digest() != "":
 		m.await(ReadReply{}, func(e Event) {
 			m.origin.reply = m.newReply(e.Response)
 			then()

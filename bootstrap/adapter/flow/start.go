@@ -117,8 +117,11 @@ func (m *Message) resumeLoaded(r *Record, e Event) {
 	m.failures.earlier = envelope.Revision.Attempts
 	m.resumeDoubt(r, envelope)
 	m.resumeReply(r)
-	if envelope.Fault != "" && r.Step == "" && !m.origin.isFromStore() && !record.IsPart(m.id) {
+	switch asReceived := r.Step == "" && !m.origin.isFromStore() && !record.IsPart(m.id); {
+	case asReceived && envelope.Fault != "":
 		m.failures.fault = component.Content(errors.New(envelope.Fault))
+	case asReceived && m.isAmendment():
+		m.failures.fault = amendmentFault(m.origin.alias)
 	}
 	switch err := m.locate(r, envelope, &e.Loaded); {
 	case err != nil:

@@ -21,6 +21,9 @@ type Delivery struct {
 	// Amendable is set if the id is the workflow's choice, so that the sender has not promised the same content for it. A delivery with a
 	// known id and another Digest then becomes a failed message.
 	Amendable bool
+	// Alias, if not empty, is the workflow's message-id for a source that names its messages itself. It recognises a sender's repeat, and
+	// changes neither MessageID nor the keys.
+	Alias string
 	// Sender, if not nil, identifies the sender of a request with a Digest.
 	Sender func(Reading) Sender
 	// Reply, if not nil, returns what sync_response has made for the sender, or nil. It may be called once, after the last step.

@@ -20,7 +20,7 @@ type Spec struct {
 	// removed.
 	File string
 	Node *yaml.Node
-	// MessageID is the message-id expression of a consumer, as written in the file. It is nil if the consumer assigns its own ids, or none.
+	// MessageID is the message-id expression of a consumer, as written in the file. It is nil if the workflow has none.
 	MessageID *yaml.Node
 	// Repeats and NeedsID are the settings repeats and without-id: fail of that workflow.
 	Repeats Repeats
@@ -68,6 +68,8 @@ type Traits struct {
 	Gathers int
 	// Streams is set for a consumer whose messages leave their content in the source, and for a producer that can read it from there.
 	Streams bool
+	// Aliases is set for a consumer whose message-id becomes Delivery.Alias.
+	Aliases bool
 	// KeepsState is set for a component that needs the mirror and component.FormatState for what it keeps between messages.
 	KeepsState bool
 	// Target describes what a service writes, such as a statement or a topic, but not to which server. It stands for a missing id in keys.

@@ -75,6 +75,13 @@ func Change(kind cluster.OpKind, id string) cluster.Op {
 	return cluster.Op{Kind: kind, MessageID: id}
 }
 
+// Dropped returns the change that ends a message which an operator or on-takeover has dropped.
+func Dropped(id string) cluster.Op {
+	op := Change(cluster.OpDone, id)
+	op.Step = cluster.NotDelivered
+	return op
+}
+
 // Stepped returns the change that records the result of a service. payload is nil if the service has changed nothing.
 func Stepped(id, step string, payload []byte) cluster.Op {
 	return cluster.Op{Kind: cluster.OpStepped, MessageID: id, Step: step, Payload: payload}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster/idtag"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -14,7 +15,8 @@ import (
 // content under the same id, and gives a repeat the result of the first delivery. It is the digest; after a failure or a reply, a line
 // break and one of the results below follow. A message without a receipt, such as one that version 0.2.0 has finished, matches any digest.
 //
-// The receipt of a request also has its SenderTag: inside a reply, and otherwise in a last line.
+// The receipt of a request also has its SenderTag: inside a reply, and otherwise in a last line. An idtag.Tag may precede all that; see
+// AllowsState.
 type Receipt string
 
 const (
@@ -45,6 +47,17 @@ func NewReceipt(digest string, failure error) Receipt {
 	return Receipt(digest + "\n" + resultFailed)
 }
 
+// Tag returns what the mirror remembers of the message beside its id.
+func (r Receipt) Tag() idtag.Tag { return idtag.Of(string(r)) }
+
+// WithTag replaces the tag.
+func (r Receipt) WithTag(tag idtag.Tag) Receipt { return Receipt(tag.On(string(r))) }
+
+func (r Receipt) untagged() string {
+	_, rest := idtag.Cut(string(r))
+	return rest
+}
+
 // SenderTag is a ports.Sender as a Receipt has it: its rule, its account and its login, separated by dots. It is empty if the sender is
 // unknown, as in the receipts of versions up to 0.5.0.
 type SenderTag string
@@ -63,7 +76,7 @@ func (t SenderTag) Fields() (rule, account, login string) {
 	return rule, account, login
 }
 
-// WithSender adds a tag, which may be empty, to a receipt without a reply.
+// WithSender adds a tag, which may be empty, to a receipt without a reply and without an idtag.Tag.
 func (r Receipt) WithSender(sender SenderTag) Receipt {
 	if sender == "" || r == "" {
 		return r
@@ -94,14 +107,14 @@ func (r Receipt) Sender() SenderTag {
 
 // Digest returns the Delivery.Digest of the message.
 func (r Receipt) Digest() string {
-	digest, _, _ := strings.Cut(string(r), "\n")
+	digest, _, _ := strings.Cut(r.untagged(), "\n")
 	return digest
 }
 
 // Failure returns what the sender of the first delivery was given; nil for success.
 func (r Receipt) Failure() error {
 	bare, _ := r.cutSender()
-	_, result, failed := strings.Cut(string(bare), "\n")
+	_, result, failed := strings.Cut(bare.untagged(), "\n")
 	if reason, refused := strings.CutPrefix(result, resultRefused); refused {
 		return &component.ExplainedError{Err: &component.ContentError{Err: errFailedBefore}, Reason: reason}
 	}
@@ -134,7 +147,7 @@ func (r *Reply) Omit() { r.Headers, r.Content = map[string]string{headerOmitted:
 
 // Reply returns the reply that the sender of the first delivery was given, or nil.
 func (r Receipt) Reply() (made *Reply) {
-	_, result, _ := strings.Cut(string(r), "\n")
+	_, result, _ := strings.Cut(r.untagged(), "\n")
 	text, isReply := strings.CutPrefix(result, resultReply)
 	if !isReply {
 		return nil
@@ -162,5 +175,5 @@ func (r Receipt) WithReply(made Reply) Receipt {
 		made.Omit()
 		text, _ = json.Marshal(made)
 	}
-	return Receipt(r.Digest() + "\n" + resultReply + string(text) + detail)
+	return Receipt(r.Digest() + "\n" + resultReply + string(text) + detail).WithTag(r.Tag())
 }

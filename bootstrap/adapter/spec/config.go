@@ -175,6 +175,8 @@ type WorkflowConfig struct {
 	MaxTakeovers int
 	// Acknowledge determines when the source is acknowledged.
 	Acknowledge Acknowledge
+	// Remember is how long a message-id is known after the end of its message; 0 leaves that to the mirror.
+	Remember time.Duration
 	// History is what is recorded of each message. The business keys are in Consumer.Track.
 	History History
 	// Throttle bounds how fast messages are received; the zero value does not.

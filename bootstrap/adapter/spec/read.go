@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/agnivade/levenshtein"
@@ -83,7 +84,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
 	defaults := r.compatibility.Level.Apply(compatibility.Workflow, n)
-	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "repeats", "without-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
+	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "repeats", "without-id", "remember", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
 	ids.count++
 	accepted, asBenthos := r.accepted(v, path), v["benthos"] != nil && v["on-error"] == nil
 	restoreFile := r.pipeline(v, n, path)
@@ -103,7 +104,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	r.compatibility.record(place, defaults)
 	steps := map[string]int{}
 	w.Consumer = r.required(n, v, path, "consumer", profiler.KindConsumer, place, steps)
-	r.messageID(&w.Consumer, v, path)
+	r.messageID(&w, v, path)
 	if w.Consumer.Accepted = accepted; asBenthos {
 		w.Consumer.Errors = ports.ErrorsAsBenthos
 	}
@@ -366,11 +367,14 @@ func list(words ...string) string {
 }
 
 // messageID reads the setting message-id, and those that depend on it.
-func (r *reader) messageID(consumer *ports.Spec, v values, path string) {
+func (r *reader) messageID(w *WorkflowConfig, v values, path string) {
+	const tenYears = 87600 * time.Hour
+	w.Remember = scalar(r, v, path, "remember", 0, "a duration from 1s to 87600h, such as 720h for 30 days", within(time.ParseDuration, time.Second, tenYears))
+	consumer := &w.Consumer
 	consumer.MessageID = r.expression(v, path, "message-id")
 	consumer.Repeats = ports.Repeats(r.word(v, path, "repeats", "", string(ports.RepeatsIdentical), string(ports.RepeatsMayDiffer)))
 	consumer.NeedsID = r.word(v, path, "without-id", "accept", "fail") == "fail"
-	for _, key := range []string{"repeats", "without-id"} {
+	for _, key := range []string{"repeats", "without-id", "remember"} {
 		if n, set := v[key]; set && v["message-id"] == nil {
 			r.fault(n, path+"."+key, "it applies to the ids of message-id; add that, or remove this setting")
 		}

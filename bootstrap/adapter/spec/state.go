@@ -10,6 +10,12 @@ import (
 // KeepsState names a setting or a component by which the workflow keeps state between messages in the mirror. It returns "" if there is
 // none. handlers are the on-errors that apply to the workflow, and may contain nil.
 func (c *WorkflowConfig) KeepsState(traits func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) string {
+	switch {
+	case c.Remember > 0:
+		return "remember"
+	case c.Consumer.MessageID != nil && c.Consumer.Node != nil && traits(c.Consumer).Aliases:
+		return "message-id with the consumer " + c.Consumer.Type
+	}
 	steps := append([]ports.Spec{c.Consumer}, c.Steps()...)
 	for _, h := range handlers {
 		steps = append(steps, h.Steps()...)

@@ -22,6 +22,9 @@ func checkStreams(cfg *Config, factory ports.Factory) (faults []error) {
 		if w.Producer.Node != nil && w.Producer.Type != "" && !traitsOf(factory, w.Producer).Streams {
 			fault(w.Producer, "the producer must be fs, sftp, ftp or s3, without append and collect, and its name cannot depend on the content")
 		}
+		if w.Consumer.MessageID != nil {
+			fault(w.Consumer, "there can be no message-id, because a repeat is recognised by its content; remove one of the two")
+		}
 		if !w.LeavesInSource() {
 			fault(w.Consumer, "a file has to stay in its folder until it is written; remove acknowledge: early and on-takeover")
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/idtag"
 )
 
 // This file commits the reception, the produce and the end of messages. Each attempt is a call of offer, for one message or several.
@@ -17,15 +18,21 @@ import (
 func (t *task) changes() []cluster.Op {
 	switch t.request.(type) {
 	case flow.Receive, flow.ReceiveAtStop:
-		return []cluster.Op{t.reception()}
+		op := t.reception()
+		if tag := t.message.Receipt().Tag(); tag.Value != "" || tag.Content != "" {
+			op.Step = idtag.Claim
+		}
+		return []cluster.Op{op}
 	case flow.RecordProducing:
 		return append(t.deferred, ports.Change(cluster.OpProducing, t.id))
 	case flow.Produce:
 		if t.owesCommit {
 			return t.deferred
 		}
-	case flow.Finish, flow.Drop:
+	case flow.Finish:
 		return []cluster.Op{ports.Change(cluster.OpDone, t.id)}
+	case flow.Drop:
+		return []cluster.Op{ports.Dropped(t.id)}
 	case flow.Release:
 		return []cluster.Op{ports.Change(cluster.OpReleased, t.id)}
 	}
@@ -33,7 +40,7 @@ func (t *task) changes() []cluster.Op {
 }
 
 func (t *task) reception() cluster.Op {
-	e := cluster.Entry{MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, Payload: t.payload.Saved().Encoded(), Receipt: string(t.firstReceipt())}
+	e := cluster.Entry{MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, Payload: t.payload.Saved().Encoded(), Receipt: string(t.message.Receipt())}
 	return ports.Received(ports.Entry{Entry: e})
 }
 

@@ -48,7 +48,7 @@ func (t *task) loadDelivery() (loaded flow.Loaded, err error) {
 		Cluster:     term.Cluster(),
 		Earlier:     t.earlier(),
 		Generated:   len(t.id) == 36 && uuid.Validate(t.id) == nil,
-		Chosen:      t.digest != "" || w.Config.Consumer.MessageID != nil,
+		Chosen:      t.digest != "" || w.Config.Consumer.MessageID != nil && !w.Policy.Source.Aliases,
 		Content:     func() ports.Digest { return record.Combine(payload.DigestsOf(d.Batch)) },
 	}
 	reception.HasSplits, _ = term.Table.HasSplits(t.id)

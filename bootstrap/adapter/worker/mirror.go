@@ -95,6 +95,12 @@ func (w Writer) Done(ctx context.Context, id string) (absent bool, err error) {
 	return err == nil && r.Err != nil, err
 }
 
+// Drop is Done for a message that an operator or on-takeover has dropped.
+func (w Writer) Drop(ctx context.Context, id string) (absent bool, err error) {
+	r, err := w.Try(ctx, ports.Dropped(id))
+	return err == nil && r.Err != nil, err
+}
+
 // Release takes an entry out of the mirror, which may not have it at all.
 func (w Writer) Release(ctx context.Context, id string) error {
 	_, err := w.Try(ctx, ports.Change(cluster.OpReleased, id))

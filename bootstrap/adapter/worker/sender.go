@@ -26,8 +26,3 @@ func (l *Loop) senderOf(d *ports.Delivery) sender {
 	}
 	return found
 }
-
-// firstReceipt returns the receipt with which the mirror receives the message.
-func (t *task) firstReceipt() record.Receipt {
-	return record.Receipt(t.digest).WithSender(t.sender.tag)
-}

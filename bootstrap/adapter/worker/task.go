@@ -107,7 +107,7 @@ func (l *Loop) replayTask(r Replay) *task {
 	t := l.newTask(r.Record.MessageID, payload.New(&l.payloads))
 	t.claim, t.record, t.digest = r.Claim, &r.Record, record.Receipt(r.Record.Receipt).Digest()
 	t.operator.claim = r.Claim
-	t.original, t.sender.tag = r.Original, record.Receipt(r.Record.Receipt).Sender()
+	t.original = r.Original
 	return t
 }
 
@@ -172,6 +172,7 @@ func (t *task) size() (bytes int64) {
 func (t *task) arrival() flow.Arrival {
 	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.source.settle != nil, Redelivered: t.delivery.Redelivered}
 	a.Sender, a.Identified = t.sender.tag, t.sender.identified
+	a.Tag, a.Alias = tagOf(t.loop.Workflow, t.delivery), t.delivery.Alias
 	if t.delivery.Batch != nil {
 		b := t.delivery.Batch
 		a.Parts = b.Parts()

@@ -245,6 +245,10 @@ func (r *trail) recordEffect(t *task, effect flow.Effect) {
 		}
 	case flow.Note:
 		switch e.Kind {
+		case flow.NoteRepeat:
+			if e.Text != "" {
+				r.Add(ports.Event{Kind: ports.EventNote, Detail: "skipped, because a message with the message-id " + e.Text + " was received before"})
+			}
 		case flow.NoteReused:
 			r.reused = true
 		case flow.NoteOtherSender:

@@ -26,16 +26,18 @@ import (
 // ${! }, because in such a text a missing value reads "null": all messages without an id would count as one.
 type Identity struct {
 	query *bloblang.Executor
+	// aliases is set if the result becomes ports.Delivery.Alias.
+	aliases bool
 }
 
-// ParseIdentity reads a message-id, in which the variables have been replaced.
-func ParseIdentity(source document.Source, node *yaml.Node) (*Identity, error) {
+// ParseIdentity reads a message-id, in which the variables have been replaced. With aliases, the messages keep the ids of their source.
+func ParseIdentity(source document.Source, node *yaml.Node, aliases bool) (*Identity, error) {
 	if strings.Contains(node.Value, "${!") {
 		return nil, source.Fault(node.Line, `message-id: %q: want an expression of Bloblang without ${! }, such as meta("id")`, node.Value)
 	}
 	query, err := exact.Parse("root.id = " + node.Value)
 	if err == nil {
-		return &Identity{query: query}, nil
+		return &Identity{query: query, aliases: aliases}, nil
 	}
 	return nil, source.Fault(node.Line, "message-id: %q: %s", node.Value, bloblangFault(err.Error()))
 }
@@ -144,7 +146,12 @@ func (c *Identified) Identify(delivery *ports.Delivery) error {
 	if !ok {
 		return fmt.Errorf("%s: a %T has no message id", c.spec.Path, delivery.Batch)
 	}
+	if c.identity.aliases && delivery.Fault != nil { // its content may be incomplete
+		return nil
+	}
 	switch id, err := c.identity.of(batch); {
+	case err == nil && c.identity.aliases:
+		delivery.Alias = id
 	case err == nil:
 		c.name(delivery, id)
 	case !c.spec.NeedsID:

@@ -46,6 +46,7 @@ var workflowSettings = []component.Option{
 	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},
 	{Name: "repeats", Type: component.TypeString, Choices: []string{"identical", "may-differ"}, Doc: "Whether a repeat of a message-id may have other content."},
 	{Name: "without-id", Type: component.TypeString, Choices: []string{"accept", "fail"}, Doc: "What happens if message-id returns nothing."},
+	{Name: "remember", Type: component.TypeDuration, Doc: "How long a message-id is known after the end of its message."},
 	{Name: "acknowledge", Type: component.TypeString, Choices: []string{"late", "early"}, Doc: "When the source gets its acknowledgement."},
 	{Name: "on-takeover", Type: component.TypeString, Choices: []string{"replay", "hold", "drop"}, Doc: "What a new master does with messages in flight."},
 	{Name: "accept", Type: component.TypeStrings, Doc: "The risks that -configcheck should not warn of."},

@@ -1,0 +1,36 @@
+package worker
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster/idtag"
+)
+
+// tagOf returns what the mirror is to remember of a delivery beside its id.
+func tagOf(workflow *Workflow, d *ports.Delivery) idtag.Tag {
+	w := workflow.Config
+	switch {
+	case w.Remember > 0 && !workflow.Policy.Source.Aliases:
+		return idtag.Tag{Kind: idtag.Named, Remember: w.Remember}
+	case d.Alias == "" || d.Batch == nil:
+		return idtag.Tag{}
+	}
+	name := fmt.Appendf(nil, "%q%q", w.Consumer.Path, d.Alias)
+	tag := idtag.Tag{Kind: idtag.Original, Remember: w.Remember, Value: aliasOf(name)}
+	if w.Consumer.Repeats != ports.RepeatsMayDiffer {
+		for i := range d.Batch.Parts() {
+			name = append(name, d.Batch.Digest(i).String()...)
+		}
+		tag.Content = aliasOf(name)
+	}
+	return tag
+}
+
+// aliasOf returns a digest of 128 bits, so that the mirror has neither long nor personal values.
+func aliasOf(name []byte) string {
+	sum := sha256.Sum256(name)
+	return base64.RawURLEncoding.EncodeToString(sum[:16])
+}
