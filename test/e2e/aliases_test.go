@@ -73,7 +73,7 @@ func (r resentOrders) expect(failed int, lines ...[]string) {
 	if got := r.delivered(); !slices.Equal(got, want) {
 		r.t.Fatalf("the receiver has %d orders, want %d: %v", len(got), len(want), got)
 	}
-	list, err := settled(r.t, r.Cluster).Command(within(r.t), "failed", "list", "--json")
+	list, err := settled(r.t, r.Cluster).Command(within(r.t), "failed", "list", "-o", "json")
 	check(r.t, err)
 	if got := strings.Count(list, "an earlier message with the message-id"); got != failed {
 		r.t.Fatalf("%d amendments have failed, want %d: %s", got, failed, list)
