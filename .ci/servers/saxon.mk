@@ -4,7 +4,7 @@ XMLRESOLVER_VERSION := 5.2.2
 SAXON               := .tools/saxon-$(SAXON_VERSION)/lib/Saxon-HE-$(SAXON_VERSION).jar
 
 CONNECTOR_SERVERS += $(SAXON)
-CONNECTOR_TESTS   += ./bootstrap/components/formats/xml/program ./bootstrap/components/formats/datepattern
+CONNECTOR_TESTS   += ./bootstrap/components/formats/xml/program ./bootstrap/components/formats/datepattern ./bootstrap/components/formats/calendar
 
 $(SAXON):
 	for artifact in org.xmlresolver:xmlresolver:$(XMLRESOLVER_VERSION) net.sf.saxon:Saxon-HE:$(SAXON_VERSION); do \
