@@ -75,7 +75,7 @@ func (r resentOrders) expect(failed int, lines ...[]string) {
 	}
 	list, err := settled(r.t, r.Cluster).Command(within(r.t), "failed", "list", "-o", "json")
 	check(r.t, err)
-	if got := strings.Count(list, "an earlier message with the message-id"); got != failed {
+	if got := strings.Count(list, `"messageId"`); got != failed || failed > 0 && !strings.Contains(list, "had other content") {
 		r.t.Fatalf("%d amendments have failed, want %d: %s", got, failed, list)
 	}
 }
