@@ -216,6 +216,7 @@ var mappingSamples = map[string][]string{
 	"sum":                         {`this.list.sum()`},
 	"timestamp":                   {`this.n.timestamp()`},
 	"ts_add_iso8601":              {`this.n.ts_add_iso8601("P1D")`},
+	"ts_round":                    {`this.n.ts_round(60000000000)`},
 	"ts_parse":                    {`"2020".ts_parse("2006")`},
 	"ts_strptime":                 {`"2020".ts_strptime("%Y")`},
 	"ts_sub_iso8601":              {`this.n.ts_sub_iso8601("P1D")`},

@@ -56,7 +56,7 @@ func (o Options) Try(ctx context.Context, adapterFile string, options trial.Opti
 	}
 	s.adapter.Compatibility.Level.UseForMethods()
 	log := s.logger(o.Stderr, func() []slog.Attr { return nil })
-	message.SetLogger(log)
+	message.SetTrialLogger(log)
 	return s.withComponents(ctx, func() (err error) {
 		factory, err := s.factory(s.adapter, log, nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 		defer func() { err = errors.Join(err, factory.Close(ctx)) }()

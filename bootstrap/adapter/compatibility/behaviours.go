@@ -126,6 +126,12 @@ var behaviours = []behaviour{
 	{V05, ofProperty, func(l *Legacy) *bool { return &l.RotationNeedsRestart }, func(f facts) bool { return f.Keyed },
 		"The cluster key is replaced without a restart"},
 
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.GuessesFromValues }, func(f facts) bool { return f.Calculates || mentionsAny("==", "!=", "=>", ".contains(")(f) },
+		"In a mapping, `+` and `<` work on any two texts, and `==`, `match` and `contains` fail for a text and a number"},
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.DatesOverflow }, mentionsAny("_iso8601(", "ts_round("),
+		"31 January plus one month is 28 February, `ts_round` goes by the local clock, and a month has no length in nanoseconds"},
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.RoundsUnnoticed }, uses("jq", "jmespath", "javascript"),
+		"A message fails if a script, or a calculation of `jq` or `jmespath`, rounds a long number"},
 	{V06, ofAdapter, func(l *Legacy) *bool { return &l.UnmetNeedsOnlyWarn }, func(f facts) bool { return f.Election },
 		"`deploy` needs `--force` if the release adds an address, a program or a folder that a node lacks"},
 	{V06, ofCluster, func(l *Legacy) *bool { return &l.LowersLevelUnconfirmed }, func(f facts) bool { return len(f.Components) > 0 },

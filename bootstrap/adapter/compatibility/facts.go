@@ -60,6 +60,12 @@ func mentions(text string) func(facts) bool {
 	}
 }
 
+func mentionsAny(texts ...string) func(facts) bool {
+	return func(f facts) bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return mentions(text)(f) })
+	}
+}
+
 // anyNode reports whether accepts returns true for one of the nodes, or for a node inside them.
 func anyNode(nodes []*yaml.Node, accepts func(*yaml.Node) bool) bool {
 	return slices.ContainsFunc(nodes, func(node *yaml.Node) bool { return accepts(node) || anyNode(node.Content, accepts) })

@@ -27,6 +27,12 @@ type Legacy struct {
 	RetriesMultiply bool
 	// InexactValues gives mappings the results of Benthos: binary floats, and lengths in bytes.
 	InexactValues bool
+	// GuessesFromValues lets the values of two texts decide whether + and < work, and takes text and a number as unequal.
+	GuessesFromValues bool
+	// DatesOverflow gives the methods for dates the results of Benthos, for which 31 January plus one month is in March.
+	DatesOverflow bool
+	// RoundsUnnoticed lets a script, or a calculation of jq or jmespath, round a long number.
+	RoundsUnnoticed bool
 	// CalculateTruncates makes calculate() discard the remainder of a division of integers.
 	CalculateTruncates bool
 	// LastRepeatedKeyWins accepts a JSON object with two different values for one key.

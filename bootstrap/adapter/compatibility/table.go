@@ -87,10 +87,14 @@ var later = []Default{
 
 	// Content is neither invented nor dropped.
 	{V05, Service, "csv", "short-rows", "fail", nil},
+	{V06, Service, "csv", "if-ambiguous", "first-row", nil},
 	{V05, Service, "csv", "if-ambiguous", "strict", nil},
 	{V05, Consumer, "fs sftp ftp s3", "csv", "{}", contains("records", "csv")},
 	{V05, Consumer, "fs sftp ftp s3", "csv.short-rows", "fail", nil},
+	{V06, Consumer, "fs sftp ftp s3", "csv.if-ambiguous", "first-row", nil},
 	{V05, Consumer, "fs sftp ftp s3", "csv.if-ambiguous", "strict", nil},
+	{V06, Service, "format_csv", "absent-columns", "empty", nil},
+	{V06, Method, "format_csv", "absent_columns", "empty", nil},
 	{V05, Service, "format_csv", "absent-columns", "fail", nil},
 	{V05, Method, "format_csv", "absent_columns", "fail", nil},
 	{V05, Service, "unarchive", "skip_folders", "true", isOwnArchive},

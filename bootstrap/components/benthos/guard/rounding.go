@@ -2,9 +2,8 @@ package guard
 
 import (
 	"bytes"
-	"fmt"
-	"math"
-	"strconv"
+	"maps"
+	"regexp"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -12,95 +11,61 @@ import (
 )
 
 // rounding describes which numbers a processor converts to float64, including those that it only passes on.
-type rounding uint8
-
-const (
-	roundsNothing rounding = iota
-	roundsDecimals
-	roundsAll
-)
-
-// rounded has the numbers of a batch that a processor will change, by the index of their part and the float64 that they become. Under
-// anyPart are those of all parts.
-type rounded map[roundedKey]string
-
-type roundedKey struct {
-	part  int
-	value float64
+type rounding struct {
+	// keepsIntegers is set if integers of any length pass unchanged.
+	keepsIntegers bool
+	query         string
 }
 
-const anyPart = -1
+var (
+	// floatCall matches what makes jq convert an integer to a float, and conversion what makes a number of text.
+	floatCall  = regexp.MustCompile(`\b(?:floor|ceil|round|trunc|fabs|sqrt|pow|significand)\b|[^/]/[^/]|\d\.\d`)
+	conversion = regexp.MustCompile(`\b(?:tonumber|to_number|fromjson)\b`)
+)
 
-// roundedNumbers returns the numbers that the processor will change; nil if there are none.
-func (g *Guard) roundedNumbers(given service.MessageBatch) (all rounded) {
-	if g.rounds == roundsNothing {
+// rounded has the numbers of a batch that a processor can change.
+type rounded struct {
+	// byPart has those of each part, and all those of all parts.
+	byPart map[int]message.Roundings
+	all    message.Roundings
+	// longInputs has the content of the parts with long numbers, from level 0.6 on.
+	longInputs [][]byte
+}
+
+// roundedNumbers returns the numbers that the processor can change; nil if there are none.
+func (g *Guard) roundedNumbers(given service.MessageBatch) *rounded {
+	if g.rounds == nil {
 		return nil
 	}
+	r := rounded{byPart: map[int]message.Roundings{}, all: message.Roundings{}}
 	for i, m := range given {
 		content, _ := m.AsBytes() // Benthos never returns an error
-		for number := range numbers(content, false) {
-			if g.rounds == roundsDecimals && !bytes.ContainsAny(number, ".eE") {
-				continue
-			}
-			if value, exact := message.ExactFloat(string(number)); !exact && !isSpelledOut(string(number), value) {
-				if all == nil {
-					all = rounded{}
-				}
-				value = finite(value)
-				all[roundedKey{i, value}], all[roundedKey{anyPart, value}] = string(number), string(number)
-			}
+		scope := message.NumberScope{SkipsIntegers: g.rounds.keepsIntegers}
+		if !message.Legacy().RoundsUnnoticed && message.FindRoundings(content, message.NumberScope{InStrings: true}) != nil {
+			scope.SkipsIntegers = scope.SkipsIntegers && !floatCall.MatchString(g.rounds.query)
+			scope.InStrings = conversion.MatchString(g.rounds.query)
+			r.longInputs = append(r.longInputs, content)
 		}
+		r.byPart[i] = message.FindRoundings(content, scope)
+		maps.Copy(r.all, r.byPart[i])
 	}
-	return all
+	if len(r.all)+len(r.longInputs) == 0 {
+		return nil
+	}
+	return &r
 }
 
 // check returns an error if a result has one of the changed numbers. If aligned is set, the result is that of the part with this index.
-func (r rounded) check(result *service.Message, index int, aligned bool) error {
-	if !aligned {
-		index = anyPart
+func (r *rounded) check(result *service.Message, index int, aligned bool) error {
+	changed := r.all
+	if aligned {
+		changed = r.byPart[index]
 	}
+	isStructured := result.HasStructured()
 	content, _ := result.AsBytes() // as above
-	for number := range numbers(content, true) {
-		value, isFloat := message.ExactFloat(string(number))
-		if original, found := r[roundedKey{index, value}]; found && isFloat {
-			return fmt.Errorf("the number %.50s has more digits than a 64-bit float keeps, and would become %.50s; use a mapping, which keeps all digits, or make it a string first",
-				original, number)
-		}
+	if err := changed.Check(content, true); err != nil || !isStructured || r.longInputs == nil {
+		return err
 	}
-	return nil
+	value, _ := result.AsStructured() // it has that form
+	return message.CheckLargeFloats(value, bytes.Join(r.longInputs, []byte(" ")))
 }
-
-// isSpelledOut reports whether a number is a short decimal as C writes its float64 with 17 digits, such as 0.10000000000000001 for 0.1.
-// In a large number, or in one without such a run of zeros or nines, the last digits could be meant.
-func isSpelledOut(number string, value float64) bool {
-	short, _ := message.ExactFloat(strconv.FormatFloat(value, 'g', 12, 64))
-	return math.Abs(value) < 1e9 && short == value && number == strconv.FormatFloat(value, 'g', 17, 64)
-}
-
-// finite returns what jq writes for a float64: the largest one in place of an infinity.
-func finite(value float64) float64 { return max(-math.MaxFloat64, min(value, math.MaxFloat64)) }
-
-// numbers yields the numbers in JSON, and if inStrings is set also those inside of strings.
-func numbers(text []byte, inStrings bool) func(yield func([]byte) bool) {
-	return func(yield func([]byte) bool) {
-		quoted := false
-		for at := 0; at < len(text); at++ {
-			switch c := text[at]; {
-			case c == '\\':
-				at++
-			case c == '"':
-				quoted = !quoted
-			case (c == '-' || isDigit(c)) && (inStrings || !quoted):
-				start := at
-				for at+1 < len(text) && (isDigit(text[at+1]) || bytes.IndexByte([]byte(".eE+-"), text[at+1]) >= 0) {
-					at++
-				}
-				if isDigit(text[at]) && !yield(text[start:at+1]) {
-					return
-				}
-			}
-		}
-	}
-}
-
-func isDigit(c byte) bool { return '0' <= c && c <= '9' }

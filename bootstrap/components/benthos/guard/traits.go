@@ -28,7 +28,8 @@ type traits struct {
 	perPart bool
 	// copies and overwrites say that the component makes at most one result of each part, in their order: a new part, or the same one.
 	copies, overwrites bool
-	rounds             rounding
+	// rounds is nil unless the component converts numbers to floats.
+	rounds *rounding
 	// sharesConstants says that a result may contain a list or an object of the query itself, which a later step would change for all
 	// messages.
 	sharesConstants bool
@@ -70,11 +71,12 @@ func (t *traits) addProcessor(node *yaml.Node) {
 		raw, query := document.Flag(options, "raw"), document.Value(options, "query")
 		t.parsesStrings = query != nil && strings.Contains(query.Value, "fromjson")
 		t.overwrites, t.sharesConstants, t.readsText, t.readsJSON = true, true, raw, !raw
-		if !raw {
-			t.rounds = roundsDecimals
+		if !raw && query != nil {
+			t.rounds = &rounding{keepsIntegers: true, query: query.Value}
 		}
 	case "jmespath":
-		t.overwrites, t.sharesConstants, t.readsJSON, t.rounds = true, true, true, roundsAll
+		t.overwrites, t.sharesConstants, t.readsJSON = true, true, true
+		t.rounds = &rounding{query: cmp.Or(document.Value(options, "query"), options).Value}
 	case "json_schema":
 		t.readsJSON = true
 	case "grok", "parse_log":

@@ -74,3 +74,13 @@ func TestRepeatedHeader(t *testing.T) {
 		"as data":           {"if-ambiguous: fail", "id,n\n1,2\nid,n\n3,4\n", `[{"id":"1","n":"2"},{"id":"id","n":"n"},{"id":"3","n":"4"}]`},
 	}.run(t)
 }
+
+func TestFirstRowNeedsNoEvidence(t *testing.T) {
+	const options = "if-ambiguous: first-row, short-rows: fail"
+	tableCases{
+		"plain words":       {options, "Old,New\nBolt,Screw\n", `[{"New":"Screw","Old":"Bolt"}]`},
+		"Japanese":          {options, "品名,倉庫\nねじ,東京\n", `[{"倉庫":"東京","品名":"ねじ"}]`},
+		"an empty file":     {options, "", "error: the file is empty"},
+		"figures in line 1": {options, "Bolt,1\nNut,2\n", "error: looks like data"},
+	}.run(t)
+}

@@ -36,8 +36,9 @@ type options struct {
 	headerRow int
 	// detectUnits is set if units-row is not.
 	unitsRow, detectUnits bool
-	// guess takes the more likely reading of an ambiguous file. strict also counts a file without a sign of a header as ambiguous.
-	guess, strict bool
+	// guess takes the more likely reading of an ambiguous file. strict refuses an empty file and a repeated header, and needsEvidence a
+	// file without a sign of a header.
+	guess, strict, needsEvidence bool
 	// footer is a number of rows, footerAuto or footerTotal.
 	footer           int
 	columns, numbers []string
@@ -63,9 +64,10 @@ var serviceSpec = component.Spec{
 			Doc: "How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last " +
 				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total " +
 				"Fitness,0`, the file fails."},
-		{Name: "if-ambiguous", Type: component.TypeString, Default: "fail", Choices: []string{"strict", "fail", "guess"},
+		{Name: "if-ambiguous", Type: component.TypeString, Default: "fail", Choices: []string{"first-row", "strict", "fail", "guess"},
 			Doc: "`guess` takes the more likely reading of an [ambiguous file](#ambiguous-files), and can take data for a title or a header. " +
-				"`strict` also fails for an empty file, and if nothing sets the header apart from data. `strict` at compatibility level 0.5."},
+				"`first-row` is `fail` that also refuses an empty file and a repeated header. `strict` also fails if nothing sets the header apart from " +
+				"data. `first-row` at compatibility level 0.6."},
 		{Name: "columns", Type: component.TypeStrings, Doc: "The names for a file without a header. Together with `header-row`, they replace the header."},
 		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers), in any letter case. All other cells are strings."},
 		{Name: "decimal", Type: component.TypeString, Doc: "The decimal mark, `.` or `,`; by default `.`."},
@@ -89,7 +91,8 @@ func readOptions(config *component.Config) (*options, error) {
 		unitsRow:       config.Bool("units-row"),
 		detectUnits:    !config.Has("units-row"),
 		guess:          config.String("if-ambiguous") == "guess",
-		strict:         config.String("if-ambiguous") == "strict",
+		strict:         slices.Contains([]string{"first-row", "strict"}, config.String("if-ambiguous")),
+		needsEvidence:  config.String("if-ambiguous") == "strict",
 		trimQuoted:     config.Bool("trim-quoted"),
 		columns:        config.Strings("columns"),
 		numbers:        config.Strings("numbers"),

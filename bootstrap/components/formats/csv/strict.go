@@ -10,7 +10,8 @@ import (
 
 var errNoHeader = errors.New("the file is empty, and so has no header: check the transfer, or set if-ambiguous: fail to read it as no rows")
 
-// checkEvidence is for if-ambiguous: strict. It requires a sign that the detected header, at an index of the sample, is not data.
+// checkEvidence refuses a title that may be the header of one column. With if-ambiguous: strict it also requires a sign that the detected
+// header, at an index of the sample, is not data.
 func (o *options) checkEvidence(rows []sampleRow, at int) error {
 	head, below := rows[at], rows[at+1:]
 	switch {
@@ -19,7 +20,7 @@ func (o *options) checkEvidence(rows []sampleRow, at int) error {
 	case at > 0 && !head.afterGap && rows[0].filled() == 1 && columnWord.Match(rows[0].at(0).trimmed()):
 		return fmt.Errorf("line %d or line %d could be the header: set header-row: %[2]d if the lines above it are a title, or separator: none "+
 			"if the file has one column", rows[0].line, head.line)
-	case len(below) == 0 && head.filled() > 2, namesSeries(head.row):
+	case !o.needsEvidence, len(below) == 0 && head.filled() > 2, namesSeries(head.row):
 		return nil
 	}
 	for i, c := range head.cells {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 )
 
 // writer has the options of format_csv. It is safe for concurrent use.
@@ -113,9 +114,13 @@ func (w *writer) checkAbsent(rows []any) error {
 			_, found := object[name]
 			return found || !isObject
 		}
-		if w.absentColumns == absentFail && len(rows) > 0 && !slices.ContainsFunc(rows, has) {
+		if len(rows) == 0 || slices.ContainsFunc(rows, has) {
+			continue
+		}
+		if w.absentColumns == absentFail {
 			return fmt.Errorf("no row has the key %q: correct columns, or set %s to %q if it is optional", excerpt(name), w.spell("absent-columns"), absentEmpty)
 		}
+		message.PointOut(fmt.Sprintf("format_csv: no row has the key %q, so its column is empty", excerpt(name)))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@
 //   - Methods are replaced in the global environment: methods.go has the list, and number.go, text.go and format.go the results.
 //   - Operators cannot be replaced, so rewrite.go turns them into calls before Benthos parses a mapping. operators.go and hooks.go have
 //     the methods that it calls. Configuration errors come from the original text.
+//   - Level 0.6 adds the rules of types.go for operands, and those of calendar.go for dates.
 package exact
 
 import (
@@ -12,6 +13,7 @@ import (
 	"io/fs"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"gopkg.in/yaml.v3"
@@ -88,11 +90,11 @@ func (d Dialect) isExact() bool { return d == Own && message.ExactValues() }
 // errUnaffected is the exact result for values that the original handles correctly, or refuses.
 var errUnaffected = errors.New("the original applies")
 
-// choose returns the exact or the former result of a call, and whether it has returned a former one that differs.
-func (d Dialect) choose(exact, former func() (any, error)) (result any, differs bool, err error) {
+// choose returns the exact result of a call if that applies, or else the former one, and whether that differs.
+func choose(applies bool, exact, former func() (any, error)) (result any, differs bool, err error) {
 	right, refusal := exact()
 	unaffected := errors.Is(refusal, errUnaffected)
-	if !unaffected && d.isExact() {
+	if !unaffected && applies {
 		return right, false, refusal
 	}
 	result, err = former()
@@ -104,6 +106,10 @@ func same(a, b any) bool {
 	if reflect.DeepEqual(a, b) {
 		return true
 	}
+	if t, isTime := a.(time.Time); isTime {
+		other, _ := b.(time.Time)
+		return t.Equal(other)
+	}
 	x, errA := fractionOf(a)
 	y, errB := fractionOf(b)
 	return errA == nil && errB == nil && x.Cmp(y) == 0
@@ -111,14 +117,19 @@ func same(a, b any) bool {
 
 // warn reports a result that is not exact. It names the source of the value, because the value itself may be confidential.
 func (d Dialect) warn(call string, source message.Target, effect string) {
-	message.WarnOnce(fmt.Sprintf("%s on %s %s; %s", call, source, effect, d.remedy()))
+	d.warnBelow("0.5", call, source, effect)
 }
 
-func (d Dialect) remedy() string {
+// warnBelow is warn for a result that is exact from another level on.
+func (d Dialect) warnBelow(level, call string, source message.Target, effect string) {
+	message.WarnOnce(fmt.Sprintf("%s on %s %s; %s", call, source, effect, d.remedy(level)))
+}
+
+func (d Dialect) remedy(level string) string {
 	if d == Benthos {
 		return "for exact values, move the mapping from the Benthos file into the adapter file"
 	}
-	return `for exact values, set adapter.compatibility to "0.5"`
+	return fmt.Sprintf("for exact values, set adapter.compatibility to %q", level)
 }
 
 // mustParse is for the mappings of this package.

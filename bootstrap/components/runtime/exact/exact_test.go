@@ -110,7 +110,7 @@ func TestLevels(t *testing.T) {
 		{`[1, 2].index(0.5)`, "1", "!decimal places"},
 		{`"a".repeat(4 / 2)`, "aa", "aa"},
 		{`"P300Y".parse_duration_iso8601()`, "-8979658473709551616", "!292 years"},
-		{`"P1MT9000M".parse_duration_iso8601()`, "3169746000000000", "3169746000000000"},
+		{`"P1DT9000M".parse_duration_iso8601()`, "626400000000000", "626400000000000"},
 		{`range(0, 5, 2)`, "[0,2]", "[0,2,4]"},
 		{`"a: 010".parse_yaml().a`, "8", "!octal"},
 		{`1700000000.123.ts_unix_milli()`, "1700000000122", "1700000000123"},

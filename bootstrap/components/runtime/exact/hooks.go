@@ -19,7 +19,7 @@ const (
 	listMethod = "understudy_list"
 	// secondsMethod precedes a method of timestamps.
 	secondsMethod = "understudy_seconds"
-	// periodMethod precedes parse_duration_iso8601, which overflows without an error.
+	// periodMethod precedes parse_duration_iso8601, which estimates months, and overflows without an error.
 	periodMethod = "understudy_period"
 	// wholeMethod follows a position or a count, whose decimal places Benthos would drop.
 	wholeMethod = "understudy_whole"
@@ -44,7 +44,7 @@ func registerHooks() {
 	registerOrigins()
 	registerHook(plainMethod, plainNumber)
 	registerHook(wholeMethod, requireWhole)
-	registerHook(periodMethod, requireShortPeriod)
+	registerHook(periodMethod, requireFixedLength)
 	registerHook(listMethod, requireList)
 	registerHook(secondsMethod, func(value any, _ message.Target) (any, error) {
 		if _, err := fractionOf(value); err == nil && Own.isExact() {
@@ -105,7 +105,7 @@ func newDigits(args *bloblang.ParsedParams) (bloblang.AdvancedFunction, error) {
 		case Own.isExact():
 			return number, nil
 		default:
-			message.WarnOnce(fmt.Sprintf("json(%q) has rounded a number to a binary float, unlike this.%[1]s; %s", path, Own.remedy()))
+			message.WarnOnce(fmt.Sprintf("json(%q) has rounded a number to a binary float, unlike this.%[1]s; %s", path, Own.remedy("0.5")))
 		}
 		return nil, nil
 	}, err

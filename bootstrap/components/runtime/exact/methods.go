@@ -28,6 +28,10 @@ type revision struct {
 	original string
 	// check, if not nil, refuses arguments before there is a target.
 	check func(arguments []any) error
+	// isCalendar is set if the exact result applies only from level 0.6 on.
+	isCalendar bool
+	// checkTypes, if not nil, refuses a call under the rules of types.go.
+	checkTypes func(target any, arguments []any) error
 	// recovers is set if the only parameter is the result in place of any error.
 	recovers, variadic bool
 }
@@ -40,8 +44,10 @@ var revisions = func() map[string]revision {
 	const rounds, countsBytes = "has rounded a number to a binary float", "has counted bytes instead of characters"
 	const misreads, exponent = "has misread a number, for example a leading zero as octal", "has written a number with an exponent"
 	const overflows = "has rounded or overflowed"
+	const misdates = "has overflowed a month, or depends on the time zone of the node"
 	type params = []bloblang.ParamDefinition
 	value, bounds := params{bloblang.NewAnyParam("value")}, params{bloblang.NewInt64Param("low"), bloblang.NewInt64Param("high").Optional()}
+	duration := params{bloblang.NewStringParam("duration")}
 	return map[string]revision{
 		"int8":        {exact: toInteger[int8], effect: misreads},
 		"int16":       {exact: toInteger[int16], effect: misreads},
@@ -65,9 +71,9 @@ var revisions = func() map[string]revision {
 		"bitwise_and": {exact: bitwise((*big.Int).And), effect: overflows, params: value},
 		"bitwise_or":  {exact: bitwise((*big.Int).Or), effect: overflows, params: value},
 		"bitwise_xor": {exact: bitwise((*big.Int).Xor), effect: overflows, params: value},
-		"contains":    {exact: contains, params: value},
-		"find":        {exact: find, params: value},
-		"find_all":    {exact: findAll, params: value},
+		"contains":    {exact: contains, params: value, checkTypes: requireComparable},
+		"find":        {exact: find, params: value, checkTypes: requireComparable},
+		"find_all":    {exact: findAll, params: value, checkTypes: requireComparable},
 		"string":      {exact: toText[string], effect: exponent},
 		"bytes":       {exact: toText[[]byte], effect: exponent},
 		"format":      {exact: format, effect: "has rounded a binary float, or written an exponent or a text such as %!d", variadic: true},
@@ -83,6 +89,10 @@ var revisions = func() map[string]revision {
 		"ts_unix_micro":              {exact: elapsed(time.Microsecond), effect: overflows},
 		"ts_unix_nano":               {exact: elapsed(time.Nanosecond), effect: overflows},
 		"format_timestamp_unix_nano": {exact: elapsed(time.Nanosecond), effect: overflows},
+
+		"ts_add_iso8601": {exact: addPeriod(false), effect: misdates, params: duration, check: checkPeriod, isCalendar: true},
+		"ts_sub_iso8601": {exact: addPeriod(true), effect: misdates, params: duration, check: checkPeriod, isCalendar: true},
+		"ts_round":       {exact: roundTime, effect: "has rounded in UTC", params: params{bloblang.NewInt64Param("duration")}, isCalendar: true},
 	}
 }()
 
@@ -119,12 +129,21 @@ func (r revision) call(d Dialect, former method, target message.Target, argument
 		given = arguments[:len(arguments)-1]
 	}
 	return target.Call(func(value any) (any, error) {
-		result, differs, err := d.choose(func() (any, error) { return r.exact(value, arguments) }, func() (any, error) { return former(value, given) })
+		if r.checkTypes != nil && d.goesByTypes() {
+			if err := r.checkTypes(value, arguments); err != nil {
+				return nil, err
+			}
+		}
+		applies, level := d.isExact(), "0.5"
+		if r.isCalendar {
+			applies, level = d == Own && !message.Legacy().DatesOverflow, "0.6"
+		}
+		result, differs, err := choose(applies, func() (any, error) { return r.exact(value, arguments) }, func() (any, error) { return former(value, given) })
 		if differs && r.effect == "" {
 			return r.exact(value, arguments)
 		}
 		if differs {
-			d.warn(r.original+"()", target, r.effect)
+			d.warnBelow(level, r.original+"()", target, r.effect)
 		}
 		return result, err
 	})
@@ -192,7 +211,7 @@ func registerRange(d Dialect) {
 			case d.isExact():
 				return append(slices.Clip(numbers), last), nil
 			default:
-				message.WarnOnce("range() has omitted its last number, because the step does not divide the distance; " + d.remedy())
+				message.WarnOnce("range() has omitted its last number, because the step does not divide the distance; " + d.remedy("0.5"))
 			}
 			return numbers, nil
 		}, err

@@ -100,7 +100,9 @@ func (o *operator) shortcut(a, b any) any {
 	s, textA := a.(string)
 	t, textB := b.(string)
 	switch {
-	case textA && textB && o.misreads(s, t):
+	case textA && textB && (o.misreads(s, t) || message.PointsOut()):
+	case o.isEquality() && (textA && b == nil || textB && a == nil):
+		return o.symbol == "!="
 	case textA && textB && o.holds != nil:
 		return slices.Contains(o.holds, cmp.Compare(s, t))
 	case textA && textB && o.symbol == "+":
@@ -155,6 +157,9 @@ func (o *operator) exact(a, b operand) (any, error) {
 	case o.misreads(s, t):
 		return nil, fmt.Errorf("%s %s %s: %w", a.source, o.symbol, b.source, errNumbersAsText)
 	case errors.Is(errA, errUnaffected) || errors.Is(errB, errUnaffected):
+		if o.isEquality() && isTextAndNumber(a.value, b.value) && numeral.MatchString(s+t) {
+			message.WarnOnce(fmt.Sprintf("%s %s %s: %v", a.source, o.symbol, b.source, errTextAndNumber))
+		}
 		result, err := o.former(a, b)
 		if equal := o.symbol == "=="; (equal || o.symbol == "!=") && result == equal && !sameDigits(a.value, b.value, true) {
 			return !equal, nil
@@ -227,7 +232,11 @@ func registerResult(d Dialect) {
 			p = append(p, findOperator(word))
 		}
 		return bloblang.ArrayMethod(func(operands []any) (any, error) {
-			right, refusal := p.run(operands, (*operator).exact)
+			apply := (*operator).exact
+			if d.goesByTypes() {
+				apply = (*operator).byTypes
+			}
+			right, refusal := p.run(operands, apply)
 			if d.isExact() {
 				return right.plain(), refusal
 			}

@@ -68,7 +68,8 @@ var (
 	// smallConstant matches a calculation that Benthos gets right, and constant any that it makes a literal of.
 	smallConstant = regexp.MustCompile(`^-?\d{1,4}(?: *[-+*] *\d{1,4}){1,3}$`)
 	constant      = regexp.MustCompile(`^[^\pL$@_]*$`)
-	longConstant  = regexp.MustCompile(`^-?[\d.]{16,}$`)
+	// plainLiteral matches one number or one text.
+	plainLiteral = regexp.MustCompile(`^(?:-?[\d.]+|` + quoted + `)$`)
 	// callOnConstant matches the start of a call that may give a literal if its target and arguments are literals.
 	callOnConstant = regexp.MustCompile(`(?:\.\w+|\benv|\brange)\(`)
 	// replacedLiteral matches the end of a constant that is no literal only because this package has replaced its last call.
@@ -96,8 +97,8 @@ type rewriter struct {
 // expression is rewritten text, or a calculation that an outer operator may still extend.
 type expression struct {
 	source, text string
-	// noNumber is set if the value is certainly of another type.
-	noNumber          bool
+	// noNumber is set if the value is certainly of another type, and isText if that is text.
+	noNumber, isText  bool
 	operands, program []string
 }
 
@@ -139,8 +140,9 @@ func (r *rewriter) sequence(whole bool) (text string, last expression) {
 		switch isCase := caseArrow.MatchString(r.rest); {
 		case whole && !integer.MatchString(last.source) && !strings.HasPrefix(strings.TrimSpace(r.rest), ":"):
 			out.WriteString("(" + r.textOf(last) + ")." + wholeMethod + "()")
-		case isCase && isConstant(last.source) && replacedLiteral.MatchString(notCode.ReplaceAllString(last.source, "")),
-			isCase && longConstant.MatchString(last.source) && r.dialect == Own: // Benthos compares a literal case as a float
+		case isCase && plainLiteral.MatchString(last.source) && r.dialect == Own: // Benthos compares it as a float, and with any type
+			out.WriteString("(" + r.dialect.Mapping("this == "+last.source) + ")")
+		case isCase && isConstant(last.source) && replacedLiteral.MatchString(notCode.ReplaceAllString(last.source, "")):
 			out.WriteString("(" + r.dialect.Mapping("this == "+last.source) + " | false)")
 		case isCase && isConstant(last.source): // any other case is a condition
 			out.WriteString(last.source)
@@ -165,13 +167,23 @@ func (r *rewriter) binary(level int) expression {
 		}
 		r.take(operatorToken)
 		o, right := findOperator(next[1]), r.binary(level+1)
-		if o == nil || (left.noNumber || right.noNumber) && !o.orders() || smallConstant.MatchString(r.since(start)) {
-			left = expression{text: r.textOf(left) + next[0] + r.textOf(right), noNumber: o != nil && (left.noNumber || right.noNumber)}
-		} else {
+		if o != nil && r.needsCall(left, o, right) && !smallConstant.MatchString(r.since(start)) {
 			left = calculation(left, o, right)
+		} else {
+			left = expression{
+				text:     r.textOf(left) + next[0] + r.textOf(right),
+				noNumber: o != nil && (left.noNumber || right.noNumber),
+				isText:   next[1] == "+" && (left.isText || right.isText),
+			}
 		}
 		left.source = r.since(start)
 	}
+}
+
+// needsCall reports whether the result of an operator can differ from that of Benthos.
+func (r *rewriter) needsCall(left expression, o *operator, right expression) bool {
+	comparesText := o.isEquality() && (left.isText && !right.noNumber || right.isText && !left.noNumber)
+	return o.orders() || !left.noNumber && !right.noNumber || comparesText && r.dialect == Own
 }
 
 func calculation(left expression, o *operator, right expression) (e expression) {
@@ -219,7 +231,8 @@ func (r *rewriter) primary() expression {
 	case keywordAhead.MatchString(r.rest):
 		return expression{text: r.conditional()}
 	case otherLiteral.MatchString(r.rest):
-		return expression{text: r.take(otherLiteral), noNumber: true}
+		text := r.take(otherLiteral)
+		return expression{text: text, noNumber: true, isText: text[0] == '"'}
 	case minusToken.MatchString(r.rest): // the second sign of --1
 		return r.unary()
 	case numberToken.MatchString(r.rest):

@@ -85,7 +85,11 @@ func (s *service) Close(context.Context) error {
 func (s *service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
 	for i, part := range parts {
 		changed := part.Derive(part.Content)
-		switch err := s.run(ctx, changed); {
+		err := s.run(ctx, changed)
+		if err == nil {
+			err = s.checkNumbers(part, changed)
+		}
+		switch {
 		case err == nil:
 			parts[i] = changed
 		case component.IsContent(err):

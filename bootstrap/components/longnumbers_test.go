@@ -1,0 +1,44 @@
+package components_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+)
+
+// At level 0.6 a step with binary floats gives the exact digits, or fails. An empty expectation stands for that failure.
+func TestLongNumbersDoNotChangeSilently(t *testing.T) {
+	compatibility.V06.UseForMethods()
+	t.Cleanup(compatibility.Base.UseForMethods)
+	const document = `{"id":9007199254740993,"text":"9007199254740997","half":0.5,"large":1e20,"name":"x"}`
+	made := factory(t, components.Options{Logger: new(logBuffer).logger()})
+	script := func(result string) string {
+		return fmt.Sprintf("{javascript: {code: %q}}", "var o = JSON.parse(message.getContent()); message.setContent("+result+")")
+	}
+	for step, want := range map[string]string{
+		`{jq: {query: '.id'}}`:                      "9007199254740993",
+		`{jq: {query: '.id - 1'}}`:                  "9007199254740992",
+		`{jq: {query: '.text | tonumber'}}`:         "9007199254740997",
+		`{jq: {query: '[.id, .half / 2]'}}`:         "[9007199254740993,0.25]",
+		`{jq: {query: '.id | floor'}}`:              "",
+		`{jq: {query: '.id | floor | tostring'}}`:   "",
+		`{jq: {query: '.id + .half + 8'}}`:          "",
+		`{jmespath: {query: 'name'}}`:               `"x"`,
+		`{jmespath: {query: 'large'}}`:              "100000000000000000000",
+		`{jmespath: {query: 'id'}}`:                 "",
+		`{jmespath: {query: 'to_number(text)'}}`:    "",
+		`{jmespath: {query: 'sum([id, id])'}}`:      "",
+		script("o.name + o.text"):                   "x9007199254740997",
+		script(`'"' + (BigInt(o.text) - 1n) + '"'`): `"9007199254740996"`,
+		script("JSON.stringify(o)"):                 "",
+		script(`"order " + Number(o.text)`):         "",
+	} {
+		texts, failures := outcomes(t, processor(t, made, step), document)
+		if failed := failures[0] != nil && strings.Contains(failures[0].Error(), "64-bit float"); failed != (want == "") || !failed && texts[0] != want {
+			t.Errorf("%s: got %s, %v", step, texts[0], failures[0])
+		}
+	}
+}

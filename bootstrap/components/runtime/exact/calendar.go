@@ -1,0 +1,89 @@
+package exact
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/rickb777/period"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/calendar"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// This file has the results for dates and durations from compatibility level 0.6 on.
+
+// zonedTimeOf is timeOf for a calculation on the wall clock. Text has an offset but no zone, although package time gives it the node's
+// zone if that has the same offset.
+func zonedTimeOf(value any) (time.Time, error) {
+	t, err := timeOf(value)
+	if _, isText := textOf(value); isText && t.Location() == time.Local {
+		_, offset := t.Zone()
+		t = t.In(time.FixedZone("", offset))
+	}
+	return t, err
+}
+
+func checkPeriod(arguments []any) error {
+	_, err := period.Parse(bloblang.ValueToString(arguments[0]))
+	return err
+}
+
+// addPeriod returns ts_add_iso8601, or with subtracts ts_sub_iso8601.
+func addPeriod(subtracts bool) method {
+	return func(target any, arguments []any) (any, error) {
+		t, err := zonedTimeOf(target)
+		p, invalid := period.Parse(bloblang.ValueToString(arguments[0]))
+		if err != nil || invalid != nil {
+			return nil, errUnaffected
+		}
+		if subtracts {
+			p = p.Negate()
+		}
+		return calendar.Add(t, p)
+	}
+}
+
+func roundTime(target any, arguments []any) (any, error) {
+	t, err := zonedTimeOf(target)
+	if err != nil {
+		return nil, err
+	}
+	nanoseconds, _ := arguments[0].(int64)
+	return calendar.Round(t, time.Duration(nanoseconds))
+}
+
+// requireFixedLength refuses the durations whose length Benthos would estimate.
+func requireFixedLength(value any, source message.Target) (any, error) {
+	if _, err := requireShortPeriod(value, source); err != nil {
+		return nil, err
+	}
+	text, _ := textOf(value)
+	p, invalid := period.Parse(text)
+	switch {
+	case invalid != nil, p.YearsDecimal().IsZero() && p.MonthsDecimal().IsZero():
+	case !message.Legacy().DatesOverflow:
+		return nil, errors.New("months and years have no fixed length; use ts_add_iso8601() instead")
+	default:
+		Own.warnBelow("0.6", "parse_duration_iso8601()", source, "has estimated the length of a month or a year")
+	}
+	return value, nil
+}
+
+// compareTimes compares two operands of which one is a timestamp, and the other may be its text. Benthos compares their texts, which
+// depend on the offset and on the number of decimal places. isTime is false if neither is a timestamp.
+func compareTimes(a, b operand) (order int, isTime bool, err error) {
+	_, timeA := a.value.(time.Time)
+	_, timeB := b.value.(time.Time)
+	if !timeA && !timeB || a.value == nil || b.value == nil {
+		return 0, false, nil
+	}
+	var times [2]time.Time
+	for i, o := range [...]operand{a, b} {
+		if times[i], err = timeOf(o.value); err != nil || isNumber(o.value) {
+			return 0, true, fmt.Errorf("%s is compared with a timestamp, but is none; convert it, for example with ts_parse()", o.source)
+		}
+	}
+	return times[0].Compare(times[1]), true, nil
+}

@@ -1,0 +1,74 @@
+package exact_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+const typed = `{"cell": "1", "n": 1, "order": "1002", "amount": "19.99", "none": null, "yes": true, "end": "2026-01-31T10:00:00+01:00"}`
+
+// An expectation that begins with ! is part of an error.
+func TestLevel06(t *testing.T) {
+	const never, noon = "!never equal", `"2026-06-01T12:00:00Z".ts_tz("UTC")`
+	for _, c := range []struct{ expression, before, want string }{
+		{`this.order + this.amount`, "!numbers in text", "100219.99"},
+		{`this.amount < this.order`, "!numbers in text", "false"},
+		{`this.cell == 1`, "false", never},
+		{`this.n != "1"`, "true", never},
+		{`"R" + this.cell == this.n`, "false", never},
+		{`content() == 1`, "false", never},
+		{`match this.cell { 1 => "blocked", _ => "paid" }`, "paid", never},
+		{`match this.n { "1" => "blocked", _ => "paid" }`, "paid", never},
+		{`[1, 2].contains(this.cell)`, "false", never},
+		{`["1"].find(this.n)`, "-1", never},
+		{`[1, "2"].contains(this.cell)`, "false", "false"},
+		{`[this.none == "1", this.none != 1, this.yes == "true", this.cell == "1"]`, "[false,true,false,true]", "[false,true,false,true]"},
+		{`match this.none { "1" => 1, 1 => 2, null => 3 }`, "3", "3"},
+		{`match this.n { -1 => 0, 1.0 => 1 }`, "1", "1"},
+		{`match this { {"a": 1} => 0, this.cell == "1" => 1 }`, "1", "1"},
+
+		{`this.end.ts_add_iso8601("P1M").ts_format()`, "2026-03-03T10:00:00+01:00", "2026-02-28T10:00:00+01:00"},
+		{`this.end.ts_sub_iso8601(duration: "P2M").ts_format()`, "2025-12-01T10:00:00+01:00", "2025-11-30T10:00:00+01:00"},
+		{`this.end.ts_add_iso8601("P0.5M").ts_format("Jan")`, "Feb", "!fraction of a month"},
+		{`this.end.ts_round("24h".parse_duration()).ts_format()`, "2026-01-31T01:00:00+01:00", "2026-01-31T00:00:00+01:00"},
+		{`"P1M".parse_duration_iso8601() > 0`, "true", "!no fixed length"},
+		{`"P1DT0.5S".parse_duration_iso8601()`, "86400500000000", "86400500000000"},
+		{`this.none.ts_add_iso8601("P1D")`, "!null", "!null"},
+		{noon + ` > "2026-06-01T13:00:00+02:00"`, "false", "true"},
+		{noon + ` < "2026-06-01T12:00:00.5Z".ts_tz("UTC")`, "false", "true"},
+		{noon + ` == "2026-06-01T14:00:00+02:00"`, "false", "true"},
+		{noon + ` == ""`, "false", "false"},
+		{noon + ` > "soon"`, "false", "!compared with a timestamp"},
+	} {
+		for level, want := range map[compatibility.Level]string{compatibility.V05: c.before, compatibility.V06: c.want} {
+			atLevel(t, level)
+			got := run(exact.Own.Mapping(c.expression), typed)
+			if failsSo := want[0] == '!' && got[0] == '!' && strings.Contains(got, want[1:]); got != want && !failsSo {
+				t.Errorf("%s at %s: got %s, want %s", c.expression, level, got, want)
+			}
+		}
+		atLevel(t, compatibility.V06)
+		if got := run(exact.Benthos.Mapping(c.expression), typed); c.before[0] != '!' && got != c.before {
+			t.Errorf("%s in a Benthos file: got %s, want %s", c.expression, got, c.before)
+		}
+	}
+}
+
+func TestOnlyATrialPointsOutNumbersInText(t *testing.T) {
+	for _, expression := range []string{`this.order + this.amount`, `this.cell + this.order`, `this.order > "1000"`} {
+		log := atLevel(t, compatibility.V06)
+		if run(exact.Own.Mapping(expression), typed); log.Len() > 0 {
+			t.Errorf("%s: a node logs %s", expression, log)
+		}
+		message.SetTrialLogger(slog.New(slog.NewTextHandler(log, nil)))
+		if run(exact.Own.Mapping(expression), typed); !strings.Contains(log.String(), "look like numbers") {
+			t.Errorf("%s: a trial logs %q", expression, log)
+		}
+	}
+	message.SetLogger(nil)
+}

@@ -1,0 +1,42 @@
+package javascript
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// bigInteger matches a script that can calculate with long integers, which it can only write as text.
+var bigInteger = regexp.MustCompile(`\bBigInt\b|\dn\b`)
+
+// checkNumbers returns a content failure if a script has written a long number of its input as the nearest float, as JSON.parse and
+// Number do. Below compatibility level 0.6 it only warns.
+func (s *service) checkNumbers(before, after *component.Message) error {
+	input := textsOf(before)
+	roundings := message.FindRoundings(input, message.NumberScope{InStrings: true})
+	if roundings == nil {
+		return nil
+	}
+	roundings.Except(input)
+	err := roundings.Check(textsOf(after), !bigInteger.Match(s.code))
+	if err != nil && message.Legacy().RoundsUnnoticed {
+		message.WarnOnce(`a script has rounded a long number to a binary float; with adapter.compatibility "0.6" such a message fails`)
+		return nil
+	}
+	if err != nil {
+		return component.Content(fmt.Errorf("script: %w", err))
+	}
+	return nil
+}
+
+// textsOf joins the content of a part and the values of its metadata.
+func textsOf(part *component.Message) []byte {
+	texts := bytes.Clone(part.Content)
+	for key := range part.Metadata {
+		texts = fmt.Append(texts, " ", metadataText(part, key))
+	}
+	return texts
+}
