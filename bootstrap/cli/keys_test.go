@@ -72,7 +72,9 @@ var overridden = map[string]struct{ value, with string }{
 	"notify.webhook.url.file": {"a file", ""}, "notify.slack.url.file": {"a file", ""}, "notify.teams.url.file": {"a file", ""},
 	"notify.smtp.server": {"mail:587", ""}, "notify.smtp.tls": {"none", ""}, "notify.smtp.password.file": {"a file", ""},
 	"notify.smtp.user": {"robot", "-Dnotify.smtp.server=mail:587"}, "notify.mail.from": {"a@example.com", "-Dnotify.smtp.server=mail:587"},
-	"notify.mail.to": {"b@example.com", "-Dnotify.smtp.server=mail:587"},
+	"notify.mail.to":        {"b@example.com", "-Dnotify.smtp.server=mail:587"},
+	"notify.smtp.token.url": {"https://login.example.com/token", "-Dnotify.smtp.server=mail:587"}, "notify.smtp.client.id": {"c", ""},
+	"notify.smtp.client.secret.file": {"a file", ""}, "notify.smtp.scopes": {"mail", ""},
 	"notify.ca.file": {"a file", ""}, "notify.delay": {"1m", ""}, "notify.interval": {"1h", ""},
 
 	"management.hosts": {"page.example.com, *.example.org", ""},

@@ -17,9 +17,10 @@ type Health struct {
 type Notify struct {
 	WebhookFile, SlackFile, TeamsFile, CAFile string
 	// SMTPServer is host:port, or empty if no mails are sent.
-	SMTPServer, SMTPEncryption, SMTPUser, SMTPPasswordFile string
-	MailFrom, MailTo                                       string
-	Delay, Interval                                        time.Duration
+	SMTPServer, SMTPEncryption, SMTPUser, SMTPPasswordFile       string
+	SMTPTokenURL, SMTPClientID, SMTPClientSecretFile, SMTPScopes string
+	MailFrom, MailTo                                             string
+	Delay, Interval                                              time.Duration
 }
 
 const smtpServerKey = "notify.smtp.server"
@@ -28,6 +29,7 @@ func (c *Config) takeHealth(v property.Values) {
 	c.Health = Health{DiskMinFree: v.Size("health.disk.min.free"), CertificateWarning: v.Duration("health.certificate.warning")}
 	n := &c.Notify
 	n.SMTPServer, n.SMTPEncryption, n.SMTPUser = v.String(smtpServerKey), v.String("notify.smtp.tls"), v.String("notify.smtp.user")
+	n.SMTPTokenURL, n.SMTPClientID, n.SMTPScopes = v.String("notify.smtp.token.url"), v.String("notify.smtp.client.id"), v.String("notify.smtp.scopes")
 	n.MailFrom, n.MailTo = v.String("notify.mail.from"), v.String("notify.mail.to")
 	n.Delay, n.Interval = v.Duration("notify.delay"), v.Duration("notify.interval")
 }
@@ -40,8 +42,9 @@ func (l *loader) notify() {
 	n.SlackFile = l.readable("notify.slack.url.file", absent, wanted)
 	n.TeamsFile = l.readable("notify.teams.url.file", absent, wanted)
 	n.SMTPPasswordFile = l.readable("notify.smtp.password.file", absent, wanted)
+	n.SMTPClientSecretFile = l.readable("notify.smtp.client.secret.file", absent, wanted)
 	n.CAFile = l.readable("notify.ca.file", "", "")
-	for _, key := range []string{"notify.mail.from", "notify.mail.to", "notify.smtp.user"} {
+	for _, key := range []string{"notify.mail.from", "notify.mail.to", "notify.smtp.user", "notify.smtp.token.url"} {
 		if s, given := l.given(key); given && l.value(smtpServerKey) == "" {
 			l.faultIn(s, key, "%s is not set, so no mail would be sent", smtpServerKey)
 		}

@@ -21,6 +21,7 @@ func channels(cfg *config.Config) []channel.Channel {
 		WebhookFile: n.WebhookFile, SlackFile: n.SlackFile, TeamsFile: n.TeamsFile, CAFile: n.CAFile,
 		Mail: channel.Mail{
 			Server: n.SMTPServer, Encryption: n.SMTPEncryption, User: n.SMTPUser, PasswordFile: n.SMTPPasswordFile, From: n.MailFrom, To: n.MailTo,
+			TokenURL: n.SMTPTokenURL, ClientID: n.SMTPClientID, ClientSecretFile: n.SMTPClientSecretFile, Scopes: n.SMTPScopes,
 		},
 	}.Channels()
 }

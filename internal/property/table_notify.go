@@ -53,6 +53,22 @@ func notifySection() Section {
 				Help: "The file with the password of that user.",
 			},
 			{
+				Key: "notify.smtp.token.url", Type: Text, Users: []string{Host},
+				Help: "The OAuth 2 token endpoint, for a login with a token in place of a password.",
+			},
+			{
+				Key: "notify.smtp.client.id", Type: Text, Users: []string{Host},
+				Help: "The id of the OAuth 2 client.",
+			},
+			{
+				Key: "notify.smtp.client.secret.file", Type: Path, Users: []string{Host},
+				Help: "The file with the secret of that client.",
+			},
+			{
+				Key: "notify.smtp.scopes", Type: Text, Users: []string{Host},
+				Help: "The scopes that are requested for the token, separated by commas.",
+			},
+			{
 				Key: "notify.mail.from", Type: Text, Users: []string{Host},
 				Help: "The sender of the mails.",
 			},

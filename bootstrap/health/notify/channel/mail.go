@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"net"
 	netmail "net/mail"
+	"strings"
 
 	"github.com/wneessen/go-mail"
 
 	"github.com/understudy-ha/understudy/bootstrap/health/notify"
 	"github.com/understudy-ha/understudy/internal/connect"
+	"github.com/understudy-ha/understudy/internal/oauthtoken"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -22,6 +24,8 @@ type Mail struct {
 	// Encryption is starttls, tls or none.
 	Encryption         string
 	User, PasswordFile string
+	// TokenURL, if set, replaces the password by an OAuth 2 token for the client. Scopes are separated by spaces or commas.
+	TokenURL, ClientID, ClientSecretFile, Scopes string
 	// From is one address, and To is a list with commas.
 	From, To string
 }
@@ -41,7 +45,7 @@ func (m *mailer) Name() string { return "mail" }
 
 func (m *mailer) Check() error {
 	_, messageErr := m.message()
-	_, passwordErr := m.password()
+	_, passwordErr := m.secret()
 	_, tlsErr := tlsConfig(m.caFile)
 	return errors.Join(messageErr, passwordErr, tlsErr)
 }
@@ -59,6 +63,40 @@ func (m *mailer) message() (*mail.Msg, error) {
 	}
 	message.ToMailAddress(recipients...)
 	return message, errors.Join(faults...)
+}
+
+// secret returns the password or the client secret.
+func (m *mailer) secret() (string, error) {
+	if m.TokenURL+m.ClientID+m.ClientSecretFile+m.Scopes == "" {
+		return m.password()
+	}
+	switch {
+	case m.User == "" || m.TokenURL == "" || m.ClientID == "" || m.ClientSecretFile == "":
+		return "", errors.New("OAuth 2 needs notify.smtp.user, notify.smtp.token.url, notify.smtp.client.id and notify.smtp.client.secret.file; set all of them")
+	case m.PasswordFile != "":
+		return "", errors.New("notify.smtp.password.file and notify.smtp.token.url are two kinds of login; set only one")
+	case !oauthtoken.ValidURL(m.TokenURL):
+		return "", errors.New("notify.smtp.token.url: want a URL such as https://login.example.com/token")
+	case m.Encryption == noEncryption:
+		return "", errors.New("notify.smtp.tls: with none the token would be sent unencrypted; want starttls or tls")
+	}
+	secret, err := readSecret(m.ClientSecretFile)
+	if err != nil {
+		return "", fmt.Errorf("notify.smtp.client.secret.file: %w", err)
+	}
+	return secret, nil
+}
+
+// token requests an access token. Notifications are too rare for a cache.
+func (m *mailer) token(ctx context.Context, clientSecret string) (string, error) {
+	token, err := oauthtoken.Endpoint{
+		URL: m.TokenURL, ClientID: m.ClientID, ClientSecret: clientSecret, Scopes: strings.Fields(strings.ReplaceAll(m.Scopes, ",", " ")),
+		CAFile: m.caFile, Timeout: timeout,
+	}.Fetch(ctx)
+	if err != nil {
+		return "", fmt.Errorf("notify.smtp.token.url: %w", err)
+	}
+	return token.AccessToken, nil
 }
 
 // password returns "" if the server needs no login.
@@ -87,12 +125,18 @@ func (m *mailer) Send(ctx context.Context, n notify.Notification) error {
 	message.Subject(summary.Title)
 	message.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no out-of-office replies
 	message.SetBodyString(mail.TypeTextPlain, summary.Body())
-	password, err := m.password()
+	password, err := m.secret()
 	if err != nil {
 		return err
 	}
 	var secrets redact.Secrets
 	secrets.Add(password)
+	if m.TokenURL != "" {
+		if password, err = m.token(ctx, password); err != nil {
+			return secrets.Error(err)
+		}
+		secrets.Add(password)
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err = m.deliver(ctx, message, password); err != nil && ctx.Err() != nil {
@@ -129,7 +173,9 @@ func (m *mailer) deliver(ctx context.Context, message *mail.Msg, password string
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return session, nil }),
 		mail.WithTLSPolicy(policy), mail.WithTLSConfig(trust), mail.WithTimeout(2 * timeout), mail.WithoutNoop(), mail.WithoutRset(),
 	}
-	if password != "" {
+	if m.TokenURL != "" {
+		options = append(options, mail.WithUsername(m.User), mail.WithPassword(password), mail.WithSMTPAuth(mail.SMTPAuthXOAUTH2))
+	} else if password != "" {
 		options = append(options, mail.WithUsername(m.User), mail.WithPassword(password), mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlain, mail.SMTPAuthLogin))
 	}
 	client, err := mail.NewClient(host, options...)

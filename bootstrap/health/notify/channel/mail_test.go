@@ -11,6 +11,7 @@ import (
 	"mime"
 	"mime/quotedprintable"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"net/mail"
 	"slices"
@@ -35,11 +36,23 @@ type session struct {
 	data       []byte
 }
 
-func (*session) AuthMechanisms() []string { return []string{sasl.Plain} }
+func (*session) AuthMechanisms() []string { return []string{sasl.Plain, "XOAUTH2"} }
 func (*session) Reset()                   {}
 func (*session) Logout() error            { return nil }
 
-func (s *session) Auth(string) (sasl.Server, error) {
+// Next implements sasl.Server for XOAUTH2.
+func (s *session) Next(response []byte) (challenge []byte, done bool, err error) {
+	if string(response) != "user=robot\x01auth=Bearer token-for-mail\x01\x01" {
+		return nil, true, errors.New("wrong token " + string(response))
+	}
+	s.user = "robot, by token"
+	return nil, true, nil
+}
+
+func (s *session) Auth(mechanism string) (sasl.Server, error) {
+	if mechanism != sasl.Plain {
+		return s, nil
+	}
 	return sasl.NewPlainServer(func(_, user, password string) error {
 		if password != smtpPassword {
 			return errors.New("wrong password " + password)
@@ -127,6 +140,37 @@ func TestMail(t *testing.T) {
 				t.Errorf("got %q: %q", subject, body)
 			}
 		})
+	}
+}
+
+func TestMailWithOAuth(t *testing.T) {
+	t.Parallel()
+	endpoint := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.FormValue("client_id") != "node" || r.FormValue("client_secret") != "client-secret" {
+			w.WriteHeader(http.StatusUnauthorized)
+			_, _ = io.WriteString(w, `{"error": "invalid_client"}`)
+			return
+		}
+		_, _ = io.WriteString(w, `{"access_token": "token-for-`+r.FormValue("scope")+`"}`)
+	}))
+	defer endpoint.Close()
+	for want, change := range map[string]func(*Mail){
+		"":                 func(*Mail) {},
+		"Bearer ***":       func(m *Mail) { m.Scopes = "calendar" },
+		"invalid_client":   func(m *Mail) { m.ClientID = "other" },
+		"set all of them":  func(m *Mail) { m.ClientID = "" },
+		"set only one":     func(m *Mail) { m.PasswordFile = m.ClientSecretFile },
+		"sent unencrypted": func(m *Mail) { m.Encryption = noEncryption },
+	} {
+		config, inbox := startSMTP(t, "starttls")
+		m := &config.Mail
+		m.PasswordFile, m.TokenURL, m.ClientID, m.ClientSecretFile, m.Scopes = "", endpoint.URL, "node", writeFile(t, "client-secret\n"), "mail"
+		change(m)
+		err := config.Channels()[0].Send(t.Context(), stalled())
+		if want == "" && (err != nil || (<-inbox).user != "robot, by token") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }
 
