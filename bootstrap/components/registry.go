@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbenthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mail"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/sql"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/subprocess"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
@@ -50,7 +51,7 @@ func Builtin() []component.Definition { return append(bridged(), nativeTypes(nil
 func bridged() []component.Definition {
 	connectors := slices.Concat(
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
-		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
+		kafka.Components(), mail.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
 	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), pgp.Components(), reply.Components())
 	return append(slices.Concat(connectors, services), produce.Definition(connectors), fanout.Definition())

@@ -195,7 +195,7 @@ func TestFailedMessageOutlivesItsInput(t *testing.T) {
 // Each input that is offered has its place: a new one in Benthos would have none.
 func TestEveryInputHasTraits(t *testing.T) {
 	made := factory(t, components.Options{})
-	composite := []string{"batched", "broker", "read_until", "resource", "sequence", "amqp", "fs", "ftp", "jetstream", "kafka", "s3", "sftp", "sql"}
+	composite := []string{"batched", "broker", "read_until", "resource", "sequence", "amqp", "fs", "ftp", "imap", "jetstream", "kafka", "s3", "sftp", "sql"}
 	offered := made.Types(profiler.KindConsumer)
 	if len(offered) < len(composite) {
 		t.Fatal(offered)

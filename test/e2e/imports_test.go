@@ -106,6 +106,11 @@ var importRules = []importRule{
 		why:      "it compares names, and knows no part",
 	},
 	{
+		packages: []string{"internal/oauthtoken"},
+		third:    []string{"golang.org/x/oauth2/..."},
+		why:      "it gets tokens for connectors and notifications, and knows neither",
+	},
+	{
 		packages: []string{"internal/grpcbuffers"},
 		third:    []string{"google.golang.org/grpc/..."},
 		why:      "it only configures gRPC",
@@ -319,7 +324,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/health/notify/channel"},
-		ours:     []string{"bootstrap/health", "bootstrap/health/notify", "internal/textfile"},
+		ours:     []string{"bootstrap/health", "bootstrap/health/notify", "internal/oauthtoken", "internal/textfile"},
 		third:    []string{"github.com/wneessen/go-mail"},
 		why:      "a channel formats and delivers a notification, and decides nothing",
 	},
@@ -432,8 +437,22 @@ var importRules = []importRule{
 		why:      "a core is pure: items and times in, messages and a state out",
 	},
 	{
+		packages: []string{"bootstrap/components/connectors/mail/progress"},
+		std:      noIO,
+		why:      "a core is pure: listings and results in, the next mail and its id out",
+	},
+	{
+		packages: []string{"bootstrap/components/connectors/mail/..."},
+		ours:     []string{"bootstrap/components/connectors/mail/...", "plugins/component/...", "internal/oauthtoken"},
+		third: []string{
+			"github.com/emersion/go-imap/v2/...", "github.com/emersion/go-message/...", "github.com/wneessen/go-mail/smtp",
+			"github.com/bmatcuk/doublestar/v4", "golang.org/x/oauth2",
+		},
+		why: "it shows that the public API for components is enough for a connector",
+	},
+	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/privatefile", "internal/spelling", "internal/durable", "internal/diskspace", "internal/textfile"},
+		ours:     []string{"internal/oauthtoken", "bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "bootstrap/role/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/privatefile", "internal/spelling", "internal/durable", "internal/diskspace", "internal/textfile"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",

@@ -26,6 +26,7 @@ func TestRecipes(t *testing.T) {
 	_, err := database.SQL(within(t), "alter database postgres set timezone = 'UTC'")
 	must(t, err)
 	trials := map[string]func(*recipe){
+		"mail":        tryMail,
 		"order-lines": tryOrderLines, "paged-api": tryPagedAPI, "outbox": tryOutbox, "nightly-export": tryNightlyExport,
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
 	}

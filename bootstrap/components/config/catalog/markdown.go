@@ -32,6 +32,9 @@ func Refresh(page string, entries []Entry) (string, error) {
 			table = optionTable(optionsOf(entries, words[1], words[2]))
 		} else if len(words) == 5 && words[0] == "options" {
 			others := optionsOf(entries, words[4], words[2])
+			if len(others) == 0 { // the other side of a pair with two names, such as imap and smtp
+				others = slices.Concat(optionsOf(entries, words[4], "consumer"), optionsOf(entries, words[4], "producer"))
+			}
 			table = optionTable(slices.DeleteFunc(optionsOf(entries, words[1], words[2]), func(option component.Option) bool {
 				return hasOption(others, option) != (words[3] == "with")
 			}))

@@ -1,0 +1,95 @@
+package mail
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/mail"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mail/eml"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// heading has the results of the templates for a part. Only parts with the same heading share a mail, so that nobody gets the
+// attachment of another recipient.
+type heading struct{ to, cc, subject, text string }
+
+func headingOf(part *component.Message) (h heading, _ error) {
+	var errs [4]error
+	h.to, errs[0] = part.Text("to")
+	h.cc, errs[1] = part.Text("cc")
+	h.subject, errs[2] = part.Text("subject")
+	h.text, errs[3] = part.Text("text")
+	return h, errors.Join(errs[:]...)
+}
+
+// group is the parts of one mail, with their indexes in the message.
+type group struct {
+	heading heading
+	parts   []*component.Message
+	indexes []int
+}
+
+// groupParts returns the mails of a message in the order of their first parts, and the failures of the parts that belong to none.
+func groupParts(parts []*component.Message) (groups []*group, failed map[int]error) {
+	failed = map[int]error{}
+	byHeading := map[heading]*group{}
+	for i, part := range parts {
+		h, err := headingOf(part)
+		if err != nil {
+			failed[i] = component.Content(err)
+			continue
+		}
+		g := byHeading[h]
+		if g == nil {
+			g = &group{heading: h}
+			byHeading[h], groups = g, append(groups, g)
+		}
+		g.parts, g.indexes = append(g.parts, part), append(g.indexes, i)
+	}
+	return groups, failed
+}
+
+// draft returns the mail of a group. Its Message-ID is made of the keys of the parts, so it is the same for each attempt.
+func (g *group) draft(from *mail.Address, now time.Time) (d eml.Draft, err error) {
+	d = eml.Draft{From: from, Subject: g.heading.subject, Text: g.heading.text, Date: now}
+	if d.To, err = eml.ParseAddresses(g.heading.to); err != nil {
+		return d, fmt.Errorf("to: %w", err)
+	}
+	if d.Cc, err = eml.ParseAddresses(g.heading.cc); err != nil {
+		return d, fmt.Errorf("cc: %w", err)
+	}
+	keys, names := sha256.New(), uniqueNames{}
+	for _, part := range g.parts {
+		name, err := part.Text("name")
+		if err != nil {
+			return d, err
+		}
+		name = cmp.Or(name, part.Meta(metaName), "attachment")
+		if err := eml.CheckName(name); err != nil {
+			return d, fmt.Errorf("name: %w", err)
+		}
+		fmt.Fprintf(keys, "%q", part.Key)
+		d.Attachments = append(d.Attachments, eml.Attachment{Name: names.take(name), Content: part.Content})
+		d.PossibleDuplicate = d.PossibleDuplicate || part.PossibleDuplicate
+	}
+	d.MessageID = fmt.Sprintf("%x%s", keys.Sum(nil)[:16], from.Address[strings.LastIndexByte(from.Address, '@'):])
+	return d, d.Check()
+}
+
+// uniqueNames counts the uses of each name in a mail.
+type uniqueNames map[string]int
+
+func (used uniqueNames) take(name string) string {
+	unique, extension := name, path.Ext(name)
+	for used[unique] > 0 {
+		used[name]++
+		unique = fmt.Sprintf("%s-%d%s", strings.TrimSuffix(name, extension), used[name], extension)
+	}
+	used[unique] = 1
+	return unique
+}
