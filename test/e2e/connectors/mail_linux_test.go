@@ -109,4 +109,15 @@ func tryMail(r *recipe) {
 			r.t.Errorf("%s prints %s", command, out)
 		}
 	}
+	awaitOutput := func(want string, args ...string) {
+		eventually(r.t, args[0]+" shows "+want, func() error {
+			if out, err := r.Nodes[0].Command(within(r.t), args...); !strings.Contains(fmt.Sprint(out, err), want) {
+				return fmt.Errorf("it prints %s", fmt.Sprint(out, err))
+			}
+			return nil
+		})
+	}
+	awaitOutput("mail in INBOX from north@example.org: Orders", "history", "orders.csv", "-o", "json")
+	dovecot.Kill()
+	awaitOutput("disconnected", "health", "-o", "json")
 }

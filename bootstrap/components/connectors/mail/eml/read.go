@@ -76,7 +76,7 @@ func Read(raw []byte) (Mail, error) {
 		err = w.walk(header, body, nil)
 	}
 	if err != nil {
-		return m, fmt.Errorf("%.200s", strings.ToValidUTF8(err.Error(), replacement)) // the library quotes whole lines
+		return m, fmt.Errorf("%.200s", strings.ToValidUTF8(strings.TrimSpace(err.Error()), replacement)) // the library quotes whole lines
 	}
 	m.Attachments, m.Digest = w.attachments, w.digest.Sum(nil)
 	return m, nil
