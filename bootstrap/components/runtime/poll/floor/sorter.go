@@ -47,8 +47,8 @@ func (s *Sorter) Add(items []Item, clock time.Time) error {
 		if s.kind == None {
 			s.kind = item.Position.kind
 		}
-		if item.Position.kind != s.kind {
-			return kindError(item.Position, s.kind)
+		if err := checkKind(&item, s.kind); err != nil {
+			return err
 		}
 		if !item.Position.isAhead(s.clock) && item.Position.Compare(s.newest) > 0 {
 			s.newest = item.Position

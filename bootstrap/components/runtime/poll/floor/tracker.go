@@ -175,12 +175,11 @@ func (t *Tracker) check(batch Batch) error {
 		if kind == None {
 			kind = item.Position.kind
 		}
+		if err := checkKind(item, kind); err != nil {
+			return err
+		}
 		id := item.slot()
 		switch {
-		case item.Position.IsZero():
-			return fmt.Errorf("the item %.100q has no position", item.Key)
-		case item.Position.kind != kind:
-			return kindError(item.Position, kind)
 		case cursor.covers(item.Position):
 			return fmt.Errorf("the source is not sorted: it returned the position %s after %s", item.Position, cursor.Highest())
 		case listed[id]:
@@ -191,9 +190,15 @@ func (t *Tracker) check(batch Batch) error {
 	return nil
 }
 
-func kindError(found Value, want Kind) error {
-	return fmt.Errorf("the position %s is %s, but the saved or an earlier one is %s; correct the option position, or use workflow position --set",
-		found, found.kind, want)
+func checkKind(item *Item, want Kind) error {
+	switch found := item.Position; {
+	case found.IsZero():
+		return fmt.Errorf("the item %.100q has no position", item.Key)
+	case found.kind != want:
+		return fmt.Errorf("the position %s is %s, but the saved or an earlier one is %s; correct the option position, or use workflow position --set",
+			found, found.kind, want)
+	}
+	return nil
 }
 
 func duplicateError(item *Item) error {
