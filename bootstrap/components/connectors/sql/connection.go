@@ -68,7 +68,12 @@ func newConnection(config connectionConfig, writes bool) (*connection, error) {
 // openWritable is for a component that writes. It fails if the server refuses the login. If the server is down or read-only, the component
 // tries again when it is used.
 func openWritable(ctx context.Context, config connectionConfig) (*connection, error) {
-	c, err := newConnection(config, true)
+	return openPool(ctx, config, true)
+}
+
+// openPool is openWritable, or the same for a component that accepts a read-only server.
+func openPool(ctx context.Context, config connectionConfig, writes bool) (*connection, error) {
+	c, err := newConnection(config, writes)
 	if err != nil {
 		return nil, err
 	}

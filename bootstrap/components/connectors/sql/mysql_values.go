@@ -59,6 +59,7 @@ func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp
 		case strings.HasSuffix(typ, "BLOB"), strings.HasSuffix(typ, "BINARY"), typ == "GEOMETRY", typ == "VECTOR":
 			c.form = func(cell []byte) (any, error) { return cell, nil }
 		}
+		c.sorting = mysqlSorting(types.ColumnTypeDatabaseTypeName(i))
 		columns[i] = c
 	}
 	return columns, hasTimestamp

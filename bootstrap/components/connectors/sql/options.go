@@ -9,7 +9,7 @@ import (
 // Components returns the definitions of the consumer, the service and the producer.
 func Components() []component.Definition {
 	return []component.Definition{
-		component.DefineConsumer(consumerSpec, newConsumer).Declaring(declareConsumer),
+		component.DefineConsumer(consumerSpec, newAnyConsumer).Declaring(declareAnyConsumer),
 		component.DefineService(serviceSpec, newService).Declaring(declareService),
 		component.DefineProducer(producerSpec, newProducer).Declaring(declareProducer),
 	}
@@ -49,14 +49,14 @@ var writerOptions = []component.Option{
 }
 
 var consumerSpec = component.Spec{
-	Name: "sql", Summary: "Takes each new row of a PostgreSQL, MySQL or MariaDB table as a message, and marks or deletes it.",
+	Name: "sql", Summary: "Takes each new row of a PostgreSQL, MySQL or MariaDB table as a message. It marks or deletes the row, or keeps a position.",
 	Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
 	QualifiedIDs: true,
 	Options: slices.Concat(connectionOptions, []component.Option{
-		{Name: "table", Type: component.TypeString, Required: true, Example: "orders", Doc: "A table or an updatable view."},
+		{Name: "table", Type: component.TypeString, Required: true, Example: "orders", Doc: "A table or a view. Without `position`, a view must be updatable."},
 		{Name: "key", Type: component.TypeString, Default: "id", Doc: "A column that is unique and not null."},
 		{Name: "compare", Type: component.TypeStrings, Doc: "The columns that distinguish two rows with the [same key](#reused-keys); by default all."},
-		{Name: "where", Type: component.TypeString, Default: "done_at is null", Doc: "The rows to take."},
+		{Name: "where", Type: component.TypeString, Default: "done_at is null", Doc: "The rows to take. With `position`, the default is all rows."},
 		{Name: "mark", Type: component.TypeString, Default: "done_at = current_timestamp", Doc: "What is set when a row is done. It must take the row out of `where`."},
 		{Name: "when-done", Type: component.TypeString, Default: "mark", Choices: []string{"mark", "delete"}, Doc: "What happens to a row whose message is done."},
 		{Name: "track-marks", Type: component.TypeBool, Default: "false",
@@ -65,7 +65,7 @@ var consumerSpec = component.Spec{
 		{Name: "poll", Type: component.TypeDuration, Default: "1s", Min: "10ms", Doc: "How long to wait when there is nothing to do."},
 		{Name: "prefetch", Type: component.TypeInt, Default: "100", Min: "1", Max: maxNumber, Doc: "How many rows are read at a time; fewer once they have 8 MiB. With `groups`, the default grows to fill a group."},
 		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Let the workflow have up to 1,024 rows in flight, and mark those of a group together. `true` at compatibility level 0.4."},
-	}),
+	}, positionOptions),
 }
 
 var serviceSpec = component.Spec{

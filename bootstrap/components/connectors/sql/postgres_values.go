@@ -19,6 +19,7 @@ func (s *postgresSession) columns(fields []pgconn.FieldDescription) []column {
 	columns := make([]column, len(fields))
 	for i, field := range fields {
 		columns[i] = column{name: field.Name, form: postgresForm(field.DataTypeOID), parameter: func(cell []byte) any { return literal(cell) }}
+		columns[i].sorting = postgresSorting(field.DataTypeOID)
 		if field.DataTypeOID == pgtype.Float4OID || field.DataTypeOID == pgtype.Float8OID {
 			columns[i].special = infinity
 		}

@@ -23,6 +23,8 @@ type column struct {
 	special special
 	// bits is set for BIT in MySQL.
 	bits bool
+	// sorting is for the option position.
+	sorting sorting
 	// parameter returns a value that the server compares as equal to the cell.
 	parameter func(cell []byte) any
 }
