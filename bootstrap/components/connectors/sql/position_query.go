@@ -32,10 +32,13 @@ func (k *keyset) from(conditions ...string) string {
 	return " from " + k.config.table + " where " + strings.Join(conditions, " and ")
 }
 
-// timeRange returns the literals of the first and the last time that is a position. Outside are infinity and MySQL's zero date.
+// timeRange returns expressions for the first and the last time that is a position. Outside are infinity and MySQL's zero date.
 func (k *keyset) timeRange() (first, last string) {
 	if k.isPostgres() {
 		return "'0001-01-01 00:00:00+00'", "'9999-12-31 23:59:59.999999+00'"
+	}
+	if k.columns[0].sorting == sortsAsInstant { // with a value outside the type, MariaDB uses no index and MySQL drops the condition
+		return "from_unixtime(1)", ""
 	}
 	return "'0001-01-01 00:00:00'", ""
 }
