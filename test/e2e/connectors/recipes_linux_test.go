@@ -29,6 +29,7 @@ func TestRecipes(t *testing.T) {
 		"mail":        tryMail,
 		"order-lines": tryOrderLines, "paged-api": tryPagedAPI, "outbox": tryOutbox, "nightly-export": tryNightlyExport,
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
+		"new-rows": tryNewRows,
 	}
 	if pages, err := os.ReadDir(recipePages); err != nil || len(pages) != len(trials)+1 {
 		t.Fatalf("want an index and %d recipes, got %v, %v", len(trials), pages, err)
@@ -122,6 +123,25 @@ func tryOutbox(r *recipe) {
 	r.await(psql("select id from outbox where done_at is null"), "")
 	r.run(psql("update outbox set done_at = null where amount > 0"))
 	api.await(r.block("result") + "\n" + r.block("result"))
+}
+
+func tryNewRows(r *recipe) {
+	api := &stalledAPI{t: r.t}
+	r.launch("API_URL=" + r.serve(func(w http.ResponseWriter, request *http.Request) {
+		body, err := io.ReadAll(request.Body)
+		if err != nil || strings.Contains(string(body), "unknown") {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			return
+		}
+		api.record(request.Header, string(body))
+	}))
+	r.run(psql(r.block("sample")))
+	api.await(r.block("result"))
+	r.predicts(r.block("result"), "shipments", "")
+	r.run(psql("insert into shipments values (7003, 'unknown')"))
+	r.awaitFailed("Unprocessable")
+	r.run(psql("update shipments set state = 'lost', updated_at = now() - interval '1 minute' where id = 7001")) // as in a late commit
+	api.await(r.block("result") + "\n" + `{"shipment":7001,"state":"lost"}`)
 }
 
 func tryNightlyExport(r *recipe) {
