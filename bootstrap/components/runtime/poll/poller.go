@@ -100,7 +100,7 @@ func (p *Poller) Position(ctx context.Context) (component.Position, error) {
 
 // SetPosition implements component.Positioner.
 func (p *Poller) SetPosition(ctx context.Context, value string) error {
-	return p.store.set(ctx, p.mirrorFor(ctx), value)
+	return p.store.set(ctx, p.mirrorFor(ctx), value, p.Unconnected() != nil)
 }
 
 func (p *Poller) mirrorFor(ctx context.Context) mirror {

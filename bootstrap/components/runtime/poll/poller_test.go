@@ -187,6 +187,18 @@ func TestAChangedSourceNeedsAnOperator(t *testing.T) {
 	}
 }
 
+func TestASourceMayChangeItsKindOfPosition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode()
+		n.build(t, "orders", "table", listOf("1999-01-01T00:00:00")).opened().expect("1999-01-01T00:00:00")
+		w := n.build(t, "orders", "table", listOf("1999-01-01T00:00:00Z", "1999-01-02T00:00:00Z")).opened()
+		_, err := w.receive(time.Second)
+		wantError(t, err, "workflow position --set")
+		must(t, w.SetPosition(w.in(), "1999-01-01T00:00:00Z"))
+		w.expect("1999-01-02T00:00:00Z")
+	})
+}
+
 func TestTwoWorkflowsReadOneSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()

@@ -188,14 +188,15 @@ func isClosed(signal <-chan struct{}) bool {
 	}
 }
 
-// set replaces the state as an operator has ordered.
-func (s *store) set(ctx context.Context, m mirror, value string) error {
+// set replaces the state as an operator has ordered. A position of another kind is a mistake, unless polls fail: the source may have
+// changed its kind.
+func (s *store) set(ctx context.Context, m mirror, value string, pollsFail bool) error {
 	return s.own.with(ctx, func() error {
 		before, err := s.find(ctx, m)
 		if err != nil {
 			return err
 		}
-		state, err := s.stateFor(value, before)
+		state, err := s.stateFor(value, before, before.refusal == nil && !pollsFail)
 		if err != nil {
 			return err
 		}
@@ -215,7 +216,7 @@ func (s *store) set(ctx context.Context, m mirror, value string) error {
 	})
 }
 
-func (s *store) stateFor(value string, before found) (floor.State, error) {
+func (s *store) stateFor(value string, before found, sameKind bool) (floor.State, error) {
 	state := s.initial()
 	switch value {
 	case component.PositionKeep:
@@ -230,7 +231,7 @@ func (s *store) stateFor(value string, before found) (floor.State, error) {
 		if err != nil {
 			return state, fmt.Errorf("%w, or %s or %s", err, component.PositionStart, component.PositionKeep)
 		}
-		if before.refusal == nil {
+		if sameKind {
 			state.Kind = before.state.Kind
 		}
 		if state.Kind != floor.None && state.Kind != position.Kind() {
