@@ -27,6 +27,8 @@ type topicSpec struct {
 	create               bool
 	partitions, replicas int
 	configs              map[string]string
+	// dryRun makes create only ask whether the broker would create the topic.
+	dryRun bool
 }
 
 // computed reports whether the name is a template, which a producer evaluates for each part.
@@ -125,6 +127,11 @@ func (a admin) reach(ctx context.Context, spec topicSpec) (topicInfo, error) {
 	if !spec.computed() {
 		return a.ensure(ctx, spec)
 	}
+	return a.brokers(ctx)
+}
+
+// brokers returns a topicInfo that has only the number of brokers.
+func (a admin) brokers(ctx context.Context) (topicInfo, error) {
 	response, err := ask[*kmsg.MetadataResponse](ctx, a.timeout, a, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 	if err != nil {
 		return topicInfo{}, err
@@ -158,6 +165,7 @@ func (a admin) create(ctx context.Context, spec topicSpec) error {
 	}
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.Topics, request.TimeoutMillis = append(request.Topics, topic), int32(a.timeout.Milliseconds())
+	request.ValidateOnly = spec.dryRun
 	response, err := ask[*kmsg.CreateTopicsResponse](ctx, a.timeout, a, request)
 	if err != nil {
 		return fmt.Errorf("create the topic %s: %w", spec.name, err)

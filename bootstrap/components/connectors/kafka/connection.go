@@ -213,30 +213,6 @@ func (c *connection) open(ctx context.Context) (admin, error) {
 	return a, nil
 }
 
-// test implements component.ConnectionTester. operation is what the component needs to do with the topic.
-func (c *connection) test(ctx context.Context, operation kmsg.ACLOperation) error {
-	made, err := c.newClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer made.close()
-	a := admin{client: made, timeout: c.timeout}
-	if c.topic.computed() {
-		_, err := a.reach(ctx, c.topic)
-		return c.explain(err)
-	}
-	topic, err := a.describe(ctx, c.topic.name)
-	switch {
-	case errors.Is(err, errNoTopic) && c.topic.create:
-		return nil
-	case err == nil && !topic.allows(operation):
-		err = fmt.Errorf("the user may not %s the topic %s: %w", strings.ToLower(operation.String()), topic.name, kerr.TopicAuthorizationFailed)
-	case err == nil:
-		_, err = a.offsets(ctx, topic, logEnd) // this reaches each leader, at the address that it advertises
-	}
-	return c.explain(err)
-}
-
 // report records why the component cannot work, or nil, and logs a change.
 func (c *connection) report(err error) {
 	err = c.explain(err)

@@ -53,6 +53,7 @@ func TestBroker(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T, *broker){
 		"Java client": testJavaClient, "logins": testLogins, "refusals": testRefusals, "compression": testCompression,
+		"connection test": testConnectionTest,
 
 		"lost commit answer": testLostCommitAnswer, "shared transactions": testSharedTransactions, "late old master": testLateOldMaster,
 		"late retry": testLateRetry, "refused records": testRefusedRecords, "replaced destination": testReplacedDestination,

@@ -159,7 +159,7 @@ func (p *producer) Restrict(declared component.Capabilities) component.Capabilit
 
 // TestConnection implements component.ConnectionTester.
 func (p *producer) TestConnection(ctx context.Context) error {
-	return p.test(ctx, kmsg.ACLOperationWrite)
+	return p.test(ctx, kmsg.ACLOperationWrite, p.testTransactions)
 }
 
 // Open implements component.Producer. The transactional id is taken by the first Produce, which has the term.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -36,29 +37,67 @@ type stateTopic struct {
 
 // openStateTopic creates the topic if it is missing.
 func openStateTopic(ctx context.Context, a admin, name string, like replication, limits ledger.Limits) (*stateTopic, error) {
-	spec := topicSpec{name: name, create: true, partitions: 1, replicas: like.replicas, configs: map[string]string{
-		"cleanup.policy": "compact", "segment.bytes": "16777216", "max.message.bytes": fmt.Sprint(defaultMaxBytes),
-	}}
-	if like.inSync > 1 {
-		spec.configs[minInSync] = strconv.Itoa(like.inSync)
-	}
-	topic, err := a.ensure(ctx, spec)
-	if errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig) { // a hosted service may set it itself
-		delete(spec.configs, minInSync)
+	var topic topicInfo
+	err := createStateTopic(name, like, func(spec topicSpec) (err error) {
 		topic, err = a.ensure(ctx, spec)
+		return err
+	})
+	if err == nil {
+		topic, err = checkStateTopic(ctx, a, topic)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("the producer needs a state topic with one partition and cleanup.policy=compact: %w", err)
-	}
-	configs, err := a.configs(ctx, name, "cleanup.policy", minInSync)
 	if err != nil {
 		return nil, err
 	}
+	return &stateTopic{admin: a, topic: topic, limits: limits, first: -1}, nil
+}
+
+// createStateTopic calls create with fewer and fewer settings, for as long as the broker refuses them. Hosted services restrict which
+// settings a client may choose, and only compaction is required.
+func createStateTopic(name string, like replication, create func(topicSpec) error) error {
+	var err error
+	for _, configs := range stateTopicSettings(like) {
+		err = create(topicSpec{name: name, create: true, partitions: 1, replicas: like.replicas, configs: configs})
+		if !errors.Is(err, kerr.PolicyViolation) && !errors.Is(err, kerr.InvalidConfig) && !errors.Is(err, kerr.InvalidRequest) {
+			break
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the producer needs a state topic with one partition and cleanup.policy=compact: %w", err)
+	}
+	return nil
+}
+
+// stateTopicSettings returns the settings to try, the best first. min.insync.replicas protects records, so it is given up last.
+func stateTopicSettings(like replication) (all []map[string]string) {
+	required := map[string]string{"cleanup.policy": "compact"}
+	bases := []map[string]string{required}
+	if like.inSync > 1 {
+		bases = []map[string]string{withSetting(required, minInSync, like.inSync), required}
+	}
+	for _, base := range bases {
+		sized := withSetting(base, "max.message.bytes", defaultMaxBytes)
+		all = append(all, withSetting(sized, "segment.bytes", 16<<20), sized, base)
+	}
+	return all
+}
+
+func withSetting(configs map[string]string, name string, value int) map[string]string {
+	configs = maps.Clone(configs)
+	configs[name] = strconv.Itoa(value)
+	return configs
+}
+
+// checkStateTopic refuses a topic that cannot keep the markers, and otherwise returns it with inSync.
+func checkStateTopic(ctx context.Context, a admin, topic topicInfo) (topicInfo, error) {
+	configs, err := a.configs(ctx, topic.name, "cleanup.policy", minInSync)
+	if err != nil {
+		return topicInfo{}, err
+	}
 	if policy, known := configs["cleanup.policy"]; known && policy != "compact" || len(topic.leaders) != 1 {
-		return nil, refusal("the state topic %s must have one partition and cleanup.policy=compact; correct that, or set another transactional-id", name)
+		return topicInfo{}, refusal("the state topic %s must have one partition and cleanup.policy=compact; correct that, or set another transactional-id", topic.name)
 	}
 	topic.inSync, _ = strconv.Atoi(configs[minInSync]) // 0 if the user may not read it
-	return &stateTopic{admin: a, topic: topic, limits: limits, first: -1}, nil
+	return topic, nil
 }
 
 // replay reads up to a place, and returns the ledger there. A second call reads only what is new.

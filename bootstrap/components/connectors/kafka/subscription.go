@@ -80,7 +80,7 @@ func (s *subscription) Receive(ctx context.Context) (*component.Delivery, error)
 
 // TestConnection implements component.ConnectionTester.
 func (s *subscription) TestConnection(ctx context.Context) error {
-	return s.firstError(func(c *consumer) error { return c.test(ctx, kmsg.ACLOperationRead) })
+	return s.firstError(func(c *consumer) error { return c.test(ctx, kmsg.ACLOperationRead, c.testGroup) })
 }
 
 // Unconnected implements component.Connector.

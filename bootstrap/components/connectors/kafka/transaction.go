@@ -18,7 +18,8 @@ var (
 	// errUnconfirmed matches the failure of a transaction that may have been committed.
 	errUnconfirmed = errors.New("the commit of the transaction was not confirmed")
 	// errRefusedRecord matches the failure of a transaction in which the broker has refused the content of some record.
-	errRefusedRecord = errors.New("the broker refuses the record")
+	errRefusedRecord  = errors.New("the broker refuses the record")
+	errNoTransactions = refusal("the broker does not support transactions")
 )
 
 // transactor is a client that has initialised the transactional id, and has thereby fenced every earlier client and ended its
@@ -74,7 +75,7 @@ func (p *producer) newTransactor(ctx context.Context, id string) (*transactor, e
 func (t *transactor) producerID(ctx context.Context) (producerID, error) {
 	id, epoch, err := t.client.ProducerID(ctx)
 	if err == nil && id < 0 {
-		err = refusal("the broker does not support transactions")
+		err = errNoTransactions
 	}
 	if err != nil {
 		return producerID{}, fmt.Errorf("initialise the transactional id %s: %w", t.id, err)
