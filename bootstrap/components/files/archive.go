@@ -56,6 +56,8 @@ type Disposal struct {
 	mover    *publisher
 	receipts string
 	log      *slog.Logger
+	// interrupted has, by the id of a file, the name in the archive under which a failed move may have left its copy.
+	interrupted sync.Map
 
 	stop     context.CancelFunc
 	sweeping sync.WaitGroup
@@ -105,12 +107,7 @@ func (d *Disposal) Finish(ctx context.Context, file Finished) error {
 		return d.mover.storage.Remove(ctx, file.Entry)
 	}
 	now := time.Now().UTC()
-	below := path.Join(now.Format(d.config.Layout), file.Relative)
-	err := d.mover.move(ctx, file.Entry, join(d.config.Directory, below), false, false)
-	if errors.Is(err, fs.ErrExist) {
-		below = secondName(below, file.ID)
-		err = d.moveToOwnName(ctx, file.Entry, join(d.config.Directory, below))
-	}
+	below, err := d.archive(ctx, file, path.Join(now.Format(d.config.Layout), file.Relative))
 	if errors.Is(err, ErrChanged) {
 		return err
 	}
@@ -123,6 +120,25 @@ func (d *Disposal) Finish(ctx context.Context, file Finished) error {
 		}
 	}
 	return nil
+}
+
+// archive moves a file to a name below the archive, or to its second name if that is taken, and returns the name. It completes a move
+// that has failed between the copy and the removal.
+func (d *Disposal) archive(ctx context.Context, file Finished, below string) (string, error) {
+	earlier, _ := d.interrupted.LoadAndDelete(file.ID)
+	name, resumes := earlier.(string)
+	if resumes {
+		below = name
+	}
+	err := d.mover.move(ctx, file.Entry, join(d.config.Directory, below), false, resumes)
+	if errors.Is(err, fs.ErrExist) {
+		below = secondName(below, file.ID)
+		return below, d.moveToOwnName(ctx, file.Entry, join(d.config.Directory, below))
+	}
+	if err != nil && !errors.Is(err, ErrChanged) {
+		d.interrupted.Store(file.ID, below)
+	}
+	return below, err
 }
 
 // moveToOwnName moves a file to a name that contains its id. An existing file of that name is left over from an interrupted move.

@@ -57,8 +57,14 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	}
 	attributes := minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption}
 	source := &parts{upload: remote.NewUpload(content, size, nil), left: size, size: max(s.partSize, size/maxParts+1)}
-	var sent atomic.Bool // a request has begun since the content was read to its end
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(source.ended.Load()) }})
+	var sent atomic.Bool                // a request has begun since the content was read to its end
+	var wrote atomic.Pointer[time.Time] // when the latest request was complete
+	wrote.Store(new(time.Now()))
+	untraced := ctx
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn:      func(httptrace.GotConnInfo) { sent.Store(source.ended.Load()) },
+		WroteRequest: func(httptrace.WroteRequestInfo) { wrote.Store(new(time.Now())) },
+	})
 	if size <= source.size {
 		var whole part
 		if whole, err = source.next(); err == nil {
@@ -82,6 +88,7 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 		return remote.Failed("write", name, source.upload.Err())
 	case isPreconditionFailed(err):
 		err = fs.ErrExist
+	case sent.Load() && isInternalError(err) && s.isMissing(untraced, name, *wrote.Load()):
 	case err != nil && sent.Load() && !isRefusal(err):
 		return fmt.Errorf("%w: %w", files.ErrUnconfirmed, s.failed("write", name, err))
 	}
