@@ -92,11 +92,18 @@ func (f *Factory) sampleRequest(s *steptree.Step, sample Sample) (messages []por
 	if err = errors.Join(err, unread); err != nil {
 		return nil, "", err
 	}
-	part, key := instance.Component.(*httpserver.Consumer).SampleRequest(body, sample.Metadata)
+	server := instance.Component.(*httpserver.Consumer)
+	part, key, err := server.SampleRequest(body, sample.Metadata)
+	if err != nil {
+		return nil, "", err
+	}
 	note = "the file is the body of one request; add its headers and parameters with --meta"
 	if lost := slices.DeleteFunc(slices.Sorted(maps.Keys(sample.Metadata)), func(name string) bool { return part.Metadata[name] != nil }); len(lost) > 0 {
 		note = fmt.Sprintf("a node has no metadata named %s: use the name shown for the input, or list the header in metadata.header_spellings",
 			strings.Join(lost, " or "))
+	}
+	if server.VerifiesSignatures() {
+		note += "; a sample needs no signature, and a node removes the header that has it"
 	}
 	if messages = deliveryOf(part); key != "" && s.MessageID == nil && instance.Config.Bool(httpserver.KeyOption) {
 		messages[0].MessageID = s.Path + "@" + component.ShortID(key)

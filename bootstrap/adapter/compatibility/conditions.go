@@ -62,3 +62,10 @@ func below(option string, condition func(*yaml.Node) bool) func(*yaml.Node) bool
 func both(first, second func(*yaml.Node) bool) func(*yaml.Node) bool {
 	return func(options *yaml.Node) bool { return first(options) && second(options) }
 }
+
+// lacksRawMetadata excludes the HTTP consumers that pass on the Content-Type as it was sent. Their workflows, such as the imported ones,
+// apply its charset themselves.
+func lacksRawMetadata(options *yaml.Node) bool {
+	metadata := valueOf(options, "metadata")
+	return metadata == nil || is("raw", "", "false")(metadata)
+}

@@ -99,7 +99,8 @@ var effects = map[string]string{
 	"if-grown: continue":          "a kept file that has grown delivers only its new records instead of all",
 
 	// Level 0.6.
-	"if-grown: ask": "the adapter file is refused until it chooses whether a kept file that has grown continues or is read again",
+	"charset: declared": "a text is converted to UTF-8 from the charset in its Content-Type",
+	"if-grown: ask":     "the adapter file is refused until it chooses whether a kept file that has grown continues or is read again",
 }
 
 // methodSetting matches the default of a method as Apply returns it.

@@ -133,6 +133,7 @@ var later = []Default{
 	{V05, Workflow, "", "without-id", "fail", contains("message-id", "")},
 
 	// The defaults of 0.6.0.
+	{V06, Consumer | InAdapterFile, "http http_server", "charset", "declared", lacksRawMetadata},
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

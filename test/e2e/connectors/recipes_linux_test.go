@@ -30,6 +30,7 @@ func TestRecipes(t *testing.T) {
 		"order-lines": tryOrderLines, "paged-api": tryPagedAPI, "outbox": tryOutbox, "nightly-export": tryNightlyExport,
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
 		"new-rows": tryNewRows,
+		"soap":     trySOAP,
 	}
 	if pages, err := os.ReadDir(recipePages); err != nil || len(pages) != len(trials)+1 {
 		t.Fatalf("want an index and %d recipes, got %v, %v", len(trials), pages, err)
@@ -159,15 +160,19 @@ func tryNightlyExport(r *recipe) {
 }
 
 func tryWebhook(r *recipe) {
-	r.launch(fmt.Sprint("LISTEN=127.0.0.1:", freeport.For(r.t)), `WEBHOOK_SECRET=a "shared" secret`)
-	r.await(r.edited("sample", "$WEBHOOK_SECRET", "another"), "wrong signature")
-	for range 2 {
-		r.await(r.block("sample"), "accepted evt-1")
-	}
-	r.await(r.edited("sample", "X-Signature", "X-Other", "19.9", "1"), "wrong signature")
+	r.launch(fmt.Sprint("LISTEN=127.0.0.1:", freeport.For(r.t)), `WEBHOOK_SECRET=a "shared" secret`, "OLD_WEBHOOK_SECRET=the secret before")
+	// A forged request does not use up its id.
+	r.await(r.edited("sample", "$WEBHOOK_SECRET", "another", "19.9", "1"), "the signature does not match the body and the secret")
+	r.await(r.block("sample"), "accepted evt-1")
+	r.await(r.edited("sample", "$WEBHOOK_SECRET", "$OLD_WEBHOOK_SECRET", "+%s", "+%s -d '1 minute ago'"), "accepted evt-1")
+	r.await(r.edited("sample", "X-Signature", "X-Other"), "the header X-Signature is missing")
 	r.awaitResult("cat out/*")
-	r.await(r.edited("sample", "19.9", "29.9", "-sS", "-so /dev/null -w '%{http_code}'"), "422")
+	const status = "-so /dev/null -w '%{http_code}'"
+	r.await(r.edited("sample", "evt-1", "evt-2", "+%s", "+%s -d '1 hour ago'", "-sS", status), "401")
+	r.await(r.edited("sample", "19.9", "29.9", "-sS", status), "422")
 	r.await("cat out/*", r.block("result"))
+	r.run(`echo '{"event": "evt-1", "amount": 19.9}' > event`)
+	r.predicts(r.block("result"), "webhook", "event")
 }
 
 func tryLookup(r *recipe) {

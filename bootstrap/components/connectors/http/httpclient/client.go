@@ -1,8 +1,9 @@
 // Package httpclient sends messages over HTTP: the producer "http", which is also called "http_client", the service "http", and the input
 // "http_client".
 //
-// A message counts as delivered when the receiver answers 2xx, and not before. All requests for it carry the same Idempotency-Key,
-// and every one after a request that may have arrived carries Possible-Duplicate: true, so that a receiver can tell a repeat from a new message.
+// A message counts as delivered when the receiver answers 2xx, or as the option verdict decides. All requests for it carry the same
+// Idempotency-Key, and every one after a request that may have arrived carries Possible-Duplicate: true, so that a receiver can tell a
+// repeat from a new message.
 package httpclient
 
 import (
@@ -189,13 +190,11 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 	if c.dumpLevel != "" {
 		c.dump(ctx, response.Status, place, response.Header, []byte(withoutCredentials(got.body, request.Header)))
 	}
-	if !c.isSuccess(response.StatusCode) {
-		err = c.refusal(address, request, response, got.body)
-	} else if c.tokens != nil {
+	if c.isSuccess(response.StatusCode) && c.tokens != nil {
 		c.tokens.doubted.Store(nil)
 	}
-	if err != nil {
-		if seen.requests.Load() <= 1 && c.isDefiniteRefusal(response.StatusCode) {
+	if isDefinite, err := c.judge(address, request, response, got, err); err != nil {
+		if seen.requests.Load() <= 1 && isDefinite {
 			err = ports.Rejected(err)
 		} else {
 			err = ports.Inconclusive(err)

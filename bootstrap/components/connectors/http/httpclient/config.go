@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -46,6 +48,8 @@ type config struct {
 	backoffOn, dropOn, successfulOn []int
 	anyStatus                       bool
 	dumpLevel                       string
+	// verdict, if not nil, judges each response before its status does.
+	verdict *bloblang.Executor
 	// multipart sends all parts of a message in one request; explicit are its parts if the file lists them.
 	multipart bool
 	explicit  []multipartField

@@ -100,7 +100,7 @@ func ProducerDefinition() component.Definition {
 	}
 	return component.DefineProducer(component.Spec{
 		Name: "http", Summary: "Sends each message as an HTTP request, with an Idempotency-Key.", RendersTemplates: true,
-		Options: optionsWith(http.MethodPost,
+		Options: optionsWith(http.MethodPost, verdictOption(),
 			flagOption("propagate_response", "Return the receiver's response as the consumer's response."),
 			component.Option{Name: "max_in_flight", Type: component.TypeInt, Default: "64", Doc: "How many messages may be sent at a time."},
 			component.Option{Name: "multipart", Type: component.TypeObjects, Doc: "The parts of a form, in place of the content.", Options: []component.Option{
@@ -114,7 +114,7 @@ func ProducerDefinition() component.Definition {
 func ServiceDefinition() component.Definition {
 	return component.DefineService(component.Spec{
 		Name: "http", Summary: "Sends each part as an HTTP request, and replaces its content with the response.", RendersTemplates: true,
-		Options: optionsWith(http.MethodPost, flagOption("parallel", "Send the parts of a message concurrently."),
+		Options: optionsWith(http.MethodPost, verdictOption(), flagOption("parallel", "Send the parts of a message concurrently."),
 			component.Option{Name: "split_response", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart response a part of the message."},
 			flagOption("keep_content", "Keep the content if the response cannot have a body: for HEAD, and for the statuses 204, 205 and 304."),
 			toggledOption("response_headers", "Make every header of the response metadata, as text.",

@@ -24,7 +24,7 @@ type Producer struct {
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
 	p := &Producer{propagate: options.Bool("propagate_response"), room: make(chan struct{}, max(options.Int("max_in_flight"), 1))}
 	err := p.init(options, env)
-	p.config.wantsBody = p.propagate
+	p.config.wantsBody, p.config.verdict = p.propagate, readVerdict(options)
 	for _, field := range options.Objects("multipart") {
 		p.config.explicit = append(p.config.explicit, multipartField{field.String("content_type"), field.String("content_disposition"), field.String("body")})
 	}

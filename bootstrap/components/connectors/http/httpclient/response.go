@@ -48,7 +48,7 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 	got := &answer{status: response.StatusCode, header: response.Header}
 	got.bodyless = response.Request.Method == http.MethodHead ||
 		got.status == http.StatusNoContent || got.status == http.StatusResetContent || got.status == http.StatusNotModified
-	used := c.wantsBody && c.isSuccess(got.status)
+	used := c.wantsBody && c.isSuccess(got.status) || c.verdict != nil
 	limit := min(MaxAnswer, budget.CurrentLimits().Size)
 	if used && c.streams {
 		limit = math.MaxInt64
@@ -66,7 +66,11 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 	defer func() { _ = response.Body.Close() }()
 	switch {
 	case err == nil && used:
+		var allocated int64
 		got.body, err = httpbody.Read(body, length, limit, func(bytes int64) error {
+			if allocated += bytes; c.verdict != nil && allocated <= maxUnused {
+				return nil // or each temporary failure would add to the reservation of the message
+			}
 			if c.polls {
 				return nil // the node reserves the message when it is delivered
 			}

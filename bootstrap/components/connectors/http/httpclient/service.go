@@ -26,6 +26,7 @@ func newService(options *component.Config, env component.Env) (*Service, error) 
 	s := &Service{parallel: options.Bool("parallel")}
 	err := s.init(options, env)
 	s.config.wantsBody, s.config.redirectIsAnswer = true, !s.config.followRedirects
+	s.config.verdict = readVerdict(options)
 	s.config.wholeAnswer = !options.Bool("split_response")
 	s.config.keepContent = options.Bool("keep_content")
 	if headers := options.Object("response_headers"); headers.Bool("enabled") {

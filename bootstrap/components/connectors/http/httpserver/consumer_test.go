@@ -45,8 +45,14 @@ func build(options string) (ports.Consumer, error) {
 // open returns a consumer that listens, and its address.
 func open(t *testing.T, options string) (ports.Consumer, string) {
 	t.Helper()
+	return openWith(t, "path: /{kind}\nws_path: /socket/\n"+options)
+}
+
+// openWith is open without its paths.
+func openWith(t *testing.T, options string) (ports.Consumer, string) {
+	t.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
-	consumer, err := build("address: " + address + "\npath: /{kind}\nws_path: /socket/\n" + options)
+	consumer, err := build("address: " + address + "\n" + options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
@@ -29,6 +30,11 @@ type Endpoint struct {
 	// entering is locked while a request is added to serving, and while the endpoint begins to close: none is added afterwards.
 	entering sync.Mutex
 	serving  sync.WaitGroup
+
+	// unsigned counts the requests that were refused for their signature.
+	unsigned atomic.Int64
+	// unsignedLogged is when one of them was last logged, or nil.
+	unsignedLogged atomic.Pointer[time.Time]
 }
 
 // exchange is a request whose message waits for a worker, or for its end.
@@ -116,9 +122,6 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	login := e.loginOf(request)
 	e.forgetLogin(request)
-	if !e.mayPass(w, request) {
-		return
-	}
 	memory, err := e.host.Reserve(request.Context(), 0)
 	if err != nil {
 		comeAgain(w, sayNoMemory)
@@ -147,40 +150,72 @@ func (e *Endpoint) listMethods(w http.ResponseWriter, request *http.Request) {
 // maxMetadata bounds the metadata of all parts of a request together, in bytes. Each part has a copy of the request's headers.
 const maxMetadata = defaultMaxSize
 
+const sayTooManyParts = "the multipart body has too many parts"
+
 // read makes the messages of a request: one of its content, or one of each part if it is multipart. It returns false if it has refused the
 // request.
 func (e *Endpoint) read(w http.ResponseWriter, request *http.Request, x *exchange) bool {
-	content, err := e.readBody(w, request, x.memory)
-	if err != nil {
-		e.refuseBody(w, request, err)
+	readContent := e.readUnsigned
+	if e.signature != nil {
+		readContent = e.readSigned
+	}
+	content, accepted := readContent(w, request, x.memory)
+	if !accepted {
 		return false
 	}
-	parts := []httpbody.Part{{Content: content}}
-	if e.splitsParts {
-		parts, err = httpbody.Split(content, request.Header.Get("Content-Type"))
+	parts, accepted := e.split(w, request, content)
+	if !accepted {
+		return false
+	}
+	x.identity = identify(request, e.idHeader(), parts) // before the conversion, on which a digest must not depend
+	encodings, accepted := e.convert(w, request, parts, x.memory)
+	if !accepted {
+		return false
 	}
 	meta := e.selection.describe(request)
 	meta.describeTransport(request)
 	if e.selection.raw {
 		meta.describeRaw(request)
 	}
-	copies := meta.size() * int64(len(parts)-1)
-	switch {
-	case errors.Is(err, httpbody.ErrTooLarge), copies > maxMetadata:
-		http.Error(w, "the multipart body has too many parts", http.StatusRequestEntityTooLarge)
-		return false
-	case err != nil:
-		http.Error(w, "Bad request: "+err.Error(), http.StatusBadRequest)
+	switch copies := meta.size() * int64(len(parts)-1); {
+	case copies > maxMetadata:
+		http.Error(w, sayTooManyParts, http.StatusRequestEntityTooLarge)
 		return false
 	case copies > 0 && e.reserve(x.memory, copies, memoryWait) != nil:
 		comeAgain(w, sayNoMemory)
 		return false
 	}
-	x.identity = identify(request, parts)
-	for _, part := range parts {
-		x.messages = append(x.messages, meta.message(part))
+	for i, part := range parts {
+		x.messages = append(x.messages, withCharset(meta.message(part), encodings[i]))
 	}
 	return true
+}
+
+// readUnsigned returns the content of a request, unless it has refused the request.
+func (e *Endpoint) readUnsigned(w http.ResponseWriter, request *http.Request, memory component.Reservation) (content []byte, accepted bool) {
+	if !e.mayPass(w, request) {
+		return nil, false
+	}
+	content, err := e.readBody(w, request, memory)
+	if err != nil {
+		e.refuseBody(w, request, err)
+	}
+	return content, err == nil
+}
+
+// split returns the parts of a request's content, unless it has refused the request.
+func (e *Endpoint) split(w http.ResponseWriter, request *http.Request, content []byte) (parts []httpbody.Part, accepted bool) {
+	if !e.splitsParts {
+		return []httpbody.Part{{Content: content}}, true
+	}
+	parts, err := httpbody.Split(content, request.Header.Get("Content-Type"))
+	switch {
+	case errors.Is(err, httpbody.ErrTooLarge):
+		http.Error(w, sayTooManyParts, http.StatusRequestEntityTooLarge)
+	case err != nil:
+		http.Error(w, "Bad request: "+err.Error(), http.StatusBadRequest)
+	}
+	return parts, err == nil
 }
 
 // offer gives a message to a worker, and waits for its end. It returns false if no worker has taken it.

@@ -34,8 +34,8 @@ func (c *endpointConfig) loginOf(request *http.Request) (login string) {
 // identify returns the identity of a request. The digest covers what a repeat must not change: the verb, the path, the query, and the
 // content and the names of each part. It leaves out what a client may choose again: headers, credentials, the order of parameters, the
 // compression and the multipart boundary. Nodes of different versions compare digests, so the calculation must never change.
-func identify(request *http.Request, parts []httpbody.Part) identity {
-	key := request.Header.Get("Idempotency-Key")
+func identify(request *http.Request, idHeader string, parts []httpbody.Part) identity {
+	key := request.Header.Get(idHeader)
 	var query []string
 	for name, value := range parameters(request.URL.RawQuery) {
 		if !credential.Resembles(name) {

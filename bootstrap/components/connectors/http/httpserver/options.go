@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/signature"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -38,6 +39,9 @@ type endpointConfig struct {
 	unpack, gzipOnly, splitsParts, answersOptions bool
 	selection                                     selection
 	username, password, bearer                    string
+	// signature is nil if requests need none.
+	signature *signature.Verifier
+	charset   httpbody.Charset
 	// access asks the rate limit, and returns how long to wait; nil without one.
 	access                      func(ctx context.Context) (time.Duration, error)
 	corsOrigins                 []string
@@ -72,6 +76,11 @@ func consumerOptions(asHTTP bool) []component.Option {
 		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
 		{Name: "decompress", Type: component.TypeBool, Default: strconv.FormatBool(asHTTP), Doc: "Decode a body that has a Content-Encoding."},
 		httpbody.GzipOnlyOption(),
+		{
+			Name: CharsetOption, Type: text, Default: httpbody.CharsetKeep,
+			Doc: "The encoding from which a body is converted to UTF-8: `declared` for that in its Content-Type, a name such as `windows-1252`, or `keep`.",
+		},
+		signature.Option(),
 		{Name: "cert_file", Type: file, Doc: "The certificate of a dedicated server."},
 		{Name: "key_file", Type: file, Doc: "The key of the certificate."},
 		{Name: "client_ca_file", Type: file, Doc: "Require a client certificate of these authorities."},
@@ -105,6 +114,11 @@ func readEndpoint(options *component.Config) endpointConfig {
 		status: response.String("status"), headers: response.Map("headers"), metadata: httpmeta.ReadSend(response.Object("metadata_headers")),
 	}
 	c.selection.allValues = options.String("repeated_names") == "all"
+	c.readSignature(options)
+	var err error
+	if c.charset, err = httpbody.NewCharset(options.String(CharsetOption)); err != nil {
+		options.Errorf(CharsetOption, "want declared, keep or an encoding: %v", err)
+	}
 	if cors.Bool("enabled") {
 		if c.corsOrigins = cors.Strings("allowed_origins"); len(c.corsOrigins) == 0 {
 			options.Errorf("cors", "must specify at least one allowed origin")

@@ -106,7 +106,7 @@ func TestDigest(t *testing.T) {
 		}
 	}
 	// Other versions compare their digests with this one.
-	if got := identify(request("/a?x=1", "", "Idempotency-Key", "k"), []httpbody.Part{{Content: []byte("hello")}}).digest; got != "Es5-Zi8siO2VmrD5KHCD6g" {
+	if got := identify(request("/a?x=1", "", "Idempotency-Key", "k"), "Idempotency-Key", []httpbody.Part{{Content: []byte("hello")}}).digest; got != "Es5-Zi8siO2VmrD5KHCD6g" {
 		t.Errorf("the digest has changed to %s", got)
 	}
 }

@@ -1,0 +1,108 @@
+package signature
+
+import (
+	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/base64"
+	"hash"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// OptionName is the name of Option.
+const OptionName = "signature"
+
+const (
+	schemeStandard = "standard-webhooks"
+	schemeGitHub   = "github"
+	schemeStripe   = "stripe"
+	schemeHMAC     = "hmac"
+)
+
+var algorithms = map[string]func() hash.Hash{"sha1": sha1.New, "sha256": sha256.New, "sha512": sha512.New}
+
+// Option describes the option of a consumer.
+func Option() component.Option {
+	const text = component.TypeString
+	return component.Option{Name: OptionName, Type: component.TypeObject, Doc: "The signature that each request needs.", Options: []component.Option{
+		{Name: "scheme", Type: text, Choices: []string{schemeStandard, schemeGitHub, schemeStripe, schemeHMAC}, Doc: "How the sender signs."},
+		{Name: "secret", Type: text, Secret: true, Doc: "The secret, as the sender shows it."},
+		{Name: "previous_secret", Type: text, Secret: true, Doc: "A second secret that is accepted during a rotation. It may be empty."},
+		{Name: "tolerance", Type: component.TypeDuration, Default: "5m", Min: "1s", Doc: "How far a signed timestamp may be from the node's clock."},
+		{Name: "header", Type: text, Doc: "For `hmac`: the header with the signature, in hex or base64."},
+		{Name: "prefix", Type: text, Doc: "For `hmac`: the text before the signature, such as `sha256=`."},
+		{Name: "algorithm", Type: text, Default: "sha256", Choices: []string{"sha1", "sha256", "sha512"}, Doc: "For `hmac`: the hash function."},
+		{Name: "timestamp_header", Type: text, Doc: "For `hmac`: a header with seconds since 1970. The sender then signs that value, a dot and the body."},
+	}}
+}
+
+// Read returns the Verifier for the options of a consumer, or nil if they have no signature. It reports errors to the options.
+func Read(consumer *component.Config) *Verifier {
+	options := consumer.Object(OptionName)
+	if len(options.Node().Items) == 0 {
+		return nil
+	}
+	v := &Verifier{scheme: readScheme(options), hash: algorithms[options.String("algorithm")], tolerance: options.Duration("tolerance")}
+	if options.String("secret") == "" {
+		options.Errorf("secret", "is missing or empty, so anybody could sign; want the secret that the sender shows")
+	}
+	for _, name := range []string{"secret", "previous_secret"} {
+		if options.String(name) != "" {
+			v.keys = append(v.keys, readKey(options, name))
+		}
+	}
+	return v
+}
+
+func readScheme(options *component.Config) scheme {
+	name := options.String("scheme")
+	for _, option := range []string{"header", "prefix", "algorithm", "timestamp_header"} {
+		if name != schemeHMAC && options.Has(option) {
+			options.Errorf(option, "applies only to scheme: hmac")
+		}
+	}
+	isTimed := name == schemeStandard || name == schemeStripe || options.String("timestamp_header") != ""
+	if options.Has("tolerance") && !isTimed {
+		options.Errorf("tolerance", "has no effect, because this signature covers no timestamp; remove it")
+	}
+	switch name {
+	case schemeStandard:
+		return standardWebhooks()
+	case schemeGitHub:
+		return gitHub()
+	case schemeStripe:
+		return stripe()
+	case schemeHMAC:
+		return readPlain(options)
+	}
+	options.Errorf("scheme", "is missing; want standard-webhooks, github, stripe or hmac")
+	return scheme{}
+}
+
+func readPlain(options *component.Config) scheme {
+	header, timestamp := options.String("header"), options.String("timestamp_header")
+	if !httpguts.ValidHeaderFieldName(header) {
+		options.Errorf("header", "want the name of the header with the signature, such as X-Signature")
+	}
+	if timestamp != "" && !httpguts.ValidHeaderFieldName(timestamp) {
+		options.Errorf("timestamp_header", "want the name of a header, such as X-Timestamp")
+	}
+	return plain(header, options.String("prefix"), timestamp)
+}
+
+// readKey returns the key for a secret. Only Standard Webhooks encodes it; Stripe's secrets look the same, but are used as text.
+func readKey(options *component.Config, name string) []byte {
+	secret := options.String(name)
+	if options.String("scheme") != schemeStandard {
+		return []byte(secret)
+	}
+	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(strings.TrimPrefix(secret, "whsec_"), "="))
+	if err != nil || len(key) == 0 {
+		options.Errorf(name, "want whsec_ and a key in base64, as the sender shows it")
+	}
+	return key
+}
