@@ -76,6 +76,8 @@ func (v *survey) risks(s *steptree.Step) {
 			v.serviceRisks(inner)
 		}
 	}
+	v.advise(s, slices.ContainsFunc(slices.Concat(v.optionsOf(typeHTTP, s.Node), v.optionsOf("http_client", s.Node)), describesMissingBody),
+		"the GET has a Content-Type, but no body; set get_body: true to send the content, or body_verbs: [POST] to send only the header")
 	if v.consumer != nil && v.consumer != s && v.runtime.Forgets(v.consumer.Node) {
 		v.advise(s, slices.ContainsFunc(slices.Concat(v.optionsOf(typeHTTP, s.Node), v.optionsOf("http_client", s.Node)), dropsCredentials),
 			"metadata selects all names, but the sender's cookies and names that end in token, secret, signature and the like are left out; "+
@@ -96,6 +98,10 @@ func (v *survey) inputRisks(s *steptree.Step) {
 	v.risk(s, ports.RiskDuplicates, !resumesPaging(s) && slices.ContainsFunc(clients, pages),
 		"paging begins at the first page after each start and takeover, under new keys; set resume: true if http_client is the consumer itself, "+
 			"or give the workflow a message-id")
+	endless := slices.ContainsFunc(clients, func(client *yaml.Node) bool { return pages(client) && !isStream(client) })
+	v.risk(s, ports.RiskDuplicates, endless && !v.legacy.NoEndlessPagingWarning && v.runtime.Contains(s.Node, "read_until") == "",
+		"paging with http_client never ends: if the last page names no next one, it starts again and delivers every page again; "+
+			"use the consumer http_poll")
 	ignoresKey := func(options *yaml.Node) bool {
 		return document.Flag(options, httpserver.KeyOption) || !v.legacy.NoIgnoredKeyWarning && document.Value(options, httpserver.KeyOption) == nil
 	}
@@ -153,6 +159,19 @@ func (v *survey) convertsTwice(s *steptree.Step) bool {
 		return !hasValue(options, httpserver.CharsetOption, "", httpbody.CharsetKeep)
 	}
 	return slices.ContainsFunc(v.optionsOf("http_server", v.consumer.Node), converts) && !slices.ContainsFunc(v.stepsBefore(s), mayReplaceContent)
+}
+
+// describesMissingBody reports whether an HTTP client seems to expect that its GET has a body. A search without it may match everything.
+func describesMissingBody(client *yaml.Node) bool {
+	if !hasValue(client, "verb", "GET") || !hasValue(client, "get_body", "false") {
+		return false
+	}
+	for name := range document.Pairs(document.Value(client, "headers")) {
+		if strings.EqualFold(name.Value, "Content-Type") {
+			return true
+		}
+	}
+	return false
 }
 
 // dropsCredentials reports whether an HTTP client forwards all metadata, without a choice about the credentials in it.

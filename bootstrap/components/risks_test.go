@@ -43,6 +43,8 @@ func TestWarningsEndWithAChoice(t *testing.T) {
 		{"0.4", from + to + "services: [{processors: [<{try: [>" + validate + ", " + post + "<]}>]}]", "writes a part that has failed"},
 		{"0.4", from + to + "services: [{while: {check: this.next, <max_loops: 9,> processors: [" + post + "]}}]", "without a pause"},
 		{"0.4", "consumer: {http_client: {url: 'http://127.0.0.1:1/${! this.next | 1 }', <resume: true>}}, " + to, "first page"},
+		{"0.6", "consumer: {http_client: {url: 'http://127.0.0.1:1/${! this.next | 1 }'}}, " + to + "<accept: [duplicates]>", "use the consumer http_poll"},
+		{"0.6", from + to + "services: [{http: {url: 'http://127.0.0.1:1', verb: GET, headers: {content-type: a/b}, <get_body: true>}}]", "but no body"},
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{

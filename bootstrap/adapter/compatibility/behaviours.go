@@ -132,6 +132,8 @@ var behaviours = []behaviour{
 		"31 January plus one month is 28 February, `ts_round` goes by the local clock, and a month has no length in nanoseconds"},
 	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.RoundsUnnoticed }, uses("jq", "jmespath", "javascript"),
 		"A message fails if a script, or a calculation of `jq` or `jmespath`, rounds a long number"},
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.NoEndlessPagingWarning }, func(f facts) bool { return uses("http_client")(f) && mentions("${!")(f) },
+		"The check reports that paging with the input `http_client` never ends"},
 	{V06, ofAdapter, func(l *Legacy) *bool { return &l.UnmetNeedsOnlyWarn }, func(f facts) bool { return f.Election },
 		"`deploy` needs `--force` if the release adds an address, a program or a folder that a node lacks"},
 	{V06, ofCluster, func(l *Legacy) *bool { return &l.LowersLevelUnconfirmed }, func(f facts) bool { return len(f.Components) > 0 },

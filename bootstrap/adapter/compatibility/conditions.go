@@ -30,6 +30,11 @@ func contains(option, text string) func(*yaml.Node) bool {
 // claimsFiles accepts a consumer of files that certainly does not keep them.
 func claimsFiles(options *yaml.Node) bool { return !is("after", "keep")(options) }
 
+// mayGetWithContent accepts an HTTP client that may send a GET or a HEAD, and does not state its body.
+func mayGetWithContent(options *yaml.Node) bool {
+	return is("verb", "get", "head")(options) && valueOf(options, "body_verbs") == nil && valueOf(options, "multipart") == nil
+}
+
 // keepsRecords accepts a consumer that may read the records of files that it keeps.
 func keepsRecords(options *yaml.Node) bool {
 	return !claimsFiles(options) && valueOf(options, "records") != nil

@@ -100,6 +100,7 @@ var effects = map[string]string{
 
 	// Level 0.6.
 	"charset: declared": "a text is converted to UTF-8 from the charset in its Content-Type",
+	"get_body: false":   "GET and HEAD have no body, instead of the content of the message",
 	"if-grown: ask":     "the adapter file is refused until it chooses whether a kept file that has grown continues or is read again",
 }
 

@@ -58,6 +58,8 @@ type Legacy struct {
 	RivalsOnlyWarn bool
 	// NoIgnoredKeyWarning takes the name http_server as the choice to ignore the Idempotency-Key, and does not warn of it.
 	NoIgnoredKeyWarning bool
+	// NoEndlessPagingWarning does not warn that the input http_client starts again after the last page.
+	NoEndlessPagingWarning bool
 	// NoSplitLookupWarning does not warn of a lookup that misses the rows of earlier parts of its message.
 	NoSplitLookupWarning bool
 	// MissingNetworkOnlyWarns lets -configcheck succeed on a machine that has no network for the election.

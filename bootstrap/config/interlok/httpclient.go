@@ -47,6 +47,7 @@ func producerRequest(s *scope, e *element) *object {
 	config := request(s, e, address, verb, contentType(s, e.child("content-type-provider"), "text/plain"))
 	if alwaysSends && verb != "TRACE" {
 		config.remove("body_verbs")
+		config.setIf(verb == "GET" || verb == "HEAD" || strings.HasPrefix(verb, "${"), "get_body", true)
 	}
 	anyStatus, follows := e.boolean("ignore-server-response-code", false), e.boolean("allow-redirect", true)
 	if e.kind() == okHTTP && !anyStatus {

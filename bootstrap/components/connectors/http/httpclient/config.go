@@ -22,6 +22,8 @@ type config struct {
 	metadata httpmeta.Filter
 	// bodyVerbs, if not empty, are the methods that have a body.
 	bodyVerbs []string
+	// getBody is whether GET and HEAD have one otherwise.
+	getBody bool
 	// allHeaders, if not nil, names the metadata for every header of an answer, and separator joins the values of one.
 	allHeaders *httpmeta.Names
 	separator  string
@@ -80,8 +82,8 @@ func readConfig(options *component.Config, env component.Env) config {
 		http1: options.Bool("disable_http2"), gzip: options.String("compression") == "gzip", gzipOnly: options.Bool("gzip_only"),
 		timeout: options.Duration("timeout"), retries: options.Int("retries"),
 		retryPeriod: options.Duration("retry_period"), maxPause: options.Duration("max_retry_backoff"),
-		followRedirects: options.Bool("follow_redirects"),
-		backoffOn:       options.Ints("backoff_on"), dropOn: options.Ints("drop_on"), successfulOn: options.Ints("successful_on"),
+		followRedirects: options.Bool("follow_redirects"), getBody: options.Bool("get_body"),
+		backoffOn: options.Ints("backoff_on"), dropOn: options.Ints("drop_on"), successfulOn: options.Ints("successful_on"),
 		anyStatus: options.Bool("any_status"), dumpLevel: options.String("dump_request_log_level"), multipart: options.Bool("batch_as_multipart"),
 	}
 	var err error

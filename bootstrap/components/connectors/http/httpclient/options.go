@@ -37,6 +37,7 @@ func optionsWith(verb string, more ...component.Option) []component.Option {
 		{Name: "escape_url", Type: component.TypeBool, Default: "true", Doc: "With `false` values are inserted as they are, and can add segments and parameters."},
 		{Name: "verb", Type: component.TypeTemplate, Default: verb, Doc: "The HTTP method."},
 		{Name: "body_verbs", Type: component.TypeStrings, Doc: "The methods with which a body is sent. The default is all."},
+		{Name: "get_body", Type: component.TypeBool, Default: "true", Doc: "Whether GET and HEAD have the content as their body. `body_verbs` overrides it."},
 		{Name: "headers", Type: component.TypeTemplates, Doc: "Request headers."},
 		httpmeta.SendOption("metadata"),
 		flagOption(credential.ForwardOption, "Let prefixes and patterns in `metadata` select the credentials of the sender, too."),

@@ -53,7 +53,7 @@ func (c *Client) request(
 		return nil, nil, contentFault("verb: the expression has no value; want one such as POST")
 	}
 	var contentType string
-	if len(c.bodyVerbs) == 0 || slices.Contains(c.bodyVerbs, verb) {
+	if c.hasBody(verb) {
 		if body, contentType, err = c.body(ctx, messages); err != nil {
 			return nil, nil, err
 		}
@@ -131,6 +131,15 @@ func (c *Client) login(request *http.Request) error {
 		}
 	}
 	return c.sign(request)
+}
+
+// hasBody reports whether a request with this method has a body.
+func (c *Client) hasBody(verb string) bool {
+	if len(c.bodyVerbs) > 0 {
+		return slices.Contains(c.bodyVerbs, verb)
+	}
+	reads := strings.EqualFold(verb, http.MethodGet) || strings.EqualFold(verb, http.MethodHead)
+	return c.getBody || !reads
 }
 
 // body is what is sent of a message: its content, or all parts in one.
