@@ -237,6 +237,8 @@ type consumer struct {
 	connectsAt time.Time
 }
 
+func (*consumer) Positioner() component.Positioner { return nil }
+
 func (c *consumer) Backlog() (component.Backlog, bool) {
 	if backlog := c.backlog.Load(); backlog != nil {
 		return *backlog, true

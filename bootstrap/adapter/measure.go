@@ -122,6 +122,9 @@ func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 			Throttled: u.limiter != nil && u.limiter.TokensAt(now) < 0, Gathers: built.Policy.Gathers > 0,
 		},
 	}
+	if p := s.Position; p != nil && p.Waiting {
+		w.PollLimit = p.Limit
+	}
 	addStep := func(kind string, spec ports.Spec) *health.Step {
 		done, errors, lastError := u.stats.Step(spec.ID).Counts()
 		step := health.Step{ID: spec.ID, Kind: kind, Type: spec.Type, Done: done, Errors: errors, Cause: redact.Cause(lastError)}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Status is the state of an adapter, for operators and metrics.
@@ -26,6 +27,8 @@ type WorkflowStatus struct {
 	Held, Stored uint64
 	// Ended is since when it is in StateEnded; zero in any other.
 	Ended time.Time
+	// Position is nil unless the consumer has one.
+	Position *component.Position
 }
 
 // Status may be called at any time.
@@ -48,6 +51,7 @@ func (a *Adapter) statusOf(u *unit) WorkflowStatus {
 		ID: id, Channel: w.Channel, State: cmp.Or(State(u.state.Load()), w.node.State()), Counts: u.stats.Counts(),
 		Held: uint64(a.table.Count(id, flow.OnHold)), Stored: uint64(a.table.Count(id, flow.InStore)),
 	}
+	s.Position = a.positionOf(w)
 	if l := u.loop.Load(); l != nil && s.State == StateStarted && !l.Ended().IsZero() {
 		s.State, s.Ended = StateEnded, l.Ended()
 	}

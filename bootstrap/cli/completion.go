@@ -117,7 +117,7 @@ func completeArguments(root *cobra.Command, dataDir func() (string, error)) {
 	type list func(context.Context, func() (string, error)) ([]string, error)
 	for command, names := range map[string]list{
 		"handover": successorNames, "members remove": voterNames, "members replace": voterNames, "plugins restart": pluginNames,
-		"workflow start": workflowNames, "workflow stop": workflowNames, "workflow metrics": workflowNames,
+		"workflow start": workflowNames, "workflow stop": workflowNames, "workflow metrics": workflowNames, "workflow position": workflowNames,
 		"failed show": failedNames, "failed retry": failedNames, "failed drop": failedNames,
 		"inflight show": inflightNames, "inflight release": inflightNames, "inflight fail": inflightNames, "inflight drop": inflightNames,
 	} {

@@ -397,6 +397,9 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 		if text := accountText(f.GetAccount()); text != "" {
 			fmt.Fprintf(w, "%s/%s in parts: %s\n", f.Channel, f.Id, text)
 		}
+		if f.Position != nil {
+			fmt.Fprintf(w, "%s/%s %s\n", f.Channel, f.Id, positionText(f.Position))
+		}
 		if u := f.Unconnected; u != nil {
 			fmt.Fprintf(w, "%s/%s WAITS: its %s has been unable to work since %s: %s\n", f.Channel, f.Id, u.Step, since(u.SinceUnixNano), u.Error)
 		}

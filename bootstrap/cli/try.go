@@ -19,7 +19,7 @@ import (
 )
 
 const tryHelp = `Reads FILE as the workflow's consumer would, and prints content and metadata after each step, the chosen branches, and what
-the producer would write. The exit code is 1 if a message fails.
+the producer would write. The exit code is 1 if a message fails. Without FILE, a consumer with a position reads its first items.
 
 Nothing is written or sent. A service that calls another system shows its request and passes the message on unchanged, unless it has
 a mock or is live. A mock is a Bloblang mutation:

@@ -102,6 +102,10 @@ func (*hostileNode) ControlWorkflows(context.Context, *controlv1.ControlWorkflow
 	return filled(&controlv1.ControlWorkflowsResponse{}), nil
 }
 
+func (*hostileNode) WorkflowPosition(context.Context, *controlv1.WorkflowPositionRequest) (*controlv1.WorkflowPositionResponse, error) {
+	return filled(&controlv1.WorkflowPositionResponse{}), nil
+}
+
 // Whatever a sender writes, no command lets it steer the terminal or write a line of its own; JSON has it as it is.
 func TestTextStaysText(t *testing.T) {
 	status := filled(&controlv1.StatusResponse{})
@@ -112,7 +116,7 @@ func TestTextStaysText(t *testing.T) {
 	}}
 	ask := serveNode(t, n)
 	for _, line := range []string{
-		"status", "members list", "workflow list", "workflow metrics", "workflow stop w", "plugins", "aspects", "reload", "handover", "pause",
+		"status", "members list", "workflow list", "workflow metrics", "workflow stop w", "workflow position w", "plugins", "aspects", "reload", "handover", "pause",
 		"inflight list", "inflight show m", "inflight release m", "inflight drop m", "failed list", "failed show m", "failed retry m", "failed drop m",
 	} {
 		_, out, errs := ask(strings.Fields(line)...)

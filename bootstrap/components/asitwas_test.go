@@ -444,6 +444,7 @@ type once struct {
 }
 
 func (*once) Rescanned() <-chan struct{}         { return nil }
+func (*once) Positioner() component.Positioner   { return nil }
 func (*once) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }
 func (*once) Unconnected() error                 { return nil }
 

@@ -128,6 +128,7 @@ func TestJudge(t *testing.T) {
 		{"backlog unknown", func(o *Observations) { orders(o).Backlog = nil }, "ok", ""},
 		{"failed and held", func(o *Observations) { orders(o).Failed, orders(o).Held = 2, 1 }, "degraded failed-messages/orders", "3 messages"},
 		{"removed unread", func(o *Observations) { orders(o).RemovedUnread = true }, "degraded removed-unread/orders", "its source removed"},
+		{"poller at its limit", func(o *Observations) { orders(o).PollLimit = 10_000 }, "degraded poll-limit/orders", "10000 items within its overlap"},
 		{"diverted", func(o *Observations) { orders(o).Diverted = 1 }, "degraded recent-failures/orders", "source once in"},
 		{"consumer disconnected", func(o *Observations) { orders(o).Steps[0].Disconnected = time.Minute }, "failing disconnected/orders/in", "for 1m"},
 		{"producer disconnected", func(o *Observations) { orders(o).Steps[2].Disconnected = time.Minute }, "degraded disconnected/orders/out", ""},

@@ -67,6 +67,7 @@ const (
 	FailedMessages  = "failed-messages"
 	RecentFailures  = "recent-failures"
 	RemovedUnread   = "removed-unread"
+	PollLimit       = "poll-limit"
 	TimeZone        = "time-zone"
 	Silence         = "silence"
 )

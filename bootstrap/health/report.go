@@ -125,6 +125,8 @@ type Workflow struct {
 	DivertedForGood bool
 	// RemovedUnread is set if the consumer has reported within LossWindow that its source removed messages.
 	RemovedUnread bool
+	// PollLimit is how many items a consumer with a position remembers, if it waits because of that limit, and else 0.
+	PollLimit int `json:",omitempty"`
 	// LastMessage is when the newest message arrived, or zero.
 	LastMessage time.Time
 	// Steps are the consumer, the services and the producer.

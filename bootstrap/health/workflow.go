@@ -18,7 +18,7 @@ func (o *Observations) workflow(t *Total) []Reason {
 	stalled := o.stalled(t, limits)
 	reasons := slices.Concat(failures(t), stopped(t), stalled)
 	if t.State == Running && len(stalled) == 0 {
-		reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), o.silence(t, limits.Expect))
+		reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), pollLimit(t), o.silence(t, limits.Expect))
 		t.Stalling = limits.StalledAfter > 0 && (t.Stalled > 0 || t.AttemptsFail)
 	}
 	for i := range reasons {
@@ -155,6 +155,17 @@ func (o *Observations) delays(t *Total, limits Limits) (reasons []Reason) {
 		})
 	}
 	return reasons
+}
+
+func pollLimit(t *Total) []Reason {
+	if t.PollLimit == 0 {
+		return nil
+	}
+	return []Reason{{
+		Code: PollLimit, Level: Degraded,
+		Text:   fmt.Sprintf("has read %d items within its overlap, which is its limit, so newer ones wait", t.PollLimit),
+		Remedy: "Nothing is lost, and the workflow continues when the overlap has passed. If this happens often, shorten the consumer's overlap.",
+	}}
 }
 
 func (o *Observations) silence(t *Total, expect *Expectation) []Reason {

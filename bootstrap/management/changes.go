@@ -35,6 +35,7 @@ func serveChanges(c changes, source HTTPSource) {
 	post(c, roleAdministrator, "/resume", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, false })
 	post(c, roleAdministrator, "/workflow/stop", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, true })
 	post(c, roleAdministrator, "/workflow/start", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, false })
+	post(c, roleAdministrator, "/workflow/position", source.WorkflowPosition, func(r *controlv1.WorkflowPositionRequest, who string) { r.Who = who })
 	post(c, roleOperator, "/inflight/release", source.ReleaseInflight, func(r *controlv1.ReleaseInflightRequest, who string) { r.Who = who })
 	post(c, roleOperator, "/inflight/fail", source.FailInflight, func(r *controlv1.FailInflightRequest, who string) { r.Who = who })
 	post(c, roleOperator, "/inflight/drop", source.DropInflight, func(r *controlv1.DropInflightRequest, who string) { r.Who = who })

@@ -59,6 +59,11 @@ func (o *operated) ControlWorkflows(_ context.Context, r *controlv1.ControlWorkf
 	return &controlv1.ControlWorkflowsResponse{}, nil
 }
 
+func (o *operated) WorkflowPosition(_ context.Context, r *controlv1.WorkflowPositionRequest) (*controlv1.WorkflowPositionResponse, error) {
+	o.orders = append(o.orders, "position "+r.Id+" "+r.Set+" by "+r.Who)
+	return &controlv1.WorkflowPositionResponse{}, nil
+}
+
 func (o *operated) ReleaseInflight(_ context.Context, r *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
 	o.orders = append(o.orders, "release "+r.MessageId+" by "+r.Who)
 	return &controlv1.ReleaseInflightResponse{}, nil
@@ -184,15 +189,16 @@ func certify(t *testing.T, certFile, keyFile string) *x509.Certificate {
 
 // operations are all paths that change something, with what a node is told.
 var operations = map[string][2]string{
-	"/handover":         {`{"to": "n2"}`, "handover n2"},
-	"/pause":            {`{}`, "pause"},
-	"/resume":           {`{"on": true}`, "resume"},
-	"/workflow/stop":    {`{"id": "w"}`, "stop w"},
-	"/workflow/start":   {`{"id": "w", "stop": true}`, "start w"},
-	"/inflight/release": {`{"messageId": "<1>\n", "who": "mallory"}`, "release <1>\n"},
-	"/inflight/drop":    {`{"messageId": "1"}`, "drop 1"},
-	"/failed/retry":     {`{"messageId": "1"}`, "retry 1"},
-	"/failed/drop":      {`{"messageId": "1"}`, "drop failed 1"},
+	"/handover":          {`{"to": "n2"}`, "handover n2"},
+	"/pause":             {`{}`, "pause"},
+	"/resume":            {`{"on": true}`, "resume"},
+	"/workflow/stop":     {`{"id": "w"}`, "stop w"},
+	"/workflow/start":    {`{"id": "w", "stop": true}`, "start w"},
+	"/workflow/position": {`{"id": "w", "set": "7"}`, "position w 7"},
+	"/inflight/release":  {`{"messageId": "<1>\n", "who": "mallory"}`, "release <1>\n"},
+	"/inflight/drop":     {`{"messageId": "1"}`, "drop 1"},
+	"/failed/retry":      {`{"messageId": "1"}`, "retry 1"},
+	"/failed/drop":       {`{"messageId": "1"}`, "drop failed 1"},
 }
 
 func TestOperatorsChangeThings(t *testing.T) {

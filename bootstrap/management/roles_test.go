@@ -115,6 +115,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		},
 		administrators: {
 			"POST /handover", "POST /pause", "POST /resume", "POST /workflow/stop", "POST /workflow/start", "POST /history/erase", "GET /audit",
+			"POST /workflow/position",
 		},
 		administrators + " worker": {"POST /worker"},
 	}

@@ -74,6 +74,8 @@ type Consumer interface {
 	Rescanned() <-chan struct{}
 	// Backlog returns the latest measurement of what waits in the source, or false if there is none. It does not block.
 	Backlog() (component.Backlog, bool)
+	// Positioner returns the access to the consumer's position, or nil if it has none. Its methods take a context like that of Open.
+	Positioner() component.Positioner
 	// Unconnected returns why a component that connects automatically has no connection, and otherwise nil. It may be called at any time.
 	Unconnected() error
 }

@@ -194,5 +194,8 @@ func (c *Consumer) Redelivers() bool { return false }
 // Rescanned implements ports.Consumer.
 func (*Consumer) Rescanned() <-chan struct{} { return nil }
 
+// Positioner implements ports.Consumer.
+func (*Consumer) Positioner() component.Positioner { return nil }
+
 // Backlog implements ports.Consumer.
 func (*Consumer) Backlog() (component.Backlog, bool) { return component.Backlog{}, false }

@@ -5,7 +5,7 @@ import { waitingCount } from './cluster.js';
 import { action, badge, clipped, element, empty, facts, heading, name, names, paragraph, row, section, styled, table } from './elements.js';
 import { link } from './route.js';
 import { stepTree } from './steps.js';
-import { count, duration, millis, number, plural, rate, short, stepTime, withoutPath } from './text.js';
+import { count, duration, millis, momentOf, number, plural, rate, short, stepTime, withoutPath } from './text.js';
 
 const mostWithSteps = 3;
 
@@ -54,6 +54,18 @@ function totals({ w, load, counts, perSecond }) {
   return parts.join(' · ');
 }
 
+// positionLine shows how far a consumer that polls has read.
+function positionLine({ position: p }) {
+  if (!p) return null;
+  if (p.refusal) return paragraph('notice warn', `Nothing is read: ${p.refusal}`);
+  const parts = [p.value ? `Position ${p.value}` : 'Position at the start'];
+  if (p.newest && p.newest !== p.value) parts.push(`read up to ${p.newest}`);
+  if (count(p.lagNanos) >= 1e9) parts.push(`lags by ${duration(millis(p.lagNanos))}`);
+  if (count(p.caughtUpUnixNano)) parts.push(`last complete poll ${momentOf(p.caughtUpUnixNano)}`);
+  if (p.waiting) parts.push(`waits at its limit of ${number(p.limit)} items`);
+  return paragraph('quiet', parts.join(' · '));
+}
+
 function card(flow, operator) {
   const { w, load } = flow;
   const stopped = w.state === 'stopped' || w.state === 'failed';
@@ -63,7 +75,7 @@ function card(flow, operator) {
         load && load.nodes.length > 1 && [' ', badge('info', `on ${load.nodes.length} nodes`)]),
       element('div', { class: 'tools' },
         link('history', { workflow: w.id }, 'History'), operator && (stopped ? action('Start …', 'start', { id: w.id }) : action('Stop …', 'stop', { id: w.id })))),
-    paragraph('totals', totals(flow)), stepTree(flow), w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
+    paragraph('totals', totals(flow)), positionLine(w), stepTree(flow), w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
 }
 
 function list(flows) {

@@ -243,6 +243,7 @@ func workflowMetrics(s *controlv1.StatusResponse) []prometheus.Metric {
 			gauge(messagesInFlight, float64(w.GetInFlight()), labels...), gauge(messagesHeld, float64(w.GetHeld()), labels...),
 			gauge(messagesStored, float64(w.GetStored()), labels...), counter(workflowRestarts, w.GetRestarts(), labels...))
 		out = append(out, accountMetrics(w.GetAccount(), labels)...)
+		out = append(out, positionMetrics(w.GetPosition(), labels)...)
 	}
 	return out
 }

@@ -50,6 +50,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_ShowInflight
 	//	*ForwardedRequest_Handover
 	//	*ForwardedRequest_ControlWorkflows
+	//	*ForwardedRequest_WorkflowPosition
 	//	*ForwardedRequest_AdoptFailed
 	//	*ForwardedRequest_RetryFailedBatch
 	//	*ForwardedRequest_EditFailed
@@ -247,6 +248,15 @@ func (x *ForwardedRequest) GetControlWorkflows() *ControlWorkflowsRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetWorkflowPosition() *WorkflowPositionRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_WorkflowPosition); ok {
+			return x.WorkflowPosition
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedRequest) GetAdoptFailed() *AdoptFailedRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_AdoptFailed); ok {
@@ -428,6 +438,10 @@ type ForwardedRequest_ControlWorkflows struct {
 	ControlWorkflows *ControlWorkflowsRequest `protobuf:"bytes,12,opt,name=control_workflows,json=controlWorkflows,proto3,oneof"`
 }
 
+type ForwardedRequest_WorkflowPosition struct {
+	WorkflowPosition *WorkflowPositionRequest `protobuf:"bytes,61,opt,name=workflow_position,json=workflowPosition,proto3,oneof"`
+}
+
 type ForwardedRequest_AdoptFailed struct {
 	AdoptFailed *AdoptFailedRequest `protobuf:"bytes,13,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
@@ -510,6 +524,8 @@ func (*ForwardedRequest_Handover) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ControlWorkflows) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_WorkflowPosition) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_AdoptFailed) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_RetryFailedBatch) isForwardedRequest_Request() {}
@@ -558,6 +574,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_ShowInflight
 	//	*ForwardedResponse_Handover
 	//	*ForwardedResponse_ControlWorkflows
+	//	*ForwardedResponse_WorkflowPosition
 	//	*ForwardedResponse_AdoptFailed
 	//	*ForwardedResponse_RetryFailedBatch
 	//	*ForwardedResponse_EditFailed
@@ -762,6 +779,15 @@ func (x *ForwardedResponse) GetControlWorkflows() *ControlWorkflowsResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetWorkflowPosition() *WorkflowPositionResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_WorkflowPosition); ok {
+			return x.WorkflowPosition
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedResponse) GetAdoptFailed() *AdoptFailedResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_AdoptFailed); ok {
@@ -943,6 +969,10 @@ type ForwardedResponse_ControlWorkflows struct {
 	ControlWorkflows *ControlWorkflowsResponse `protobuf:"bytes,14,opt,name=control_workflows,json=controlWorkflows,proto3,oneof"`
 }
 
+type ForwardedResponse_WorkflowPosition struct {
+	WorkflowPosition *WorkflowPositionResponse `protobuf:"bytes,61,opt,name=workflow_position,json=workflowPosition,proto3,oneof"`
+}
+
 type ForwardedResponse_AdoptFailed struct {
 	AdoptFailed *AdoptFailedResponse `protobuf:"bytes,15,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
@@ -1024,6 +1054,8 @@ func (*ForwardedResponse_ShowInflight) isForwardedResponse_Response() {}
 func (*ForwardedResponse_Handover) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ControlWorkflows) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_WorkflowPosition) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_AdoptFailed) isForwardedResponse_Response() {}
 
@@ -3857,6 +3889,237 @@ func (x *ControlWorkflowsResponse) GetWarnings() []string {
 	return nil
 }
 
+type WorkflowPositionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of a workflow.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The new position: a number, a time, start or keep. Empty: nothing is changed.
+	Set string `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	// Who asks, for the log.
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkflowPositionRequest) Reset() {
+	*x = WorkflowPositionRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkflowPositionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkflowPositionRequest) ProtoMessage() {}
+
+func (x *WorkflowPositionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkflowPositionRequest.ProtoReflect.Descriptor instead.
+func (*WorkflowPositionRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *WorkflowPositionRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *WorkflowPositionRequest) GetSet() string {
+	if x != nil {
+		return x.Set
+	}
+	return ""
+}
+
+func (x *WorkflowPositionRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type WorkflowPositionResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Position *ReadPosition          `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// What it was before it was set; missing if it was only shown.
+	Before        *ReadPosition `protobuf:"bytes,3,opt,name=before,proto3" json:"before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkflowPositionResponse) Reset() {
+	*x = WorkflowPositionResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkflowPositionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkflowPositionResponse) ProtoMessage() {}
+
+func (x *WorkflowPositionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkflowPositionResponse.ProtoReflect.Descriptor instead.
+func (*WorkflowPositionResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *WorkflowPositionResponse) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *WorkflowPositionResponse) GetPosition() *ReadPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *WorkflowPositionResponse) GetBefore() *ReadPosition {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+// ReadPosition is how far a consumer has read in a source that it polls.
+type ReadPosition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The saved position: each poll reads what is above it. Empty at the beginning of the source.
+	Value string `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
+	// The highest position that was read since the workflow started, or empty. value follows it after the overlap.
+	Newest string `protobuf:"bytes,2,opt,name=newest,proto3" json:"newest,omitempty"`
+	// For how long a complete poll has been due; 0 between two polls, and while the workflow is stopped.
+	LagNanos int64 `protobuf:"varint,3,opt,name=lag_nanos,json=lagNanos,proto3" json:"lag_nanos,omitempty"`
+	// When the latest complete poll began; 0 if there was none since the workflow started.
+	CaughtUpUnixNano int64 `protobuf:"varint,4,opt,name=caught_up_unix_nano,json=caughtUpUnixNano,proto3" json:"caught_up_unix_nano,omitempty"`
+	// How many items above value are known to have been sent. At the limit, newer items are waiting.
+	Remembered uint32 `protobuf:"varint,5,opt,name=remembered,proto3" json:"remembered,omitempty"`
+	Limit      uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Waiting    bool   `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// Why nothing is read until the position is set; empty if it is in use.
+	Refusal       string `protobuf:"bytes,8,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadPosition) Reset() {
+	*x = ReadPosition{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadPosition) ProtoMessage() {}
+
+func (x *ReadPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadPosition.ProtoReflect.Descriptor instead.
+func (*ReadPosition) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ReadPosition) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *ReadPosition) GetNewest() string {
+	if x != nil {
+		return x.Newest
+	}
+	return ""
+}
+
+func (x *ReadPosition) GetLagNanos() int64 {
+	if x != nil {
+		return x.LagNanos
+	}
+	return 0
+}
+
+func (x *ReadPosition) GetCaughtUpUnixNano() int64 {
+	if x != nil {
+		return x.CaughtUpUnixNano
+	}
+	return 0
+}
+
+func (x *ReadPosition) GetRemembered() uint32 {
+	if x != nil {
+		return x.Remembered
+	}
+	return 0
+}
+
+func (x *ReadPosition) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ReadPosition) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
+func (x *ReadPosition) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 type ReloadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only say what would be changed.
@@ -3875,7 +4138,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +4150,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +4163,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReloadRequest) GetDryRun() bool {
@@ -3951,7 +4214,7 @@ type ReloadClusterRequest struct {
 
 func (x *ReloadClusterRequest) Reset() {
 	*x = ReloadClusterRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3963,7 +4226,7 @@ func (x *ReloadClusterRequest) String() string {
 func (*ReloadClusterRequest) ProtoMessage() {}
 
 func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3976,7 +4239,7 @@ func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterRequest.ProtoReflect.Descriptor instead.
 func (*ReloadClusterRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReloadClusterRequest) GetDryRun() bool {
@@ -4019,7 +4282,7 @@ type ReloadClusterResponse struct {
 
 func (x *ReloadClusterResponse) Reset() {
 	*x = ReloadClusterResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4294,7 @@ func (x *ReloadClusterResponse) String() string {
 func (*ReloadClusterResponse) ProtoMessage() {}
 
 func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4307,7 @@ func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterResponse.ProtoReflect.Descriptor instead.
 func (*ReloadClusterResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReloadClusterResponse) GetNodes() []*NodeReload {
@@ -4080,7 +4343,7 @@ type NodeReload struct {
 
 func (x *NodeReload) Reset() {
 	*x = NodeReload{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4355,7 @@ func (x *NodeReload) String() string {
 func (*NodeReload) ProtoMessage() {}
 
 func (x *NodeReload) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4368,7 @@ func (x *NodeReload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReload.ProtoReflect.Descriptor instead.
 func (*NodeReload) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeReload) GetNodeId() string {
@@ -4177,7 +4440,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4452,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4465,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReloadResponse) GetUnchanged() []string {
@@ -4295,7 +4558,7 @@ type DeployRequest struct {
 
 func (x *DeployRequest) Reset() {
 	*x = DeployRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4307,7 +4570,7 @@ func (x *DeployRequest) String() string {
 func (*DeployRequest) ProtoMessage() {}
 
 func (x *DeployRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4320,7 +4583,7 @@ func (x *DeployRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployRequest.ProtoReflect.Descriptor instead.
 func (*DeployRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DeployRequest) GetDryRun() bool {
@@ -4367,7 +4630,7 @@ type DeployResponse struct {
 
 func (x *DeployResponse) Reset() {
 	*x = DeployResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4379,7 +4642,7 @@ func (x *DeployResponse) String() string {
 func (*DeployResponse) ProtoMessage() {}
 
 func (x *DeployResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4392,7 +4655,7 @@ func (x *DeployResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployResponse.ProtoReflect.Descriptor instead.
 func (*DeployResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DeployResponse) GetDigest() string {
@@ -4445,7 +4708,7 @@ type ReleaseStatus struct {
 
 func (x *ReleaseStatus) Reset() {
 	*x = ReleaseStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4720,7 @@ func (x *ReleaseStatus) String() string {
 func (*ReleaseStatus) ProtoMessage() {}
 
 func (x *ReleaseStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4733,7 @@ func (x *ReleaseStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStatus.ProtoReflect.Descriptor instead.
 func (*ReleaseStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReleaseStatus) GetDigest() string {
@@ -4516,7 +4779,7 @@ type ExchangeReleaseRequest struct {
 
 func (x *ExchangeReleaseRequest) Reset() {
 	*x = ExchangeReleaseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4528,7 +4791,7 @@ func (x *ExchangeReleaseRequest) String() string {
 func (*ExchangeReleaseRequest) ProtoMessage() {}
 
 func (x *ExchangeReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4541,7 +4804,7 @@ func (x *ExchangeReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExchangeReleaseRequest) GetFetch() string {
@@ -4586,7 +4849,7 @@ type ExchangeReleaseResponse struct {
 
 func (x *ExchangeReleaseResponse) Reset() {
 	*x = ExchangeReleaseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4861,7 @@ func (x *ExchangeReleaseResponse) String() string {
 func (*ExchangeReleaseResponse) ProtoMessage() {}
 
 func (x *ExchangeReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4874,7 @@ func (x *ExchangeReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExchangeReleaseResponse) GetRecord() *ReleaseRecord {
@@ -4660,7 +4923,7 @@ type ReleaseRecord struct {
 
 func (x *ReleaseRecord) Reset() {
 	*x = ReleaseRecord{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4672,7 +4935,7 @@ func (x *ReleaseRecord) String() string {
 func (*ReleaseRecord) ProtoMessage() {}
 
 func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4685,7 +4948,7 @@ func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReleaseRecord) GetSerial() int64 {
@@ -4764,7 +5027,7 @@ type ShareKeysRequest struct {
 
 func (x *ShareKeysRequest) Reset() {
 	*x = ShareKeysRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4776,7 +5039,7 @@ func (x *ShareKeysRequest) String() string {
 func (*ShareKeysRequest) ProtoMessage() {}
 
 func (x *ShareKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4789,7 +5052,7 @@ func (x *ShareKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareKeysRequest.ProtoReflect.Descriptor instead.
 func (*ShareKeysRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ShareKeysRequest) GetPath() string {
@@ -4824,7 +5087,7 @@ type ShareKeysResponse struct {
 
 func (x *ShareKeysResponse) Reset() {
 	*x = ShareKeysResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4836,7 +5099,7 @@ func (x *ShareKeysResponse) String() string {
 func (*ShareKeysResponse) ProtoMessage() {}
 
 func (x *ShareKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4849,7 +5112,7 @@ func (x *ShareKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareKeysResponse.ProtoReflect.Descriptor instead.
 func (*ShareKeysResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ShareKeysResponse) GetCluster() string {
@@ -4876,7 +5139,7 @@ type ExchangeKeysRequest struct {
 
 func (x *ExchangeKeysRequest) Reset() {
 	*x = ExchangeKeysRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4888,7 +5151,7 @@ func (x *ExchangeKeysRequest) String() string {
 func (*ExchangeKeysRequest) ProtoMessage() {}
 
 func (x *ExchangeKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4901,7 +5164,7 @@ func (x *ExchangeKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeKeysRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeKeysRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ExchangeKeysRequest) GetFile() []byte {
@@ -4927,7 +5190,7 @@ type NodeKeys struct {
 
 func (x *NodeKeys) Reset() {
 	*x = NodeKeys{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4939,7 +5202,7 @@ func (x *NodeKeys) String() string {
 func (*NodeKeys) ProtoMessage() {}
 
 func (x *NodeKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4952,7 +5215,7 @@ func (x *NodeKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeKeys.ProtoReflect.Descriptor instead.
 func (*NodeKeys) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *NodeKeys) GetNodeId() string {
@@ -5000,7 +5263,7 @@ type AcceptLossRequest struct {
 
 func (x *AcceptLossRequest) Reset() {
 	*x = AcceptLossRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5012,7 +5275,7 @@ func (x *AcceptLossRequest) String() string {
 func (*AcceptLossRequest) ProtoMessage() {}
 
 func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5025,7 +5288,7 @@ func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossRequest.ProtoReflect.Descriptor instead.
 func (*AcceptLossRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AcceptLossRequest) GetWho() string {
@@ -5050,7 +5313,7 @@ type AcceptLossResponse struct {
 
 func (x *AcceptLossResponse) Reset() {
 	*x = AcceptLossResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5325,7 @@ func (x *AcceptLossResponse) String() string {
 func (*AcceptLossResponse) ProtoMessage() {}
 
 func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5338,7 @@ func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossResponse.ProtoReflect.Descriptor instead.
 func (*AcceptLossResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AcceptLossResponse) GetPosition() uint64 {
@@ -5122,7 +5385,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5134,7 +5397,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5147,7 +5410,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -5197,7 +5460,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5209,7 +5472,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5222,7 +5485,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *HandoverResponse) GetTerm() *v12.Term {
@@ -5292,7 +5555,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5567,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5580,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -5347,7 +5610,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5359,7 +5622,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5372,7 +5635,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -5409,7 +5672,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5684,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5697,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -5467,7 +5730,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5742,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5755,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -5512,7 +5775,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5787,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5800,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -5560,7 +5823,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5835,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5848,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -5622,7 +5885,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +5897,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +5910,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -5674,7 +5937,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5686,7 +5949,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5699,7 +5962,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -5736,14 +5999,16 @@ type WorkflowStatus struct {
 	Account *Account `protobuf:"bytes,16,opt,name=account,proto3" json:"account,omitempty"`
 	// How many messages its source has given in each of the last 60 minutes, the oldest first and this minute last; fewer if it has worked
 	// for less.
-	LastHour      []uint32 `protobuf:"varint,17,rep,packed,name=last_hour,json=lastHour,proto3" json:"last_hour,omitempty"`
+	LastHour []uint32 `protobuf:"varint,17,rep,packed,name=last_hour,json=lastHour,proto3" json:"last_hour,omitempty"`
+	// Missing unless its consumer has a position.
+	Position      *ReadPosition `protobuf:"bytes,60,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5755,7 +6020,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[67]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5768,7 +6033,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{67}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -5890,6 +6155,13 @@ func (x *WorkflowStatus) GetLastHour() []uint32 {
 	return nil
 }
 
+func (x *WorkflowStatus) GetPosition() *ReadPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // Account follows the parts of a workflow's messages through one mastership: received + added is the sum of all others.
 type Account struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -5917,7 +6189,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6201,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[68]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6214,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{68}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -6042,7 +6314,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6054,7 +6326,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[69]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6067,7 +6339,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{69}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -6144,7 +6416,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6428,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[70]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6441,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{70}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -6200,7 +6472,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6484,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[71]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6497,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{71}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -6265,7 +6537,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6277,7 +6549,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[72]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6290,7 +6562,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{72}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -6363,7 +6635,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6647,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[73]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6660,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{73}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -6501,7 +6773,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6513,7 +6785,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[74]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6526,7 +6798,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{74}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -6562,7 +6834,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6846,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[75]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6859,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{75}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -6632,7 +6904,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6644,7 +6916,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[76]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6657,7 +6929,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{76}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -6726,7 +6998,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6738,7 +7010,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[77]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6751,7 +7023,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{77}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Figure) GetName() string {
@@ -6862,7 +7134,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6874,7 +7146,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[78]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6887,7 +7159,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{78}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -7206,7 +7478,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7218,7 +7490,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[79]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7231,7 +7503,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{79}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
 }
 
 type AspectsResponse struct {
@@ -7251,7 +7523,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7263,7 +7535,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7276,7 +7548,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{80}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -7342,7 +7614,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7354,7 +7626,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7367,7 +7639,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{81}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -7441,7 +7713,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7453,7 +7725,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7466,7 +7738,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -7508,7 +7780,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\x8c\x12\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xeb\x12\n" +
 	"\x10ForwardedRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18d \x01(\x04R\n" +
@@ -7531,7 +7803,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rshow_inflight\x18\n" +
 	" \x01(\v2*.understudy.control.v1.ShowInflightRequestH\x00R\fshowInflight\x12D\n" +
 	"\bhandover\x18\v \x01(\v2&.understudy.control.v1.HandoverRequestH\x00R\bhandover\x12]\n" +
-	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflows\x12N\n" +
+	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflows\x12]\n" +
+	"\x11workflow_position\x18= \x01(\v2..understudy.control.v1.WorkflowPositionRequestH\x00R\x10workflowPosition\x12N\n" +
 	"\fadopt_failed\x18\r \x01(\v2).understudy.control.v1.AdoptFailedRequestH\x00R\vadoptFailed\x12^\n" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2..understudy.control.v1.RetryFailedBatchRequestH\x00R\x10retryFailedBatch\x12K\n" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
@@ -7546,7 +7819,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistory\x12R\n" +
 	"\x0eexchange_audit\x187 \x01(\v2).understudy.audit.v1.ExchangeAuditRequestH\x00R\rexchangeAuditB\t\n" +
-	"\arequest\"\xa7\x12\n" +
+	"\arequest\"\x87\x13\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -7568,7 +7841,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"showFailed\x12R\n" +
 	"\rshow_inflight\x18\f \x01(\v2+.understudy.control.v1.ShowInflightResponseH\x00R\fshowInflight\x12E\n" +
 	"\bhandover\x18\r \x01(\v2'.understudy.control.v1.HandoverResponseH\x00R\bhandover\x12^\n" +
-	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflows\x12O\n" +
+	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflows\x12^\n" +
+	"\x11workflow_position\x18= \x01(\v2/.understudy.control.v1.WorkflowPositionResponseH\x00R\x10workflowPosition\x12O\n" +
 	"\fadopt_failed\x18\x0f \x01(\v2*.understudy.control.v1.AdoptFailedResponseH\x00R\vadoptFailed\x12_\n" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2/.understudy.control.v1.RetryFailedBatchResponseH\x00R\x10retryFailedBatch\x12L\n" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
@@ -7818,7 +8092,26 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x03who\x18\x04 \x01(\tR\x03who\"{\n" +
 	"\x18ControlWorkflowsResponse\x12C\n" +
 	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x84\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"M\n" +
+	"\x17WorkflowPositionRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
+	"\x03set\x18\x02 \x01(\tR\x03set\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"\xa8\x01\n" +
+	"\x18WorkflowPositionResponse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
+	"\bposition\x18\x02 \x01(\v2#.understudy.control.v1.ReadPositionR\bposition\x12;\n" +
+	"\x06before\x18\x03 \x01(\v2#.understudy.control.v1.ReadPositionR\x06before\"\xf2\x01\n" +
+	"\fReadPosition\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\tR\x05value\x12\x16\n" +
+	"\x06newest\x18\x02 \x01(\tR\x06newest\x12\x1b\n" +
+	"\tlag_nanos\x18\x03 \x01(\x03R\blagNanos\x12-\n" +
+	"\x13caught_up_unix_nano\x18\x04 \x01(\x03R\x10caughtUpUnixNano\x12\x1e\n" +
+	"\n" +
+	"remembered\x18\x05 \x01(\rR\n" +
+	"remembered\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x18\n" +
+	"\awaiting\x18\a \x01(\bR\awaiting\x12\x18\n" +
+	"\arefusal\x18\b \x01(\tR\arefusal\"\x84\x01\n" +
 	"\rReloadRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x16\n" +
@@ -7956,7 +8249,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"of_cluster\x18\x02 \x01(\bR\tofCluster\"-\n" +
 	"\x11TakeoversResponse\x12\x18\n" +
-	"\areports\x18\x01 \x03(\fR\areports\"\xc7\x04\n" +
+	"\areports\x18\x01 \x03(\fR\areports\"\x88\x05\n" +
 	"\x0eWorkflowStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
@@ -7978,7 +8271,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vunconnected\x18\x0e \x01(\v2\".understudy.control.v1.UnconnectedR\vunconnected\x12&\n" +
 	"\x0fended_unix_nano\x18\x0f \x01(\x03R\rendedUnixNano\x128\n" +
 	"\aaccount\x18\x10 \x01(\v2\x1e.understudy.control.v1.AccountR\aaccount\x12\x1b\n" +
-	"\tlast_hour\x18\x11 \x03(\rR\blastHour\"\xad\x02\n" +
+	"\tlast_hour\x18\x11 \x03(\rR\blastHour\x12?\n" +
+	"\bposition\x18< \x01(\v2#.understudy.control.v1.ReadPositionR\bposition\"\xad\x02\n" +
 	"\aAccount\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x14\n" +
 	"\x05added\x18\x02 \x01(\x04R\x05added\x12\x16\n" +
@@ -8142,7 +8436,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xac\x18\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xa1\x19\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -8171,7 +8465,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rResendHistory\x12+.understudy.history.v1.ResendHistoryRequest\x1a,.understudy.history.v1.ResendHistoryResponse\x12g\n" +
 	"\fEraseHistory\x12*.understudy.history.v1.EraseHistoryRequest\x1a+.understudy.history.v1.EraseHistoryResponse\x12Z\n" +
 	"\tListAudit\x12%.understudy.audit.v1.ListAuditRequest\x1a&.understudy.audit.v1.ListAuditResponse\x12s\n" +
-	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12j\n" +
+	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12s\n" +
+	"\x10WorkflowPosition\x12..understudy.control.v1.WorkflowPositionRequest\x1a/.understudy.control.v1.WorkflowPositionResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
 	"\rReloadCluster\x12+.understudy.control.v1.ReloadClusterRequest\x1a,.understudy.control.v1.ReloadClusterResponse\x12U\n" +
@@ -8194,7 +8489,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),          // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),         // 1: understudy.control.v1.ForwardedResponse
@@ -8236,80 +8531,83 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*BackupResponse)(nil),            // 37: understudy.control.v1.BackupResponse
 	(*ControlWorkflowsRequest)(nil),   // 38: understudy.control.v1.ControlWorkflowsRequest
 	(*ControlWorkflowsResponse)(nil),  // 39: understudy.control.v1.ControlWorkflowsResponse
-	(*ReloadRequest)(nil),             // 40: understudy.control.v1.ReloadRequest
-	(*ReloadClusterRequest)(nil),      // 41: understudy.control.v1.ReloadClusterRequest
-	(*ReloadClusterResponse)(nil),     // 42: understudy.control.v1.ReloadClusterResponse
-	(*NodeReload)(nil),                // 43: understudy.control.v1.NodeReload
-	(*ReloadResponse)(nil),            // 44: understudy.control.v1.ReloadResponse
-	(*DeployRequest)(nil),             // 45: understudy.control.v1.DeployRequest
-	(*DeployResponse)(nil),            // 46: understudy.control.v1.DeployResponse
-	(*ReleaseStatus)(nil),             // 47: understudy.control.v1.ReleaseStatus
-	(*ExchangeReleaseRequest)(nil),    // 48: understudy.control.v1.ExchangeReleaseRequest
-	(*ExchangeReleaseResponse)(nil),   // 49: understudy.control.v1.ExchangeReleaseResponse
-	(*ReleaseRecord)(nil),             // 50: understudy.control.v1.ReleaseRecord
-	(*ShareKeysRequest)(nil),          // 51: understudy.control.v1.ShareKeysRequest
-	(*ShareKeysResponse)(nil),         // 52: understudy.control.v1.ShareKeysResponse
-	(*ExchangeKeysRequest)(nil),       // 53: understudy.control.v1.ExchangeKeysRequest
-	(*NodeKeys)(nil),                  // 54: understudy.control.v1.NodeKeys
-	(*AcceptLossRequest)(nil),         // 55: understudy.control.v1.AcceptLossRequest
-	(*AcceptLossResponse)(nil),        // 56: understudy.control.v1.AcceptLossResponse
-	(*HandoverRequest)(nil),           // 57: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),          // 58: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),              // 59: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),             // 60: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),      // 61: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),     // 62: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),             // 63: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),                // 64: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),          // 65: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),         // 66: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),            // 67: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                   // 68: understudy.control.v1.Account
-	(*StepTotals)(nil),                // 69: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),                // 70: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),               // 71: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),             // 72: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),              // 73: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),      // 74: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),     // 75: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),             // 76: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                    // 77: understudy.control.v1.Figure
-	(*StatusResponse)(nil),            // 78: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),            // 79: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),           // 80: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),            // 81: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),               // 82: understudy.control.v1.AgentEvents
-	nil,                               // 83: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                               // 84: understudy.control.v1.Figure.LabelsEntry
-	(*ProfileRequest)(nil),            // 85: understudy.control.v1.ProfileRequest
-	(*ActivityExchange)(nil),          // 86: understudy.control.v1.ActivityExchange
-	(*ExchangeHealthRequest)(nil),     // 87: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),        // 88: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),   // 89: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),  // 90: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),           // 91: understudy.control.v1.ProfileResponse
-	(*ExchangeHealthResponse)(nil),    // 92: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),       // 93: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),  // 94: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil), // 95: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                    // 96: understudy.history.v1.Key
-	(*v12.Position)(nil),              // 97: understudy.cluster.v1.Position
-	(*v12.Term)(nil),                  // 98: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),              // 99: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                     // 100: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),        // 101: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),        // 102: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                    // 103: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),   // 104: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),     // 105: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),    // 106: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),      // 107: understudy.audit.v1.ListAuditRequest
-	(*ActivityRequest)(nil),           // 108: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),  // 109: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),    // 110: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),   // 111: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),     // 112: understudy.audit.v1.ListAuditResponse
-	(*ActivityResponse)(nil),          // 113: understudy.control.v1.ActivityResponse
+	(*WorkflowPositionRequest)(nil),   // 40: understudy.control.v1.WorkflowPositionRequest
+	(*WorkflowPositionResponse)(nil),  // 41: understudy.control.v1.WorkflowPositionResponse
+	(*ReadPosition)(nil),              // 42: understudy.control.v1.ReadPosition
+	(*ReloadRequest)(nil),             // 43: understudy.control.v1.ReloadRequest
+	(*ReloadClusterRequest)(nil),      // 44: understudy.control.v1.ReloadClusterRequest
+	(*ReloadClusterResponse)(nil),     // 45: understudy.control.v1.ReloadClusterResponse
+	(*NodeReload)(nil),                // 46: understudy.control.v1.NodeReload
+	(*ReloadResponse)(nil),            // 47: understudy.control.v1.ReloadResponse
+	(*DeployRequest)(nil),             // 48: understudy.control.v1.DeployRequest
+	(*DeployResponse)(nil),            // 49: understudy.control.v1.DeployResponse
+	(*ReleaseStatus)(nil),             // 50: understudy.control.v1.ReleaseStatus
+	(*ExchangeReleaseRequest)(nil),    // 51: understudy.control.v1.ExchangeReleaseRequest
+	(*ExchangeReleaseResponse)(nil),   // 52: understudy.control.v1.ExchangeReleaseResponse
+	(*ReleaseRecord)(nil),             // 53: understudy.control.v1.ReleaseRecord
+	(*ShareKeysRequest)(nil),          // 54: understudy.control.v1.ShareKeysRequest
+	(*ShareKeysResponse)(nil),         // 55: understudy.control.v1.ShareKeysResponse
+	(*ExchangeKeysRequest)(nil),       // 56: understudy.control.v1.ExchangeKeysRequest
+	(*NodeKeys)(nil),                  // 57: understudy.control.v1.NodeKeys
+	(*AcceptLossRequest)(nil),         // 58: understudy.control.v1.AcceptLossRequest
+	(*AcceptLossResponse)(nil),        // 59: understudy.control.v1.AcceptLossResponse
+	(*HandoverRequest)(nil),           // 60: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),          // 61: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),              // 62: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),             // 63: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),      // 64: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),     // 65: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),             // 66: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),                // 67: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),          // 68: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),         // 69: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),            // 70: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                   // 71: understudy.control.v1.Account
+	(*StepTotals)(nil),                // 72: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),                // 73: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),               // 74: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),             // 75: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),              // 76: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),      // 77: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),     // 78: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),             // 79: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                    // 80: understudy.control.v1.Figure
+	(*StatusResponse)(nil),            // 81: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),            // 82: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),           // 83: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),            // 84: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),               // 85: understudy.control.v1.AgentEvents
+	nil,                               // 86: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                               // 87: understudy.control.v1.Figure.LabelsEntry
+	(*ProfileRequest)(nil),            // 88: understudy.control.v1.ProfileRequest
+	(*ActivityExchange)(nil),          // 89: understudy.control.v1.ActivityExchange
+	(*ExchangeHealthRequest)(nil),     // 90: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 91: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 92: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 93: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),           // 94: understudy.control.v1.ProfileResponse
+	(*ExchangeHealthResponse)(nil),    // 95: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 96: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 97: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 98: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 99: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 100: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 101: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 102: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 103: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 104: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 105: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 106: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 107: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 108: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 109: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 110: understudy.audit.v1.ListAuditRequest
+	(*ActivityRequest)(nil),           // 111: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),  // 112: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 113: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 114: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 115: understudy.audit.v1.ListAuditResponse
+	(*ActivityResponse)(nil),          // 116: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -8319,172 +8617,179 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	16,  // 4: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	63,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	85,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
-	86,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	65,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	66,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	88,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	89,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	68,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 11: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
 	27,  // 12: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	57,  // 13: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	60,  // 13: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
 	38,  // 14: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	18,  // 15: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	11,  // 16: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 17: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	40,  // 18: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	48,  // 19: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
-	53,  // 20: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
-	87,  // 21: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 22: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	59,  // 23: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	41,  // 24: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	88,  // 25: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	89,  // 26: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	90,  // 27: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
-	31,  // 28: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 29: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	35,  // 30: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
-	10,  // 31: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 32: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 33: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 34: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	78,  // 35: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	91,  // 36: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	86,  // 37: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	66,  // 38: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 39: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 40: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	58,  // 41: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	39,  // 42: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	23,  // 43: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 44: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 45: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	44,  // 46: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	49,  // 47: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	54,  // 48: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
-	92,  // 49: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 50: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	60,  // 51: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	42,  // 52: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	93,  // 53: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	94,  // 54: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	95,  // 55: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	96,  // 56: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 57: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 58: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	83,  // 59: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 60: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 61: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 62: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 63: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 64: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 65: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	97,  // 66: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 67: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 68: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 69: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 70: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	67,  // 71: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	43,  // 72: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	44,  // 73: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	43,  // 74: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	50,  // 75: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	50,  // 76: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	44,  // 77: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	54,  // 78: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	98,  // 79: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	98,  // 80: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	99,  // 81: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	78,  // 82: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	72,  // 83: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	71,  // 84: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	68,  // 85: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	70,  // 86: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	73,  // 87: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	73,  // 88: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	84,  // 89: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	100, // 90: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	98,  // 91: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	67,  // 92: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	73,  // 93: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	101, // 94: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	102, // 95: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	76,  // 96: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	47,  // 97: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	69,  // 98: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	69,  // 99: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	64,  // 100: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	77,  // 101: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	103, // 102: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 103: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	81,  // 104: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	82,  // 105: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	63,  // 106: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	57,  // 107: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	59,  // 108: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	55,  // 109: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	61,  // 110: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 111: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 112: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 113: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 114: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 115: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 116: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 117: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 118: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 119: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 120: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 121: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 122: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	104, // 123: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	105, // 124: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	89,  // 125: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	106, // 126: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	107, // 127: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 128: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	74,  // 129: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	40,  // 130: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	41,  // 131: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	45,  // 132: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	51,  // 133: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	85,  // 134: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	108, // 135: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	79,  // 136: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	78,  // 137: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	58,  // 138: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	60,  // 139: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	56,  // 140: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	62,  // 141: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 142: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 143: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 144: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 145: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 146: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 147: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 148: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 149: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 150: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 151: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 152: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 153: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	109, // 154: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	110, // 155: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	94,  // 156: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	111, // 157: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	112, // 158: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 159: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	75,  // 160: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	44,  // 161: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	42,  // 162: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	46,  // 163: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	52,  // 164: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	91,  // 165: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	113, // 166: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	80,  // 167: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	137, // [137:168] is the sub-list for method output_type
-	106, // [106:137] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	40,  // 15: understudy.control.v1.ForwardedRequest.workflow_position:type_name -> understudy.control.v1.WorkflowPositionRequest
+	18,  // 16: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11,  // 17: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 18: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	43,  // 19: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	51,  // 20: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
+	56,  // 21: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
+	90,  // 22: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 23: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	62,  // 24: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	44,  // 25: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	91,  // 26: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	92,  // 27: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	93,  // 28: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	31,  // 29: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 30: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 31: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 32: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 33: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 34: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 35: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	81,  // 36: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	94,  // 37: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	89,  // 38: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	69,  // 39: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 40: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 41: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	61,  // 42: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 43: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 44: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
+	23,  // 45: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 46: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 47: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	47,  // 48: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	52,  // 49: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	57,  // 50: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
+	95,  // 51: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 52: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	63,  // 53: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	45,  // 54: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	96,  // 55: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	97,  // 56: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	98,  // 57: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	99,  // 58: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 59: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 60: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	86,  // 61: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 62: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 63: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 64: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 65: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 66: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 67: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	100, // 68: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 69: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 70: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 71: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 72: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	70,  // 73: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	42,  // 74: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
+	42,  // 75: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
+	46,  // 76: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	47,  // 77: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	46,  // 78: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	53,  // 79: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	53,  // 80: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	47,  // 81: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	57,  // 82: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
+	101, // 83: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	101, // 84: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	102, // 85: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	81,  // 86: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	75,  // 87: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	74,  // 88: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	71,  // 89: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	42,  // 90: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	73,  // 91: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	76,  // 92: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	76,  // 93: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	87,  // 94: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	103, // 95: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	101, // 96: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	70,  // 97: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	76,  // 98: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	104, // 99: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	105, // 100: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	79,  // 101: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	50,  // 102: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	72,  // 103: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	72,  // 104: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	67,  // 105: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	80,  // 106: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	106, // 107: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 108: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	84,  // 109: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	85,  // 110: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	66,  // 111: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	60,  // 112: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	62,  // 113: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	58,  // 114: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	64,  // 115: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 116: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 117: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 118: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 119: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 120: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 121: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 122: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 123: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 124: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 125: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 126: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 127: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	107, // 128: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	108, // 129: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	92,  // 130: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	109, // 131: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	110, // 132: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 133: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	40,  // 134: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	77,  // 135: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	43,  // 136: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	44,  // 137: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	48,  // 138: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	54,  // 139: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	88,  // 140: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	111, // 141: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	82,  // 142: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	81,  // 143: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	61,  // 144: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	63,  // 145: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	59,  // 146: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	65,  // 147: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 148: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 149: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 150: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 151: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 152: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 153: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 154: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 155: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 156: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 157: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 158: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 159: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	112, // 160: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	113, // 161: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	97,  // 162: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	114, // 163: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	115, // 164: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 165: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 166: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	78,  // 167: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	47,  // 168: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	45,  // 169: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	49,  // 170: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	55,  // 171: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	94,  // 172: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	116, // 173: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	83,  // 174: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	143, // [143:175] is the sub-list for method output_type
+	111, // [111:143] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -8510,6 +8815,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_ShowInflight)(nil),
 		(*ForwardedRequest_Handover)(nil),
 		(*ForwardedRequest_ControlWorkflows)(nil),
+		(*ForwardedRequest_WorkflowPosition)(nil),
 		(*ForwardedRequest_AdoptFailed)(nil),
 		(*ForwardedRequest_RetryFailedBatch)(nil),
 		(*ForwardedRequest_EditFailed)(nil),
@@ -8540,6 +8846,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_ShowInflight)(nil),
 		(*ForwardedResponse_Handover)(nil),
 		(*ForwardedResponse_ControlWorkflows)(nil),
+		(*ForwardedResponse_WorkflowPosition)(nil),
 		(*ForwardedResponse_AdoptFailed)(nil),
 		(*ForwardedResponse_RetryFailedBatch)(nil),
 		(*ForwardedResponse_EditFailed)(nil),
@@ -8561,7 +8868,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   85,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

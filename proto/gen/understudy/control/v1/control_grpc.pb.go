@@ -46,6 +46,7 @@ const (
 	ControlService_EraseHistory_FullMethodName     = "/understudy.control.v1.ControlService/EraseHistory"
 	ControlService_ListAudit_FullMethodName        = "/understudy.control.v1.ControlService/ListAudit"
 	ControlService_ControlWorkflows_FullMethodName = "/understudy.control.v1.ControlService/ControlWorkflows"
+	ControlService_WorkflowPosition_FullMethodName = "/understudy.control.v1.ControlService/WorkflowPosition"
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
 	ControlService_ReloadCluster_FullMethodName    = "/understudy.control.v1.ControlService/ReloadCluster"
@@ -114,6 +115,8 @@ type ControlServiceClient interface {
 	ListAudit(ctx context.Context, in *v11.ListAuditRequest, opts ...grpc.CallOption) (*v11.ListAuditResponse, error)
 	// ControlWorkflows starts or stops workflows of the running adapter, on the master as Handover.
 	ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error)
+	// WorkflowPosition shows or sets how far the consumer of a workflow has read, on the master as Handover.
+	WorkflowPosition(ctx context.Context, in *WorkflowPositionRequest, opts ...grpc.CallOption) (*WorkflowPositionResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
 	// refused (FAILED_PRECONDITION) where it would cost a takeover, unless that is forced.
 	RestartPlugin(ctx context.Context, in *RestartPluginRequest, opts ...grpc.CallOption) (*RestartPluginResponse, error)
@@ -380,6 +383,16 @@ func (c *controlServiceClient) ControlWorkflows(ctx context.Context, in *Control
 	return out, nil
 }
 
+func (c *controlServiceClient) WorkflowPosition(ctx context.Context, in *WorkflowPositionRequest, opts ...grpc.CallOption) (*WorkflowPositionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WorkflowPositionResponse)
+	err := c.cc.Invoke(ctx, ControlService_WorkflowPosition_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) RestartPlugin(ctx context.Context, in *RestartPluginRequest, opts ...grpc.CallOption) (*RestartPluginResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RestartPluginResponse)
@@ -518,6 +531,8 @@ type ControlServiceServer interface {
 	ListAudit(context.Context, *v11.ListAuditRequest) (*v11.ListAuditResponse, error)
 	// ControlWorkflows starts or stops workflows of the running adapter, on the master as Handover.
 	ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error)
+	// WorkflowPosition shows or sets how far the consumer of a workflow has read, on the master as Handover.
+	WorkflowPosition(context.Context, *WorkflowPositionRequest) (*WorkflowPositionResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
 	// refused (FAILED_PRECONDITION) where it would cost a takeover, unless that is forced.
 	RestartPlugin(context.Context, *RestartPluginRequest) (*RestartPluginResponse, error)
@@ -613,6 +628,9 @@ func (UnimplementedControlServiceServer) ListAudit(context.Context, *v11.ListAud
 }
 func (UnimplementedControlServiceServer) ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ControlWorkflows not implemented")
+}
+func (UnimplementedControlServiceServer) WorkflowPosition(context.Context, *WorkflowPositionRequest) (*WorkflowPositionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WorkflowPosition not implemented")
 }
 func (UnimplementedControlServiceServer) RestartPlugin(context.Context, *RestartPluginRequest) (*RestartPluginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RestartPlugin not implemented")
@@ -1066,6 +1084,24 @@ func _ControlService_ControlWorkflows_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_WorkflowPosition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WorkflowPositionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).WorkflowPosition(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_WorkflowPosition_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).WorkflowPosition(ctx, req.(*WorkflowPositionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_RestartPlugin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RestartPluginRequest)
 	if err := dec(in); err != nil {
@@ -1304,6 +1340,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ControlWorkflows",
 			Handler:    _ControlService_ControlWorkflows_Handler,
+		},
+		{
+			MethodName: "WorkflowPosition",
+			Handler:    _ControlService_WorkflowPosition_Handler,
 		},
 		{
 			MethodName: "RestartPlugin",

@@ -1,0 +1,78 @@
+package adapter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// ErrNoPosition is returned for a workflow whose consumer keeps no position.
+var ErrNoPosition = errors.New("its consumer has no position; http_poll has one, and sql with the option position")
+
+// Position returns how far the consumer of a workflow has read, also while the workflow is stopped.
+func (a *Adapter) Position(ctx context.Context, id string) (component.Position, error) {
+	r := a.current.Load()
+	if r == nil {
+		return component.Position{}, ErrNotRunning
+	}
+	positioner, err := a.positioner(id)
+	if err != nil {
+		return component.Position{}, err
+	}
+	return positioner.Position(r.consumerContext(ctx))
+}
+
+// SetPosition moves the position of a workflow in any state, and returns when the standbys have it. See component.Positioner.
+func (a *Adapter) SetPosition(ctx context.Context, id, value string) error {
+	r, err := a.lockRun(ctx) // a reload must not replace the consumer meanwhile
+	if err != nil {
+		return err
+	}
+	defer a.unlock()
+	positioner, err := a.positioner(id)
+	if err != nil {
+		return err
+	}
+	if r.Understood() < component.FormatState {
+		return errors.New("a node of the cluster cannot keep positions; upgrade all nodes first")
+	}
+	return positioner.SetPosition(r.consumerContext(ctx), value)
+}
+
+func (a *Adapter) positioner(id string) (component.Positioner, error) {
+	var ids []string
+	for _, u := range a.units() {
+		w := u.shown.Load()
+		if w.Config.ID != id {
+			ids = append(ids, w.Config.ID)
+			continue
+		}
+		if positioner := w.Consumer.Positioner(); positioner != nil {
+			return positioner, nil
+		}
+		return nil, fmt.Errorf("workflow %s: %w", id, ErrNoPosition)
+	}
+	return nil, fmt.Errorf("%w: %q; the workflows are %s", ErrNoSuchWorkflow, id, strings.Join(ids, ", "))
+}
+
+// positionOf returns nil unless the adapter runs, and the consumer has a position.
+//
+//nolint:contextcheck // Position does not block, and its context only carries the mirror
+func (a *Adapter) positionOf(w *workflow) *component.Position {
+	r := a.current.Load()
+	if r == nil || w.Consumer == nil {
+		return nil
+	}
+	positioner := w.Consumer.Positioner()
+	if positioner == nil {
+		return nil
+	}
+	position, err := positioner.Position(r.consumerContext(context.Background()))
+	if err != nil {
+		return nil // the consumer fails for the same reason
+	}
+	return &position
+}
