@@ -47,6 +47,9 @@ func (b builder) consumer(s *steptree.Step) (consumer ports.Consumer, err error)
 	}
 	named := s.Definition != nil || identity == nil && (b.namesByKey(s) || resumesPaging(s))
 	if instance != nil {
+		if err := b.limitRate(instance); err != nil {
+			return nil, err
+		}
 		instance.Unnamed = !named
 		consumer = instance.Consumer(b.memory)
 	} else if input, err := benthos.NewConsumer(b.runtime, s.Path, s.Node, isStrict(s)); err != nil {

@@ -44,8 +44,8 @@ func (a *analyzer) check(s *steptree.Step, complete bool) (faults []error) {
 	}
 	switch {
 	case s.Definition != nil:
-		_, wrong := a.instance(s)
-		faults = append(wrong, faults...)
+		instance, wrong := a.instance(s)
+		faults = slices.Concat(wrong, faults, a.checkRateLimit(s, instance))
 	case !s.Routes:
 		_, wrong := a.nestedServices(s)
 		faults = slices.Concat(wrong, faults, document.Without(a.lint(s, s.Registered()), wrong))

@@ -27,6 +27,7 @@ var conformanceRuns = map[string]string{
 	"http service":         "conformance_test.go TestHTTPConformance",
 	"http_client consumer": "conformance_wrapped_test.go TestHTTPClientConformance",
 	"imap consumer":        "connectors/mail/consumer_test.go TestConsumerConformance",
+	"http_poll consumer":   "connectors/http/httppoll/conformance_test.go TestConformance",
 	"jetstream consumer":   "connectors/jetstream/conformance_test.go TestConsumerConformance",
 	"jetstream producer":   "connectors/jetstream/conformance_test.go TestProducerConformance",
 	"kafka consumer":       "connectors/kafka/main_test.go TestBroker",

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/amqp"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/cron"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbenthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httppoll"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mail"
@@ -50,7 +51,7 @@ func Builtin() []component.Definition { return append(bridged(), nativeTypes(nil
 // bridged returns the built-in components that only run through package bridge, like those of users.
 func bridged() []component.Definition {
 	connectors := slices.Concat(
-		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
+		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), httppoll.Components(), jetstream.Components(),
 		kafka.Components(), mail.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
 	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), pgp.Components(), reply.Components())

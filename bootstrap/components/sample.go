@@ -37,7 +37,7 @@ func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sa
 	case sample.File == "" && declared.MakeSample != nil:
 		messages = deliveryOf(declared.MakeSample())
 	case sample.File == "":
-		err = fmt.Errorf("the consumer %s needs a sample; usage: bootstrap try WORKFLOW FILE", s.Type)
+		messages, note, err = f.fetchSample(ctx, s, most)
 	case s.Type == typeHTTP || s.Type == "http_server":
 		messages, note, err = f.sampleRequest(s, sample)
 		sample.Metadata = nil
@@ -46,9 +46,7 @@ func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sa
 	case declared.ReadSample != nil:
 		var read []*component.Delivery
 		read, note, err = declared.ReadSample(ctx, sample.File, most)
-		for _, d := range read {
-			messages = append(messages, ports.Delivery{Batch: message.NewBatch(bridge.Import(d.Parts)), Fault: d.Fault})
-		}
+		messages = importSample(read)
 	default:
 		part := &component.Message{}
 		part.Content, err = os.ReadFile(sample.File)
@@ -79,6 +77,33 @@ func withAliases(note string, messages []ports.Delivery) string {
 	}
 	text := "message-id gives " + strings.Join(aliases, ", ") + "; a node does not deliver a message with a value that it has received before"
 	return strings.TrimPrefix(note+"; "+text, "; ")
+}
+
+// sampleFetcher is a consumer that can read its first messages without changing its source.
+type sampleFetcher interface {
+	FetchSample(ctx context.Context, most int) (messages []*component.Delivery, note string, err error)
+}
+
+// fetchSample reads from the source of a consumer, in place of a file.
+func (f *Factory) fetchSample(ctx context.Context, s *steptree.Step, most int) ([]ports.Delivery, string, error) {
+	if s.Definition != nil {
+		instance, err := f.analyzer.standalone(s, s.Node)
+		if err != nil {
+			return nil, "", err
+		}
+		if fetcher, is := instance.Component.(sampleFetcher); is {
+			read, note, err := fetcher.FetchSample(ctx, most)
+			return importSample(read), note, f.secrets.Error(err)
+		}
+	}
+	return nil, "", fmt.Errorf("the consumer %s needs a sample; usage: bootstrap try WORKFLOW FILE", s.Type)
+}
+
+func importSample(read []*component.Delivery) (messages []ports.Delivery) {
+	for _, d := range read {
+		messages = append(messages, ports.Delivery{Batch: message.NewBatch(bridge.Import(d.Parts)), Fault: d.Fault})
+	}
+	return messages
 }
 
 func deliveryOf(part *component.Message) []ports.Delivery {

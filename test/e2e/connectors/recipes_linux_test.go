@@ -59,46 +59,36 @@ func tryOrderLines(r *recipe) {
 }
 
 func tryPagedAPI(r *recipe) {
-	var changes atomic.Pointer[string]
-	changes.Store(new(`{"items": [], "next": ""}`))
-	var laterRequests atomic.Int64
+	var listed, since atomic.Pointer[string]
+	listed.Store(new(r.block("sample")))
 	url := r.serve(func(w http.ResponseWriter, request *http.Request) {
-		text := r.block("sample")
-		switch since := request.FormValue("since"); {
-		case since == "2026-03-02T10:25:00Z":
-			text = *changes.Load()
-			laterRequests.Add(1)
-		case since > "2026-03-02T10:25:00Z" && since < "2999":
-			text = *changes.Load()
-		}
-		pages := strings.Split(text, "\n")
+		since.Store(new(request.FormValue("since")))
+		pages := strings.Split(*listed.Load(), "\n")
 		if page, known := map[string]int{"": 0, "b2s+Mg==": 1}[request.FormValue("cursor")]; known && page < len(pages) {
 			fmt.Fprint(w, pages[page])
 		} else {
 			w.WriteHeader(http.StatusBadRequest)
 		}
 	})
+	r.readme = strings.NewReplacer("poll: 15m", "poll: 100ms", "overlap: 5m", "overlap: 100ms").Replace(r.readme)
 	check := psql("select id, state, updated from tickets order by id")
 	r.launch("API_URL=" + url)
-	eventually(r.t, "a run without changes has ended", func() error {
-		if n := laterRequests.Load(); n < 2 {
-			return fmt.Errorf("%d requests have the watermark", n)
+	r.awaitResult(check)
+	eventually(r.t, "the requests have the newest position", func() error {
+		if got := *since.Load(); got != "2026-03-02T11:30:00+01:00" {
+			return fmt.Errorf("they have %s", got)
 		}
 		return nil
 	})
-	r.awaitResult(check)
-	changes.Store(new(r.edited("sample", "open", "lost", "null", `"unknown"`)))
-	r.awaitFailed("Bad Request")
-	r.await(check, r.block("result"))
-	changes.Store(new(r.edited("sample", "open", "solved")))
-	r.await(check, r.edited("result", "open", "solved"))
-	// A time in the future must not become the watermark.
-	changes.Store(new(`{"items": [{"id": 1, "state": "open", "updated": "2999-06-01T00:00:00Z"}]}`))
+	// The first ticket is refused, and does not block the second.
+	listed.Store(new(r.edited("sample", "03-02", "03-03", `"open"`, "null", "closed", "solved")))
+	r.awaitFailed("not-null")
+	r.await(check, r.edited("result", "closed|2026-03-02", "solved|2026-03-03"))
+	// A time in the future does not hide later changes.
+	listed.Store(new(`{"items": [{"id": 1, "state": "open", "updated": "2999-06-01T00:00:00Z"}]}`))
 	r.await(psql("select count(*) from tickets"), "3")
-	for _, state := range []string{"reopened", "waiting"} {
-		changes.Store(new(r.edited("sample", "open", state)))
-		r.await(check+" | tail -n 2", r.edited("result", "open", state))
-	}
+	listed.Store(new(r.edited("sample", "03-02", "03-04")))
+	r.await(check+" | tail -n 2", r.edited("result", "03-02", "03-04"))
 }
 
 func tryOutbox(r *recipe) {

@@ -92,6 +92,11 @@ func Parse(text string, location *time.Location) (cron.Schedule, error) {
 	return parse(text, location, false)
 }
 
+// ParseCrontab is Parse with the rule of the option crontab-days.
+func ParseCrontab(text string, location *time.Location) (cron.Schedule, error) {
+	return parse(text, location, true)
+}
+
 func parse(text string, location *time.Location, crontabDays bool) (cron.Schedule, error) {
 	if strings.Contains(text, "TZ=") {
 		return nil, fmt.Errorf("the time zone belongs into timezone")

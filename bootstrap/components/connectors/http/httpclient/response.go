@@ -30,9 +30,11 @@ type answer struct {
 	bodyless bool
 	// address is where the request was sent, before any redirect.
 	address *url.URL
-	status  int
-	header  http.Header
-	body    []byte
+	// final is the address that has answered.
+	final  *url.URL
+	status int
+	header http.Header
+	body   []byte
 	// stream takes the place of body for a client that streams. The caller closes it.
 	stream io.ReadCloser
 }
@@ -45,7 +47,7 @@ type readCloser struct {
 
 // read decodes the body of a response, and closes it unless it becomes the stream. The answer is never nil.
 func (c *Client) read(ctx context.Context, response *http.Response) (*answer, error) {
-	got := &answer{status: response.StatusCode, header: response.Header}
+	got := &answer{status: response.StatusCode, header: response.Header, final: response.Request.URL}
 	got.bodyless = response.Request.Method == http.MethodHead ||
 		got.status == http.StatusNoContent || got.status == http.StatusResetContent || got.status == http.StatusNotModified
 	used := c.wantsBody && c.isSuccess(got.status) || c.verdict != nil

@@ -1,0 +1,142 @@
+package httpclient
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Fetcher sends the requests of a consumer that reads pages. All of them go to the server that url names, because any header may be a
+// credential. The Host of a call must render the templates for one empty part. It is safe for concurrent use.
+type Fetcher struct {
+	base
+	server *url.URL
+}
+
+// Page is the response to a request of a Fetcher.
+type Page struct {
+	// URL is where the response has come from, after any redirect.
+	URL    *url.URL
+	Header http.Header
+	Body   []byte
+	// Date is the time of the server, or zero.
+	Date time.Time
+}
+
+// FetcherOptions returns the options that NewFetcher reads.
+func FetcherOptions() []component.Option {
+	shared := []string{
+		"url", "verb", "headers", "proxy_url", "disable_http2", "timeout", "retries", "retry_period", "max_retry_backoff", "dump_request_log_level",
+	}
+	options := slices.DeleteFunc(optionsWith(http.MethodGet), func(o component.Option) bool { return !slices.Contains(shared, o.Name) })
+	options[slices.IndexFunc(options, func(o component.Option) bool { return o.Name == "timeout" })].Default = "30s"
+	payload := component.Option{Name: "payload", Type: component.TypeTemplate, Doc: "The body of each request."}
+	return slices.Concat(options, []component.Option{payload}, securityOptions())
+}
+
+// NewFetcher reports the errors of the options to them. It returns another error if the certificates cannot be read.
+func NewFetcher(options *component.Config, env component.Env) (*Fetcher, error) {
+	f, own, node := &Fetcher{}, FetcherOptions(), options.Node()
+	node.Items = slices.DeleteFunc(slices.Clone(node.Items), func(item component.Node) bool {
+		return item.Key == "payload" || !slices.ContainsFunc(own, func(o component.Option) bool { return o.Name == item.Key })
+	})
+	complete := component.Parse(optionsWith(http.MethodGet), node, env.Dir) // the other options of a client keep their defaults
+	if complete.Err() != nil {
+		return f, options.Err()
+	}
+	if err := f.init(complete, env); err != nil || complete.Err() != nil {
+		return f, cmp.Or(complete.Err(), err)
+	}
+	f.config.polls, f.config.wantsBody = true, true
+	f.config.payload, f.config.timeout = options.String("payload"), options.Duration("timeout")
+	f.config.headers = map[string]string{"Accept": "application/json"}
+	for name, value := range options.Map("headers") {
+		f.config.headers[http.CanonicalHeaderKey(name)] = value
+	}
+	var fixed bool
+	if f.server, fixed = f.config.address.origin(); !fixed {
+		options.Errorf("url", "want one whose scheme and host are no expressions, such as https://example.com/tickets?since=${! @position }")
+	}
+	return f, nil
+}
+
+// Templates returns the sources of all templates of a request.
+func (f *Fetcher) Templates() []string {
+	return slices.AppendSeq([]string{f.config.url, f.config.payload}, maps.Values(f.config.headers))
+}
+
+// Fetch requests the option url, or a link if that is not nil.
+func (f *Fetcher) Fetch(ctx context.Context, link *url.URL) (*Page, error) {
+	open, err := f.client()
+	if err != nil {
+		return nil, err
+	}
+	return f.fetch(ctx, *open, link)
+}
+
+// Try requests the option url once, and need not be open. It returns component.ErrNoConnectionTest for a login by a refresh token, whose
+// use could end the login of the master.
+func (f *Fetcher) Try(ctx context.Context) (*Page, error) {
+	if f.config.oauth2.enabled && f.config.oauth2.refreshes() {
+		return nil, component.ErrNoConnectionTest
+	}
+	client, err := newClient(f.config, f.shared, f.log)
+	if err != nil {
+		return nil, err
+	}
+	defer client.close()
+	client.retries, client.failsOver = 0, true
+	return f.fetch(ctx, *client, nil)
+}
+
+// fetch changes its copy of the client.
+func (f *Fetcher) fetch(ctx context.Context, client Client, link *url.URL) (*Page, error) {
+	if link != nil {
+		if err := f.CheckLink(link); err != nil {
+			return nil, err
+		}
+		withLogin := *link
+		withLogin.User = f.server.User
+		client.address = urlTemplate{{text: withLogin.String()}}
+	}
+	confined := *client.http
+	confined.CheckRedirect = func(request *http.Request, before []*http.Request) error {
+		if !f.serves(request.URL) {
+			return http.ErrUseLastResponse
+		}
+		return client.checkRedirect(request, before)
+	}
+	client.http = &confined
+	got, err := client.send(ctx, []*component.Message{component.NewMessage(nil)}, delivery{})
+	if err != nil {
+		return nil, err
+	}
+	f.shared.holds.note(got.address, got.header, f.config.maxPause) // a server may set the pace with any status
+	page := &Page{URL: got.final, Header: got.header, Body: got.body}
+	page.Date, _ = parseDate(got.header.Get("Date")) // zero without the header
+	return page, nil
+}
+
+// CheckLink returns an error if Fetch would refuse a link.
+func (f *Fetcher) CheckLink(link *url.URL) error {
+	if f.serves(link) {
+		return nil
+	}
+	return fmt.Errorf("the next page is on another server, %s://%s, which must not get the credentials for %s://%s; "+
+		"use that server in url, or read a cursor with next-page", link.Scheme, link.Host, f.server.Scheme, f.server.Host)
+}
+
+// serves reports whether an address has the scheme, the host and the port of the server.
+func (f *Fetcher) serves(address *url.URL) bool {
+	usual := map[string]string{"http": "80", "https": "443"}[f.server.Scheme]
+	samePort := cmp.Or(address.Port(), usual) == cmp.Or(f.server.Port(), usual)
+	return address.Scheme == f.server.Scheme && strings.EqualFold(address.Hostname(), f.server.Hostname()) && samePort
+}

@@ -1,0 +1,172 @@
+package httppoll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/poll"
+	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The pauses after polls that have failed double from the first to the longest, or to the option poll if that is shorter.
+const (
+	firstPause   = time.Second
+	longestPause = time.Minute
+)
+
+// Consumer delivers each new or changed item of an API once.
+type Consumer struct {
+	*poll.Poller
+	source    *source
+	start     poll.Value
+	rateLimit string
+	// timing and pauses are used by Open and by the goroutine that receives.
+	timing timing
+	pauses wait.Backoff
+	// moved has a value after an operator has set the position.
+	moved chan struct{}
+}
+
+var (
+	_ component.Positioner       = (*Consumer)(nil)
+	_ component.ConnectionTester = (*Consumer)(nil)
+	_ component.Surveyor         = (*Consumer)(nil)
+)
+
+func newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
+	fetcher, err := httpclient.NewFetcher(options, env)
+	c := &Consumer{
+		source: newSource(fetcher, newLayout(options)), start: readStart(options), rateLimit: options.String("rate_limit"),
+		timing: readTiming(options, env), moved: make(chan struct{}, 1),
+	}
+	c.pauses = wait.Backoff{First: min(firstPause, c.timing.pause), Longest: min(longestPause, max(c.timing.pause, firstPause))}
+	c.Poller = poll.New(poll.Config{
+		Env: env, Source: c.source, Identity: identityOf(options), Start: c.start, Overlap: options.Duration("overlap"),
+		First: c.timing.first,
+		Next: func(ended time.Time) time.Time {
+			c.pauses.Reset()
+			return c.timing.next(ended)
+		},
+	})
+	return c, err
+}
+
+// RateLimit returns the name of the rate limit resource, or "".
+func (c *Consumer) RateLimit() string { return c.rateLimit }
+
+// LimitRate makes each request wait until access returns no pause. It is called before Open.
+func (c *Consumer) LimitRate(access func(context.Context) (time.Duration, error)) {
+	c.source.fetcher.LimitRate(access)
+}
+
+// Open sends no request.
+func (c *Consumer) Open(ctx context.Context) error {
+	if err := c.source.fetcher.Open(ctx); err != nil {
+		return err
+	}
+	c.timing.open(ctx)
+	if err := c.Poller.Open(ctx); err != nil {
+		return errors.Join(err, c.source.fetcher.Close(ctx))
+	}
+	return nil
+}
+
+// Close ends the connections.
+func (c *Consumer) Close(ctx context.Context) error {
+	return errors.Join(c.Poller.Close(ctx), c.source.fetcher.Close(ctx))
+}
+
+// Receive waits for the next item. It repeats a failed poll itself, while Unconnected has the reason: the node would request all pages
+// again within seconds, and restart the workflow.
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
+	for {
+		delivery, err := c.Poller.Receive(ctx)
+		if err == nil {
+			if unusable, is := errors.AsType[*unusableError](delivery.Fault); is {
+				delivery.ID = unusable.id // its position may be borrowed, and differ in the next poll
+			}
+			return delivery, nil
+		}
+		if ctx.Err() != nil || c.Unconnected() == nil || component.HostFrom(ctx).Draining() {
+			return nil, err
+		}
+		pause := c.pauses.Next()
+		c.timing.log.Warn("the poll has failed, trying again", "error", err, "pause", pause)
+		select {
+		case <-time.After(pause):
+		case <-c.moved:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// SetPosition implements component.Positioner.
+func (c *Consumer) SetPosition(ctx context.Context, value string) error {
+	err := c.Poller.SetPosition(ctx, value)
+	select {
+	case c.moved <- struct{}{}:
+	default:
+	}
+	return err
+}
+
+// firstPage requests what a new workflow would.
+func (c *Consumer) firstPage(ctx context.Context) (*httpclient.Page, map[string]string, error) {
+	request := poll.Request{After: poll.Cursor{Value: c.start}}
+	page, err := c.source.fetcher.Try(c.source.rendering(ctx, request))
+	return page, variablesOf(request), err
+}
+
+// TestConnection requests the first page, and applies the expressions to it. With a refresh token it only connects.
+func (c *Consumer) TestConnection(ctx context.Context) error {
+	page, variables, err := c.firstPage(ctx)
+	if errors.Is(err, component.ErrNoConnectionTest) {
+		return c.source.fetcher.TestConnection(ctx)
+	} else if err != nil {
+		return err
+	}
+	items, next, err := c.source.layout.read(page.Body, page.Header, variables)
+	if err != nil {
+		return err
+	}
+	usable := slices.IndexFunc(items, func(item poll.Item) bool { return item.Fault == nil })
+	switch {
+	case usable < 0 && len(items) > 0:
+		return items[0].Fault
+	case usable >= 0 && !c.start.IsZero() && c.start.Kind() != items[usable].Position.Kind():
+		return fmt.Errorf("start is %s, but the position of an item is %s", c.start.Kind(), items[usable].Position.Kind())
+	}
+	link, err := c.source.linkTo(next, page.URL)
+	if link != nil {
+		return c.source.fetcher.CheckLink(link)
+	}
+	return err
+}
+
+// FetchSample returns the first messages of the first page, for "bootstrap try". It needs no Open, and saves nothing.
+func (c *Consumer) FetchSample(ctx context.Context, most int) (messages []*component.Delivery, note string, err error) {
+	page, variables, err := c.firstPage(ctx)
+	if errors.Is(err, component.ErrNoConnectionTest) {
+		return nil, "", errors.New("a request would use up the refresh token of the master; save a response in a file, and run bootstrap try WORKFLOW FILE")
+	} else if err != nil {
+		return nil, "", err
+	}
+	return c.source.layout.sample(page.Body, page.Header, variables, most)
+}
+
+// Survey warns of a request that would read only the first page.
+func (c *Consumer) Survey() []component.Finding {
+	if !c.source.usesPage || c.source.layout.next != nil {
+		return nil
+	}
+	return []component.Finding{{
+		Option: "url", Warning: true,
+		Message: "the request uses @page, but without next-page only a Link header leads to further pages; set next-page, or remove @page",
+	}}
+}

@@ -1,0 +1,103 @@
+package httppoll
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	robfig "github.com/robfig/cron/v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/cron"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// markTimeout bounds the write of the mark. Without the mark a takeover costs one more poll, or waits for the next tick.
+const markTimeout = 5 * time.Second
+
+// timing decides when to poll. With a schedule it keeps the time of the last complete poll in the mirror, so that a tick is not skipped
+// if it falls into a takeover, a stop or a poll that crashes.
+type timing struct {
+	pause time.Duration
+	// schedule is nil if pause applies.
+	schedule robfig.Schedule
+	mark     string
+	log      *slog.Logger
+	// memory is that of the current term. It is nil outside of a node.
+	memory *ports.Memory
+}
+
+func readTiming(options *component.Config, env component.Env) timing {
+	t := timing{pause: options.Duration("poll"), mark: env.Path + "/polled", log: env.Logger.With("component", env.Path)}
+	text, zone := options.String("schedule"), options.String("timezone")
+	if text == "" {
+		if zone != "" {
+			options.Errorf("timezone", "applies only to schedule; set that, or remove timezone")
+		}
+		return t
+	}
+	if options.Has("poll") {
+		options.Errorf("schedule", "want either poll or schedule, not both")
+	}
+	location := time.Local
+	var err error
+	if zone != "" {
+		if location, err = time.LoadLocation(zone); err != nil {
+			options.Errorf("timezone", "%q: want a time zone, such as Europe/Berlin: %v", zone, err)
+			return t
+		}
+	}
+	if t.schedule, err = cron.ParseCrontab(text, location); err != nil {
+		options.Errorf("schedule", "%q: %v", text, err)
+	}
+	return t
+}
+
+// open begins a new schedule now.
+func (t *timing) open(ctx context.Context) {
+	t.memory = ports.CallOf(ctx).Memory
+	if _, known := t.polled(); !known {
+		t.remember(ctx, time.Now())
+	}
+}
+
+// first is poll.Config.First.
+func (t *timing) first(opened time.Time) time.Time {
+	if t.schedule == nil {
+		return opened
+	}
+	if polled, known := t.polled(); known && polled.Before(opened) {
+		return t.schedule.Next(polled)
+	}
+	return t.schedule.Next(opened)
+}
+
+// next is poll.Config.Next.
+//
+//nolint:contextcheck // the poller has no context for it
+func (t *timing) next(ended time.Time) time.Time {
+	if t.schedule == nil {
+		return ended.Add(t.pause)
+	}
+	t.remember(context.Background(), ended)
+	return t.schedule.Next(ended)
+}
+
+func (t *timing) polled() (time.Time, bool) {
+	if t.memory == nil {
+		return time.Time{}, false
+	}
+	at, err := time.Parse(time.RFC3339Nano, t.memory.Recall(t.mark))
+	return at, err == nil
+}
+
+func (t *timing) remember(ctx context.Context, polled time.Time) {
+	if t.memory == nil || t.schedule == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, markTimeout)
+	defer cancel()
+	if err := t.memory.Remember(ctx, t.mark, polled.UTC().Format(time.RFC3339Nano)); err != nil {
+		t.log.Debug("the time of the last poll is not in the mirror", "reason", err)
+	}
+}
