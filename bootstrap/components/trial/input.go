@@ -116,10 +116,14 @@ func (t *Trial) ReadSample(ctx context.Context, sample components.Sample, most i
 	if note != "" {
 		notes = append(notes, note)
 	}
+	origin := "file"
+	if sample.File == "" {
+		origin = "source"
+	}
 	if len(deliveries) == 0 {
-		notes = append(notes, "the consumer makes no message of this file")
+		notes = append(notes, "the consumer makes no message of this "+origin)
 	} else if len(deliveries) > most {
-		deliveries, notes = deliveries[:most], append(notes, fmt.Sprintf("the file has more than %d messages; raise --limit to run more", most))
+		deliveries, notes = deliveries[:most], append(notes, fmt.Sprintf("the %s has more than %d messages; raise --limit to run more", origin, most))
 	}
 	for i, d := range deliveries {
 		inputs = append(inputs, Input{ID: cmp.Or(d.MessageID, fmt.Sprint("sample-", i+1)), Batches: [][]Part{partsOf(d.Batch)}, Error: textOf(d.Fault)})
