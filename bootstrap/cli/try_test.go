@@ -152,6 +152,31 @@ func TestTry(t *testing.T) {
 	w.expect("try,orders,orders.csv,--limit=1,--live,lookup", exitOK, `"tier":"real"`)
 }
 
+func TestTryShowsSeveralStatements(t *testing.T) {
+	w := newWorkbench(t)
+	w.write("sale", `{"customer": "Acme", "lines": [{"sku": "bolt"}, {"sku": "nut"}]}`)
+	w.write("adapter.yaml", `
+adapter:
+  id: shop
+  channels:
+    - workflows:
+        - id: sales
+          consumer: {fs: {directory: in}}
+          services: [{produce: {sql: {url: 'postgres://127.0.0.1:1/log', statements: [{statement: 'insert into log values ($1)', values: ['this.customer.length()']}]}}}]
+          producer:
+            sql:
+              url: 'mysql://shop@127.0.0.1:1/shop'
+              statements:
+                - {statement: 'insert into sales (customer) values (?)', values: [this.customer], as: sale}
+                - {for-each: this.lines, statement: 'insert into sale_lines values (?, ?)', values: ['@sale.last_insert_id', this.sku]}
+`)
+	w.expect("try,sales,sale", exitOK, "statement 1 values: 4", "statement 1: insert into sales", `statement 1 values: "Acme"`,
+		`statement 2 values: ("<sale.last_insert_id>", "bolt"), ("<sale.last_insert_id>", "nut")`)
+	w.write("sale", `{"customer": "Acme"}`)
+	w.expect("try,sales,sale", exitError, "this.lines is null or missing")
+	w.expectNoEffects()
+}
+
 func TestTrySavesATest(t *testing.T) {
 	w := newWorkbench(t)
 	w.expect(`try,orders,orders.csv,--save,routes,--mock,lookup=root.tier = "gold"`, exitError, filepath.Join("tests", "routes.try.yaml"))

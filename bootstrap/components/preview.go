@@ -3,7 +3,6 @@ package components
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/expression"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -84,7 +84,8 @@ type Previewer interface {
 	Preview(ctx context.Context, part *component.Message) (map[string]string, error)
 }
 
-// PartsPreviewer is a Previewer for which the destination of a part depends on the other parts of its message.
+// PartsPreviewer is a Previewer for which the destination of a part depends on the other parts of its message. A nil result
+// leaves the preview to the options.
 type PartsPreviewer interface {
 	PreviewParts(parts []*component.Message) func(context.Context, *component.Message) (map[string]string, error)
 }
@@ -168,12 +169,12 @@ func (p *previewing) options(ctx context.Context, part *component.Message, previ
 	p.config.Walk(func(path string, option component.Option, owner *component.Config) {
 		result, evaluated := part.Evaluated[path]
 		switch {
-		case option.Secret || !owner.Has(option.Name):
+		case option.Secret || !owner.Has(option.Name), previews && strings.HasSuffix(path, "statements.statement"):
 		case option.Type == component.TypeString && slices.Contains(destinationOptions, option.Name):
 			fields[path] = owner.String(option.Name)
 		case previews:
 		case option.Type == component.TypeExpressions:
-			fields[path] = listOf(result.Values)
+			fields[path] = expression.Describe(result.Values)
 		case evaluated:
 			fields[path] = fmt.Sprint(result.Values...)
 		case option.Type == component.TypeTemplate:
@@ -182,21 +183,4 @@ func (p *previewing) options(ctx context.Context, part *component.Message, previ
 		failure = cmp.Or(failure, result.Err)
 	})
 	return fields, failure
-}
-
-// listOf writes values so that their types show: 7, "7", null.
-func listOf(values []any) string {
-	texts := make([]string, len(values))
-	for i, value := range values {
-		var text strings.Builder
-		encoder := json.NewEncoder(&text)
-		encoder.SetEscapeHTML(false)
-		if raw, is := value.([]byte); is {
-			fmt.Fprintf(&text, "bytes %q", raw)
-		} else if encoder.Encode(value) != nil { // NaN
-			fmt.Fprint(&text, value)
-		}
-		texts[i] = strings.TrimSpace(text.String())
-	}
-	return strings.Join(texts, ", ")
 }

@@ -3,6 +3,7 @@ package components
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 )
@@ -10,16 +11,19 @@ import (
 const adviceOnSplitLookup = "a lookup behind split reads the table that this statement changes, but runs for all rows before the first is written; " +
 	"read the file as records, or put split behind the lookup if it need not see the earlier rows"
 
-var changedTable = regexp.MustCompile("(?i)^\\s*(?:insert\\s+into|merge\\s+into|delete\\s+from|update)\\s+(?:[\"`\\w]+\\.)?[\"`]?(\\w+)")
+var changedTable = regexp.MustCompile("(?i)(?:^|;)\\s*(?:insert\\s+into|merge\\s+into|delete\\s+from|update)\\s+(?:[\"`\\w]+\\.)?[\"`]?(\\w+)")
 
 // missesEarlierRows reports whether a lookup seems to expect the writes of a producer for earlier parts of the same message.
 func (a *analyzer) missesEarlierRows(producer *steptree.Step) bool {
 	statement := func(s *steptree.Step) string { return a.declared(s).Statement }
-	table := changedTable.FindStringSubmatch(statement(producer))
-	if table == nil {
+	var tables []string
+	for _, match := range changedTable.FindAllStringSubmatch(statement(producer), -1) {
+		tables = append(tables, match[1])
+	}
+	if tables == nil {
 		return false
 	}
-	reads := regexp.MustCompile("(?i)\\b(?:from|join)\\s+(?:[\"`\\w]+\\.)?[\"`]?" + table[1] + `\b`)
+	reads := regexp.MustCompile("(?i)\\b(?:from|join)\\s+(?:[\"`\\w]+\\.)?[\"`]?(?:" + strings.Join(tables, "|") + `)\b`)
 	looksUp := false
 	for _, earlier := range a.stepsBefore(producer) {
 		if looksUp && earlier.Type == "split" {

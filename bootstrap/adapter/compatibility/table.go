@@ -135,6 +135,7 @@ var later = []Default{
 	// The defaults of 0.6.0.
 	{V06, Consumer | InAdapterFile, "http http_server", "charset", "declared", lacksRawMetadata},
 	{V06, Service | Producer, "http http_client", "get_body", "false", mayGetWithContent},
+	{V06, Service | Producer, "sql", "if-ambiguous", "fail", nil},
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

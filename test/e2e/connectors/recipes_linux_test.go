@@ -54,7 +54,7 @@ func tryOrderLines(r *recipe) {
 	r.deliver(`"version": 1`, `"version": 2`)
 	r.deliver()
 	r.deliver(`"version": 1`, `"version": 4`, "Müller", "Acme", ": 10,", ": -10,")
-	r.awaitFailed("sale_lines_quantity_check")
+	r.awaitFailed("positive_quantity")
 	r.await(check, r.edited("result", "nut", "washer"))
 }
 
@@ -208,14 +208,20 @@ const recipePages = "../../../docs/recipes"
 // recipe is an example that is made of the blocks of a page.
 type recipe struct{ *example }
 
-func newRecipe(t *testing.T, name string, database *cluster.Postgres) *recipe {
+// recipeText returns the index and the page of a recipe.
+func recipeText(t *testing.T, name string) string {
 	t.Helper()
 	index, err := os.ReadFile(filepath.Join(recipePages, "README.md"))
 	must(t, err)
 	page, err := os.ReadFile(filepath.Join(recipePages, name+".md"))
 	must(t, err)
+	return string(index) + string(page)
+}
+
+func newRecipe(t *testing.T, name string, database *cluster.Postgres) *recipe {
+	t.Helper()
 	return &recipe{example: &example{
-		t: t, readme: string(index) + string(page),
+		t: t, readme: recipeText(t, name),
 		inFolder: []string{"env", "no_proxy=127.0.0.1", "PGCLIENTENCODING=UTF8", "DATABASE=" + database.URL()},
 	}}
 }

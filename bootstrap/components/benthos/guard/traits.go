@@ -133,7 +133,7 @@ func (t *traits) addScalar(key string, node *yaml.Node) {
 	}
 	var found []*expression
 	switch {
-	case key == "values": // of sql
+	case key == "values", key == "for-each": // of sql
 		found = append(found, &expression{text: "root.value = " + node.Value, reads: true})
 	case isMappingKey(key):
 		// A result_map reads the result of a branch, not the part.

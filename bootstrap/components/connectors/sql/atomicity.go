@@ -3,6 +3,7 @@ package sql
 import (
 	"context"
 	"regexp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,45 +16,56 @@ const codeNotAtomic = "not-atomic"
 type atomicity struct {
 	// mayCommit is set if the statement may end its transaction, as DDL and procedures of MySQL can.
 	mayCommit bool
-	// table is the table that a statement of MySQL changes, or "". checked is when its engine was last looked up.
-	table    string
+	// tables are those that statements of MySQL change. checked is when their engines were last looked up.
+	tables   []string
 	checked  atomic.Pointer[time.Time]
 	problems problem.Reporter
-	// lacksRollback is set if that engine cannot roll back.
+	// lacksRollback is set if one of these engines cannot roll back.
 	lacksRollback atomic.Bool
 }
 
 var mysqlChange = regexp.MustCompile(`(?i)^\s*(?:insert|replace|update|delete)\s+(?:(?:low_priority|high_priority|delayed|quick|ignore|into|from)\s+)*` + mysqlTable)
 
-func newAtomicity(c *connection, statement string, required bool) *atomicity {
-	a := &atomicity{mayCommit: c.dialect.mayCommit(statement)}
+func newAtomicity(c *connection, statements []string, required bool) *atomicity {
+	a := &atomicity{mayCommit: slices.ContainsFunc(statements, c.dialect.mayCommit)}
 	if required {
 		a.problems = c.problems
 	}
-	if change := mysqlChange.FindStringSubmatch(maskMySQL(statement)); change != nil && c.dialect.withoutRollback != "" {
-		a.table = change[1]
+	for _, statement := range statements {
+		if change := mysqlChange.FindStringSubmatch(maskMySQL(statement)); change != nil && c.dialect.withoutRollback != "" {
+			a.tables = append(a.tables, change[1])
+		}
 	}
 	return a
 }
 
 // checkEngine looks for a table that cannot roll back, at most once in the lifetime of a session.
 func (a *atomicity) checkEngine(ctx context.Context, l *link, query string) error {
-	if last := a.checked.Load(); a.table == "" || last != nil && time.Since(*last) < lifetime {
+	if last := a.checked.Load(); a.tables == nil || last != nil && time.Since(*last) < lifetime {
 		return nil
 	}
-	engines, err := l.query(ctx, query, mysqlNames(a.table, query)...)
-	if err != nil && !isRefusal(err) {
-		return err
+	cause := ""
+	for _, table := range a.tables {
+		engines, err := l.query(ctx, query, mysqlNames(table, query)...)
+		if err != nil && !isRefusal(err) {
+			return err
+		}
+		if len(engines) > 0 {
+			cause = "writes to the table " + table + ", whose engine " + engines[0][0] + " cannot roll back"
+		}
 	}
-	a.lacksRollback.Store(len(engines) > 0)
+	a.lacksRollback.Store(cause != "")
 	a.checked.Store(new(time.Now()))
-	if len(engines) == 0 {
+	if cause == "" {
 		a.problems.Clear(codeNotAtomic)
 	} else {
-		a.report("writes to the table "+a.table+", whose engine "+engines[0][0]+" cannot roll back", "Convert the table to InnoDB")
+		a.report(cause, "Convert the table to InnoDB")
 	}
 	return nil
 }
+
+// mayEscape reports whether a rollback may leave effects.
+func (a *atomicity) mayEscape() bool { return a.mayCommit || a.lacksRollback.Load() }
 
 // watch calls execute in a transaction, and detects by a savepoint whether that has ended.
 func (a *atomicity) watch(ctx context.Context, l *link, execute func() error) error {

@@ -36,7 +36,9 @@ type connectionConfig struct {
 	strict      bool
 	// timesStated is set if the file has the option times.
 	timesStated bool
-	problems    problem.Reporter
+	// refusesAmbiguous is set by if-ambiguous: fail.
+	refusesAmbiguous bool
+	problems         problem.Reporter
 }
 
 // WriterConfig says how what is written is protected.
@@ -51,13 +53,15 @@ type WriterConfig struct {
 	atomic bool
 	// inOrder keeps the columns of a result in the order of the statement.
 	inOrder bool
+	// untracked is set by own-tables: false.
+	untracked bool
 }
 
 // ProducerConfig is what a producer is made from.
 type ProducerConfig struct {
 	connectionConfig
 	WriterConfig
-	statement string
+	work
 	// plainTarget is the result of dialect.plainTarget.
 	plainTarget string
 	groups      bool
@@ -69,7 +73,7 @@ type ProducerConfig struct {
 type ServiceConfig struct {
 	connectionConfig
 	WriterConfig
-	statement string
+	work
 	// field is where the result goes in the content; "" replaces the content.
 	field string
 	keeps keeping
@@ -130,16 +134,24 @@ func readWriter(options *component.Config, env component.Env) WriterConfig {
 	}
 }
 
-func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
-	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env), groups: options.Bool("groups")}
-	c.statement, c.byPosition = readStatement(options, c.dialect, false), options.String("key-form") == "position"
+func readProducerConfig(options *component.Config, env component.Env) (c ProducerConfig, err error) {
+	c = ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env), groups: options.Bool("groups")}
+	c.byPosition, c.refusesAmbiguous = options.String("key-form") == "position", options.String("if-ambiguous") == "fail"
+	if !options.Bool("own-tables") {
+		c.untracked, c.fenced, c.groups = true, false, false
+		for option, needsTables := range map[string]bool{"fence": options.Bool("fence"), "create-tables": c.create, "remember": true} {
+			if options.Has(option) && needsTables {
+				options.Errorf(option, "it needs the tables that own-tables: false leaves out; remove one of the two options")
+			}
+		}
+	}
+	c.work, err = readWork(options, &c.connectionConfig, false, exampleInsert)
 	c.plainTarget = c.dialect.plainTarget(c.statement)
-	c.updates().record(&c.connectionConfig, c.statement)
-	return c
+	return c, err
 }
 
-func readServiceConfig(options *component.Config, env component.Env) ServiceConfig {
-	c := ServiceConfig{
+func readServiceConfig(options *component.Config, env component.Env) (c ServiceConfig, err error) {
+	c = ServiceConfig{
 		connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env),
 		field: options.String("field"),
 		keeps: keepAllRows,
@@ -149,10 +161,9 @@ func readServiceConfig(options *component.Config, env component.Env) ServiceConf
 			c.keeps = keepOnlyRow
 		}
 	}
-	c.inOrder = options.String("key-order") == "statement"
-	c.statement = readStatement(options, c.dialect, true)
-	c.updates().record(&c.connectionConfig, c.statement)
-	return c
+	c.inOrder, c.refusesAmbiguous = options.String("key-order") == "statement", options.String("if-ambiguous") == "fail"
+	c.work, err = readWork(options, &c.connectionConfig, true, exampleQuery)
+	return c, err
 }
 
 // name is a table or a column, with its schema, and in quotes if the file has them.
@@ -188,7 +199,7 @@ func readStatement(options *component.Config, d *dialect, wantsResult bool) stri
 	if strings.Contains(statement, "${!") {
 		options.Errorf("statement", "message content must not be part of a statement: put %s there, and an expression into values", d.placeholder(1))
 	} else if d.isSeveral(statement) && (d != &postgres || wantsResult || values > 0) { // else the simple protocol runs them
-		options.Errorf("statement", "the server takes only one statement at a time: %s", d.joinStatements)
+		options.Errorf("statement", "the server takes only one statement at a time: give each its own entry in statements")
 	} else if wants := d.placeholders(statement); statement != "" && wants != values {
 		options.Errorf("values", "the statement has %d placeholders (%s), and here are %d values", wants, d.placeholder(1), values)
 	}
@@ -197,7 +208,7 @@ func readStatement(options *component.Config, d *dialect, wantsResult bool) stri
 
 // restrict implements component.Restricter for a component that writes.
 func (c WriterConfig) restrict(declared component.Capabilities) component.Capabilities {
-	declared.Fences = c.fenced
+	declared.Fences, declared.RemovesDuplicates = c.fenced, !c.untracked
 	return declared
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -24,9 +25,17 @@ func declareConsumer(options *component.Config, _ component.Env) component.Decla
 // readingStatement matches a query. If it calls a function that writes, the service records its keys as the producer does.
 var readingStatement = regexp.MustCompile(`(?i)^[\s(]*(select|with)\b`)
 
+// isQuery is a stricter readingStatement.
+func isQuery(text string) bool {
+	return readingStatement.MatchString(text) && !writeWord.MatchString(text)
+}
+
 func declareService(options *component.Config, env component.Env) component.Declaration {
 	declared := declareStatement(options, env)
 	declared.ReadsOnly, declared.SetsField = readingStatement.MatchString(declared.Statement), options.Has("field")
+	if options.Has("statements") {
+		declared.ReadsOnly = !slices.ContainsFunc(textsIn(options), func(text string) bool { return !isQuery(text) })
+	}
 	if !declared.ReadsOnly {
 		declared.Tables = nil
 	}
@@ -36,12 +45,18 @@ func declareService(options *component.Config, env component.Env) component.Decl
 func declareProducer(options *component.Config, env component.Env) component.Declaration {
 	declared := declareStatement(options, env)
 	declared.Receiver = &component.Receiver{Kind: "sql", Places: func(ctx context.Context) []string { return related(ctx, env.Adapter, env.Path) }}
+	if !options.Bool("own-tables") {
+		declared.Notes = []string{noteOnUntracked}
+	}
 	return declared
 }
 
+const noteOnUntracked = "with own-tables: false it cannot remove duplicates or fence: after a takeover or a lost response a message may be written twice, " +
+	`and an old master may write late; give the table a unique key, for example on meta("sql_key"), and let the statement skip a row that exists`
+
 func declareStatement(options *component.Config, env component.Env) component.Declaration {
 	return component.Declaration{
-		Statement: options.String("statement"), RowOption: "values", LenientRows: !options.Bool("strict"),
+		Statement: strings.Join(textsIn(options), "\n;"), RowOption: "values", LenientRows: !options.Bool("strict"),
 		Tables: func(ctx context.Context) ([]string, bool) { return Tables(ctx, env.Adapter, env.Path) },
 	}
 }

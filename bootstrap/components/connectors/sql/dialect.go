@@ -53,8 +53,8 @@ type dialect struct {
 	pipelines bool
 	// convertsNow says that the text "now" is a valid time: that of the transaction.
 	convertsNow bool
-	// joinStatements is the advice for a text with several statements.
-	joinStatements string
+	// mayCreate returns a row if the account may create tables. It is empty if the server checks that when it prepares a statement.
+	mayCreate string
 	// mayCommit reports whether a statement may end the transaction that it runs in.
 	mayCommit func(statement string) bool
 }
@@ -91,9 +91,9 @@ const queueLock = "1970500725, hashtext(f.tableoid::text || ' ' || f.adapter)"
 var postgres = dialect{
 	dialer: postgresDialer,
 	mask:   maskPostgres, passive: postgresPassive, related: postgresRelated, indirect: postgresIndirect, pipelines: true, convertsNow: true,
-	joinStatements: "join them, as in with a as (insert ...) update ..., or call a procedure",
-	mayCommit:      func(statement string) bool { return commits.MatchString(maskPostgres(statement)) },
-	placeholder:    func(i int) string { return "$" + strconv.Itoa(i) },
+	mayCreate:   "select 1 where has_schema_privilege(current_schema(), 'create')",
+	mayCommit:   func(statement string) bool { return commits.MatchString(maskPostgres(statement)) },
+	placeholder: func(i int) string { return "$" + strconv.Itoa(i) },
 	placeholders: func(statement string) (most int) {
 		for _, match := range numbered.FindAllStringSubmatch(maskPostgres(statement), -1) {
 			n, _ := strconv.Atoi(match[1])
@@ -135,13 +135,12 @@ var postgres = dialect{
 var mysqlDialect = dialect{
 	dialer: mysqlDialer,
 	mask:   maskMySQL, passive: mysqlPassive, related: mysqlRelated, indirect: mysqlIndirect,
-	joinStatements: "put them into a procedure and call that, or on MariaDB between begin not atomic and end",
-	mayCommit:      func(statement string) bool { return !mysqlVerb.MatchString(maskMySQL(statement)) },
-	placeholder:    func(int) string { return "?" },
-	placeholders:   func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
-	idle:           silence / 2,
-	readOnly:       "select 1 from dual where concat(@@global.read_only) not in ('0', 'OFF')",
-	forUpdate:      " for update",
+	mayCommit:    func(statement string) bool { return !mysqlVerb.MatchString(maskMySQL(statement)) },
+	placeholder:  func(int) string { return "?" },
+	placeholders: func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
+	idle:         silence / 2,
+	readOnly:     "select 1 from dual where concat(@@global.read_only) not in ('0', 'OFF') or concat(@@global.innodb_read_only) not in ('0', 'OFF')",
+	forUpdate:    " for update",
 	tables: []string{
 		"create table if not exists understudy_fence (adapter varchar(255) character set utf8mb4 collate utf8mb4_bin primary key, " +
 			"number bigint not null, node varchar(255) character set utf8mb4 collate utf8mb4_bin not null) engine=InnoDB",

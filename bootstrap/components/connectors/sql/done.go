@@ -23,6 +23,11 @@ type doneTable struct {
 // keysAtOnce is the number of keys in one statement.
 const keysAtOnce = 1000
 
+const (
+	findTables     = "select 1 from understudy_fence, understudy_done where 1 = 0"
+	adviceOnTables = "have an administrator run tables.sql of the manual and grant its privileges, or give the producer own-tables: false"
+)
+
 var errKnown = errors.New("the database has a part of this message already")
 
 // prepare makes sure that understudy_done and understudy_fence exist.
@@ -30,7 +35,7 @@ func (d *doneTable) prepare(ctx context.Context, l *link) error {
 	if d.ready.Load() {
 		return nil
 	}
-	_, err := l.exec(ctx, "select 1 from understudy_fence, understudy_done where 1 = 0")
+	_, err := l.exec(ctx, findTables)
 	if err != nil && !isRefusal(err) {
 		return err
 	}
@@ -39,7 +44,7 @@ func (d *doneTable) prepare(ctx context.Context, l *link) error {
 			return fmt.Errorf("understudy_fence or understudy_done is missing: create it, or set create-tables: true: %w", err)
 		}
 		if err := createTables(ctx, l, d.dialect.tables); err != nil {
-			return fmt.Errorf("create the tables for fencing and repeats: %w", err)
+			return fmt.Errorf("create the tables for fencing and repeats: %w; %s", err, adviceOnTables)
 		}
 	}
 	d.ready.Store(true)

@@ -53,7 +53,7 @@ func newGroupWriter(w *writer, plainTarget string) *groupWriter {
 	d := w.dialect
 	return &groupWriter{
 		writer: w, target: catalog{table: plainTarget}, size: 1,
-		pipelined: d.pipelines && !w.atomicity.mayCommit && !d.isSeveral(w.statement),
+		pipelined: d.pipelines && w.script == nil && !w.atomicity.mayCommit && !d.isSeveral(w.statement),
 	}
 }
 

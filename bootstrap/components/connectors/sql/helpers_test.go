@@ -104,6 +104,8 @@ type relay struct {
 	roundTrips atomic.Int64
 	// asMySQL hides that the server is MariaDB.
 	asMySQL atomic.Bool
+	// losesCommit closes the connection in place of the response to the next commit.
+	losesCommit atomic.Bool
 }
 
 func newRelay(t *testing.T, serverURL string) *relay {
@@ -128,14 +130,22 @@ func newRelay(t *testing.T, serverURL string) *relay {
 				_ = near.Close()
 				continue
 			}
-			var asked atomic.Bool
+			var asked, committing atomic.Bool
 			carry := func(to, from net.Conn, note func([]byte)) {
 				_, _ = io.Copy(noting{to, note}, from)
 				_ = errors.Join(to.Close(), from.Close())
 			}
-			open.Go(func() { carry(far, near, func([]byte) { asked.Store(true) }) })
+			open.Go(func() {
+				carry(far, near, func(data []byte) {
+					asked.Store(true)
+					committing.Store(bytes.HasSuffix(bytes.TrimRight(data, "\x00"), []byte("commit")))
+				})
+			})
 			open.Go(func() {
 				carry(near, far, func(data []byte) {
+					if committing.Load() && r.losesCommit.Swap(false) {
+						_ = near.Close()
+					}
 					if r.asMySQL.Load() {
 						copy(data, bytes.ReplaceAll(data, []byte("MariaDB"), []byte("unknown")))
 					}

@@ -31,18 +31,18 @@ func (s singleLookup) run(ctx context.Context, text string, values [][]any, visi
 	return min(done, 1), err
 }
 
-// lookUp is runAll in a read-only transaction.
-func (l *link) lookUp(ctx context.Context, text string, values [][]any, visit visitor, watcher *atomicity) (done int, err error) {
-	if s, is := l.session.(*postgresSession); is && len(values) == 1 && !watcher.mayCommit {
+// lookUp is work.run in a read-only transaction.
+func (l *link) lookUp(ctx context.Context, c *ServiceConfig, parts []*part, visit visitor, watcher *atomicity) (done int, err error) {
+	if s, is := l.session.(*postgresSession); is && len(parts) == 1 && c.script == nil && !watcher.mayCommit {
 		single := link{session: singleLookup{s}, timeout: l.timeout}
-		if done, err = single.run(ctx, text, values, visit); !s.broken() && s.conn.TxStatus() != 'I' {
+		if done, err = single.run(ctx, c.statement, valuesOf(parts), visit); !s.broken() && s.conn.TxStatus() != 'I' {
 			l.rollback(ctx)
 		}
 		return done, asContent(err)
 	}
 	err = l.transact(ctx, txReadOnly, func() error {
 		return watcher.watch(ctx, l, func() (err error) {
-			done, err = l.runAll(ctx, text, values, visit)
+			done, err = c.run(ctx, l, parts, c.style, visit)
 			return asContent(err)
 		})
 	})

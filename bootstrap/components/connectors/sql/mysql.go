@@ -37,7 +37,7 @@ func mysqlDialer(c connectionConfig) (dialFunc, error) {
 	return func(ctx context.Context, _ bool) (session, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
-		s := &mysqlSession{style: c.style, prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{}}
+		s := &mysqlSession{style: c.style, refusesAmbiguous: c.refusesAmbiguous, prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{}}
 		connector, err := mysql.NewConnector(current())
 		if err != nil {
 			return nil, err
@@ -97,8 +97,11 @@ func mysqlConfig(text string) (*mysql.Config, error) {
 		// A server that is not strict truncates what does not fit a column. In the mode that is replaced, an empty literal would be NULL.
 		"sql_mode": "concat(replace(@@sql_mode, 'EMPTY_STRING_IS_NULL', 'STRICT_ALL_TABLES'), " +
 			"',STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO')",
-		"autocommit":   "1",
-		"wait_timeout": seconds, "net_read_timeout": seconds,
+		// A view computes text in the collation of the session that created it, and cannot compare that with text in another one. So the
+		// session has the server's default for utf8mb4, like the server's own client, unless the database has kept the former default.
+		"collation_connection": "if(@@collation_database = 'utf8mb4_general_ci', @@collation_database, @@collation_connection)",
+		"autocommit":           "1",
+		"wait_timeout":         seconds, "net_read_timeout": seconds,
 	}
 	for key, values := range u.Query() {
 		switch key {
@@ -117,7 +120,7 @@ func mysqlConfig(text string) (*mysql.Config, error) {
 		}
 	}
 	// A server can be set to ignore the character set of the handshake.
-	return config, config.Apply(mysql.Charset("utf8mb4", "utf8mb4_general_ci"))
+	return config, config.Apply(mysql.Charset("utf8mb4", ""))
 }
 
 // driverLog passes the log of the driver on.
@@ -149,7 +152,8 @@ type mysqlSession struct {
 	mariaDB, blocks, readOnly bool
 	zones                     mysqlZones
 	style                     style
-	rowsAffected              int64
+	refusesAmbiguous          bool
+	rowsAffected, lastID      int64
 	noRows                    []int
 	// assumesUTC is the result of zoneDoubt.
 	assumesUTC func()
@@ -342,6 +346,7 @@ func (s *mysqlSession) execute(ctx context.Context, prepared mysqlStmt, argument
 
 func (s *mysqlSession) count(result driver.Result, err error) error {
 	if err == nil {
+		s.lastID, _ = result.LastInsertId() // this driver returns no error
 		s.rowsAffected, err = result.RowsAffected()
 	}
 	return s.classify(err)
@@ -405,6 +410,7 @@ func (s *mysqlSession) query(ctx context.Context, text string) (found [][]string
 }
 
 func (s *mysqlSession) changed() int64   { return s.rowsAffected }
+func (s *mysqlSession) insertID() uint64 { return uint64(s.lastID) }
 func (s *mysqlSession) unmatched() []int { return s.noRows }
 func (s *mysqlSession) broken() bool     { return !s.conn.IsValid() }
 func (s *mysqlSession) close() error     { return s.conn.Close() }

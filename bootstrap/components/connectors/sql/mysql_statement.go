@@ -26,9 +26,12 @@ type mysqlStatement struct {
 	rowStart, rowEnd int
 	// table is the only table of an insert or update, or "".
 	table string
-	// targets has an element for each placeholder. columns has the table's column types after the first use, see mysqlSession.target.
+	// targets has an element for each placeholder, and so has clues after its first use. called has the names of the procedures.
 	targets []target
-	columns map[target]string
+	clues   []clue
+	called  []string
+	// types has the results of mysqlSession.typesBy.
+	types map[string]map[target]string
 }
 
 // target is the column that a placeholder is for: its name in lower case, or its position from 1. It is zero if that is not known.
@@ -55,6 +58,7 @@ var (
 	mysqlVerb   = regexp.MustCompile(`(?i)^[\s(]*(?:select|with|insert|replace|update|delete)\b`)
 	mysqlWrite  = regexp.MustCompile(`(?i)^\s*(?:(?:insert|replace)\s+(?:ignore\s+)?(?:into\s+)?` + mysqlTable + `|update\s+` + mysqlTable + `\s+set\b)`)
 	mysqlValues = regexp.MustCompile(`(?i)^\s*(?:\(([^()]*)\))?\s*values?\s*\(`)
+	mysqlCall   = regexp.MustCompile(`(?i)\bcall\s+` + mysqlTable)
 	mysqlQuery  = regexp.MustCompile(`(?i)\bselect\b`)
 	// mysqlStateful matches what would see another state in an insert with several rows.
 	mysqlStateful = regexp.MustCompile(`(?i)\b(?:returning|last_insert_id|row_count)\b|@`)
@@ -76,7 +80,10 @@ func maskMySQL(statement string) string {
 func analyseMySQL(text string) *mysqlStatement {
 	masked := maskMySQL(text)
 	s := &mysqlStatement{text: text, placeholders: strings.Count(masked, "?"), oneResult: mysqlVerb.MatchString(masked)}
-	s.targets = make([]target, s.placeholders)
+	s.targets, s.types = make([]target, s.placeholders), map[string]map[target]string{}
+	for _, call := range mysqlCall.FindAllStringSubmatch(masked, -1) {
+		s.called = append(s.called, call[1])
+	}
 	s.counted = searches.MatchString(masked) && !strings.Contains(strings.ToLower(masked), "returning")
 	write := mysqlWrite.FindStringSubmatch(masked)
 	if write == nil {
@@ -98,6 +105,17 @@ func analyseMySQL(text string) *mysqlStatement {
 		}
 	}
 	return s
+}
+
+// clue returns that of the i-th placeholder.
+func (s *mysqlStatement) clue(i int) clue {
+	if s.clues == nil {
+		s.clues = cluesOf(maskMySQL(s.text))
+	}
+	if i >= len(s.clues) {
+		return clue{}
+	}
+	return s.clues[i]
 }
 
 // readRow sets the targets of the placeholders that are a whole value in the parentheses at start. names is the list of columns, if the

@@ -100,97 +100,104 @@ func (s *mysqlSession) timestampForm(cell []byte) (any, error) {
 func (s *mysqlSession) encode(ctx context.Context, statement *mysqlStatement, values []any) ([]driver.NamedValue, error) {
 	encoded := make([]driver.NamedValue, len(values))
 	for i, value := range values {
-		var typ string
-		var err error
-		switch value.(type) {
-		case string, json.Number, float64, time.Time:
-			if typ, err = s.target(ctx, statement, i); err != nil {
-				return nil, err
-			}
+		v, err := s.typed(ctx, statement, i, value)
+		if err != nil {
+			return nil, err
 		}
-		if encoded[i].Value, err = s.argument(value, typ); err != nil {
+		if v.isField {
+			err = s.style.checkField(isBinaryType(v.typ), v.typ == "json")
+		}
+		if err == nil {
+			encoded[i].Value, err = s.argument(v.value, v.typ)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("value %d: %w", i+1, err)
 		}
 	}
 	return encoded, nil
 }
 
-// target returns the type of the column that a placeholder is for, without its length, or "" if that is not known.
-func (s *mysqlSession) target(ctx context.Context, statement *mysqlStatement, i int) (string, error) {
-	if i >= len(statement.targets) || statement.targets[i] == (target{}) {
-		return "", nil
-	}
-	if statement.columns == nil {
-		rows, err := s.query(ctx, "show columns from "+statement.table)
-		if isRefusal(err) {
-			return "", nil // the statement will fail for the same reason
-		} else if err != nil {
-			return "", err
-		}
-		statement.columns = map[target]string{}
-		position := 0
-		for _, row := range rows { // Field, Type, Null, Key, Default, Extra
-			typ, _, _ := strings.Cut(strings.ReplaceAll(row[1], "(", " "), " ")
-			statement.columns[target{name: strings.ToLower(row[0])}] = typ
-			if !strings.Contains(row[len(row)-1], "INVISIBLE") {
-				position++
-				statement.columns[target{position: position}] = typ
-			}
-		}
-	}
-	return statement.columns[statement.targets[i]], nil
-}
-
 // argument converts a value for a column of a type, and refuses what the server would change without an error.
 func (s *mysqlSession) argument(value any, typ string) (driver.Value, error) {
-	isInteger := strings.HasSuffix(typ, "int") && !strings.HasSuffix(typ, "point") || typ == "bit"
 	switch value := value.(type) {
 	case literal:
 		return string(value), nil
 	case jsonValue:
 		return value.text, nil
+	case bool:
+		if typ == "json" {
+			return strconv.FormatBool(value), nil
+		}
 	case time.Time:
-		if s.zones.pinned {
-			return nil, contentFault("the url sets time_zone, so a time must be text in that zone: use ts_format with the zone")
+		return s.timeArgument(value, typ)
+	case int64:
+		if typ == "json" {
+			return strconv.FormatInt(value, 10), nil
 		}
-		if typ == "timestamp" {
-			return value.In(s.zones.location()).Format(mysqlTime), nil
-		}
-		if s.assumesUTC != nil {
-			s.assumesUTC()
-		}
-		return value.UTC().Format(mysqlTime), nil
 	case float64:
-		if math.IsNaN(value) || math.IsInf(value, 0) {
+		switch {
+		case math.IsNaN(value) || math.IsInf(value, 0):
 			return nil, contentFault("MySQL and MariaDB cannot store NaN or infinity")
-		}
-		if isInteger && value != math.Trunc(value) {
+		case isWholeType(typ) && value != math.Trunc(value):
 			return nil, errFraction
+		case typ == "json":
+			return floatText(value), nil
 		}
 	case json.Number:
-		if number := integer(value.String()); number != nil && typ == "bit" {
+		if number := integer(value.String()); number != nil && (typ == "bit" || typ == "year") { // the text "0" is the year 2000
 			return number, nil
 		}
-		return s.argument(value.String(), typ) // as text it keeps all digits
+		return s.textArgument(value.String(), typ) // as text it keeps all digits
 	case string:
-		switch {
-		case typ == "bit" && (value == "0" || value == "1"):
-			return integer(value), nil
-		case typ == "bit": // the server would store the codes of the characters
-			return nil, contentFault("a BIT column takes a whole number, a boolean or bytes")
-		case isInteger && hasFraction(value):
-			return nil, errFraction
-		case typ == "datetime" && !s.style.localTimes, typ == "timestamp":
-			if at, zoned := parseZoned(value); zoned {
-				return s.argument(at, typ)
-			}
-		}
+		return s.textArgument(value, typ)
 	}
 	return value, nil
 }
 
+func isWholeType(typ string) bool { return isIntegerType(typ) || typ == "bit" || typ == "year" }
+
+// calendarLayouts has the types that hold a part of what a calendar and a clock show, and no instant.
+var calendarLayouts = map[string]string{"date": time.DateOnly, "time": "15:04:05.999999", "year": "2006"}
+
+func (s *mysqlSession) timeArgument(at time.Time, typ string) (driver.Value, error) {
+	switch {
+	case calendarLayouts[typ] != "":
+		return at.Format(calendarLayouts[typ]), nil
+	case s.zones.pinned:
+		return nil, contentFault("the url sets time_zone, so a time must be text in that zone: use ts_format with the zone")
+	case typ == "timestamp":
+		return at.In(s.zones.location()).Format(mysqlTime), nil
+	case typ == "" && s.refusesAmbiguous && mayMeanDay(at):
+		return nil, errAmbiguousDay
+	}
+	if s.assumesUTC != nil {
+		s.assumesUTC()
+	}
+	return at.UTC().Format(mysqlTime), nil
+}
+
+// zeroInDate matches a DATETIME as it is read, if its month or its day is 0.
+var zeroInDate = regexp.MustCompile(`^(\d{4}-(?:00-\d\d|\d\d-00))T([\d:.]+)Z$`)
+
+func (s *mysqlSession) textArgument(text, typ string) (driver.Value, error) {
+	switch {
+	case typ == "bit" && (text == "0" || text == "1"):
+		return integer(text), nil
+	case typ == "bit": // the server would store the codes of the characters
+		return nil, contentFault("a BIT column takes a whole number, a boolean or bytes")
+	case isWholeType(typ) && hasFraction(text):
+		return nil, errFraction
+	case typ == "datetime" && !s.style.localTimes, typ == "timestamp", calendarLayouts[typ] != "":
+		if at, zoned := parseZoned(text); zoned {
+			return s.timeArgument(at, typ)
+		}
+		return zeroInDate.ReplaceAllString(text, "$1 $2"), nil
+	}
+	return text, nil
+}
+
 var (
-	errFraction = contentFault("the number has a fraction, and its column is an integer")
+	errFraction = contentFault("the number has a fraction, and its column or parameter is an integer")
 	decimalText = regexp.MustCompile(`^\s*[+-]?(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?\s*$`)
 )
 

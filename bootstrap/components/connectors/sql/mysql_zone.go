@@ -106,19 +106,16 @@ func (s *mysqlSession) enterZone(ctx context.Context, statement *mysqlStatement,
 // zoneOf returns the zone that values need. hasLocal says that one of them is text without an offset for a TIMESTAMP.
 func (s *mysqlSession) zoneOf(ctx context.Context, statement *mysqlStatement, values []any) (kind zoneKind, hasLocal bool, err error) {
 	for i, value := range values {
-		text, isText := value.(string)
-		_, isInstant := value.(time.Time)
-		if !isText && !isInstant {
-			continue
-		}
-		typ, err := s.target(ctx, statement, i)
+		v, err := s.typed(ctx, statement, i, value)
 		if err != nil {
 			return kind, false, err
 		}
+		text, isText := v.value.(string)
+		_, isInstant := v.value.(time.Time)
 		switch {
-		case typ == "" && isInstant:
+		case v.needsUTC():
 			kind = zoneUTC
-		case typ == "timestamp":
+		case v.typ == "timestamp" && (isText || isInstant):
 			if _, zoned := parseZoned(text); zoned || isInstant {
 				kind = max(kind, zoneOffset)
 			} else {

@@ -40,7 +40,22 @@ var connectionOptions = []component.Option{
 		"`result: row`. `true` at compatibility level 0.5."},
 }
 
+// The examples of the option statement.
+const (
+	exampleQuery  = "select name from customers where id = $1"
+	exampleInsert = "insert into orders (id, content) values ($1, $2)"
+)
+
 var writerOptions = []component.Option{
+	{Name: "statements", Type: component.TypeObjects, Doc: "[Several statements](#several-statements) in one transaction, in place of `statement` and `values`.",
+		Options: []component.Option{
+			{Name: "statement", Type: component.TypeString, Required: true, Example: exampleInsert, Doc: "One statement."},
+			{Name: "values", Type: component.TypeStrings, Doc: "One expression for each placeholder."},
+			{Name: "for-each", Type: component.TypeString, Doc: "An expression that yields a list. The statement runs for each element, which is `this` in `values`."},
+			{Name: "as", Type: component.TypeString, Doc: "A name for the result. Later expressions read it as `@name`."},
+		}},
+	{Name: "if-ambiguous", Type: component.TypeString, Default: "guess", Choices: []string{"guess", "fail"},
+		Doc: "`fail` refuses a value that has [two meanings](#ambiguous-values) for its column. `fail` at compatibility level 0.6."},
 	{Name: "remember", Type: component.TypeDuration, Default: "168h", Min: "1m", Doc: "How long the id of a written message is kept. A later repeat writes again."},
 	{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "Refuse writes of older terms."},
 	{Name: "atomic", Type: component.TypeBool, Default: "true", Doc: "Report in health if the statement ends its transaction, or writes to a table that cannot roll back."},
@@ -73,7 +88,7 @@ var serviceSpec = component.Spec{
 	Capabilities:   component.Capabilities{RemovesDuplicates: true, Fences: true},
 	IgnoresContent: true,
 	Options: slices.Concat(connectionOptions, []component.Option{
-		{Name: "statement", Type: component.TypeString, Required: true, Example: "select name from customers where id = $1", Doc: "A query, or a statement that writes."},
+		{Name: "statement", Type: component.TypeString, Example: exampleQuery, Doc: "A query, or a statement that writes. Required without `statements`."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder."},
 		{Name: "result", Type: component.TypeString, Default: "rows", Choices: []string{"rows", "row"}, Doc: "With `row` the result is one row, as an object, and a message with none or several fails."},
 		{Name: "key-order", Type: component.TypeString, Default: "sorted", Choices: []string{"sorted", "statement"},
@@ -88,11 +103,13 @@ var producerSpec = component.Spec{
 	IgnoresContent: true,
 	KeyMetadata:    metaKey,
 	Options: slices.Concat(connectionOptions, []component.Option{
-		{Name: "statement", Type: component.TypeString, Required: true, Example: "insert into orders (id, content) values ($1, $2)",
-			Doc: "One statement that changes rows. It runs once for each part."},
+		{Name: "statement", Type: component.TypeString, Example: exampleInsert,
+			Doc: "One statement that changes rows. It runs once for each part. Required without `statements`."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` identifies the part."},
 		{Name: "key-form", Type: component.TypeString, Default: "position", Choices: []string{"position", "unique"},
 			Doc: "`sql_key` is the message id with the number of the part, or its idempotency key, which survives edits and deployments. `unique` at compatibility level 0.4."},
 		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write several messages in one round trip. `true` at compatibility level 0.4."},
+		{Name: "own-tables", Type: component.TypeBool, Default: "true",
+			Doc: "`false` writes [without the tables](#without-our-tables) for ids and terms, and so neither removes duplicates nor fences."},
 	}, writerOptions),
 }

@@ -57,7 +57,7 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 		if writes && several && own.ValidateConnect == nil {
 			own.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 		}
-		s := &postgresSession{style: c.style, types: map[uint32]*postgresType{}}
+		s := &postgresSession{style: c.style, types: map[uint32]*postgresType{}, fieldTypes: map[string][]uint32{}}
 		own.OnNotice = s.notice
 		conn, err := connect(ctx, own)
 		if err != nil {
@@ -102,6 +102,8 @@ type postgresSession struct {
 	described  string
 	parameters []uint32
 	types      map[uint32]*postgresType
+	// fieldTypes has the parameter types of each statement that has had a fieldText. They are kept for the lifetime of the session.
+	fieldTypes map[string][]uint32
 }
 
 // postgresSettings formats the name and value of each setting of a transaction. They fix the text format of values, whatever the server's
@@ -201,6 +203,7 @@ func (s *postgresSession) abandon(ctx context.Context, results *pgconn.MultiResu
 }
 
 func (s *postgresSession) changed() int64   { return s.rowsAffected }
+func (s *postgresSession) insertID() uint64 { return 0 }
 func (s *postgresSession) unmatched() []int { return s.noRows }
 func (s *postgresSession) broken() bool     { return s.conn.IsClosed() }
 

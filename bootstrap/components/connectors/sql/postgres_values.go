@@ -100,6 +100,10 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 		if value == nil {
 			continue
 		}
+		value, err := s.unmarked(ctx, text, i, value)
+		if err != nil {
+			return nil, nil, err
+		}
 		typ := &postgresType{}
 		_, isFloat := value.(float64)
 		goFloat := isFloat && s.style.goSpecials
@@ -130,6 +134,37 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 	}
 	return encoded, formats, nil
 }
+
+// unmarked applies withoutMark to the value of the i-th parameter, and refuses it if it is ambiguous for that type.
+func (s *postgresSession) unmarked(ctx context.Context, text string, i int, marked any) (any, error) {
+	value, isField := withoutMark(marked)
+	if !isField {
+		return value, nil
+	}
+	if s.fieldTypes[text] == nil {
+		if _, err := s.parameterType(ctx, text, i); err != nil {
+			return nil, err
+		}
+		s.fieldTypes[text] = s.parameters
+	}
+	if i >= len(s.fieldTypes[text]) {
+		return value, nil // the server will refuse the number of values
+	}
+	oid := s.fieldTypes[text][i]
+	if oid >= firstUserOID { // it may be a domain
+		typ, err := s.typeOf(ctx, oid)
+		if err != nil {
+			return nil, err
+		}
+		oid = typ.oid
+	}
+	if err := s.style.checkField(oid == pgtype.ByteaOID, oid == pgtype.JSONOID || oid == pgtype.JSONBOID); err != nil {
+		return nil, fmt.Errorf("value %d: %w", i+1, err)
+	}
+	return value, nil
+}
+
+const firstUserOID = 16384
 
 func dependsOnType(value any) bool {
 	switch value := value.(type) {
@@ -199,7 +234,7 @@ func (t *postgresType) text(value any) (text string, err error) {
 	case float64:
 		text = floatText(value)
 	case time.Time:
-		if _, offset := value.Zone(); offset%60 != 0 { // RFC 3339 would drop the seconds of the offset
+		if _, offset := value.Zone(); offset%60 != 0 && t.oid != pgtype.DateOID { // RFC 3339 would drop the seconds of the offset
 			value = value.UTC()
 		}
 		text = value.Format(time.RFC3339Nano)

@@ -17,14 +17,27 @@ func (c *Consumer) TestConnection(ctx context.Context) error {
 	})
 }
 
-// TestConnection logs in, and checks that the server accepts writes. It does not run the statement.
+// TestConnection logs in, and checks that the server accepts writes, the statements and the use of our tables. It runs no statement.
 func (p *Producer) TestConnection(ctx context.Context) error {
-	return probe(ctx, p.config.connectionConfig, true, func(*link) error { return nil })
+	c := &p.config
+	return probe(ctx, c.connectionConfig, true, func(l *link) error {
+		if err := verifyStatements(ctx, l, c.dialect, c.texts()); err != nil || c.untracked {
+			return err
+		}
+		return verifyTables(ctx, l, c.dialect, c.WriterConfig)
+	})
 }
 
-// TestConnection logs in. It does not run the statement.
+// TestConnection logs in, and checks the statements. If they show that they write, it checks what the producer does. It runs none of them.
 func (s *Service) TestConnection(ctx context.Context) error {
-	return probe(ctx, s.config.connectionConfig, false, func(*link) error { return nil })
+	c := &s.config
+	writes := !c.script.onlyQueries() || changingStatement.MatchString(c.dialect.mask(c.statement))
+	return probe(ctx, c.connectionConfig, writes, func(l *link) error {
+		if err := verifyStatements(ctx, l, c.dialect, c.texts()); err != nil || !writes {
+			return err
+		}
+		return verifyTables(ctx, l, c.dialect, c.WriterConfig)
+	})
 }
 
 // probe runs work on a new session.

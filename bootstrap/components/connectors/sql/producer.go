@@ -8,11 +8,12 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Producer writes each message once. It is safe for concurrent use.
+// Producer writes each message once, unless it has no tables of ours. It is safe for concurrent use.
 type Producer struct {
 	config ProducerConfig
 
@@ -26,8 +27,15 @@ var (
 )
 
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
-	return &Producer{config: readProducerConfig(options, env)}, nil
+	config, err := readProducerConfig(options, env)
+	return &Producer{config: config}, err
 }
+
+// Evaluates implements expression.Evaluator.
+func (p *Producer) Evaluates() bool { return p.config.script != nil }
+
+// ReadColumns implements expression.Evaluator.
+func (p *Producer) ReadColumns(rows exact.Rows) error { return p.config.readColumns(rows) }
 
 // Open connects. It fails if the server rejects the configuration. If no server is reachable, each produce tries again.
 func (p *Producer) Open(ctx context.Context) error {
@@ -40,7 +48,7 @@ func (p *Producer) Open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w := newWriter(ctx, connected, p.config.WriterConfig, p.config.statement, keepNothing)
+	w := newWriter(ctx, connected, p.config.WriterConfig, p.config.work, keepNothing)
 	if connected.unconnected() == nil {
 		if err := w.use(ctx, func(l *link) error { return w.prepare(ctx, l) }); isRefusal(err) {
 			w.end()
@@ -101,6 +109,9 @@ func (p *Producer) HasCommitted(ctx context.Context, key string) (bool, error) {
 	if w == nil {
 		return false, fmt.Errorf("%s: %w", p.config.Path, errNotOpen)
 	}
+	if w.untracked {
+		return false, nil
+	}
 	parts := []*part{{key: w.partKey(key)}}
 	err := w.use(ctx, func(l *link) error {
 		if err := w.prepare(ctx, l); err != nil {
@@ -130,7 +141,7 @@ func (p *Producer) parts(write component.Write) (parts []*part, term string, err
 	for i, m := range messages {
 		id := m.Key
 		made := &part{number: i + 1}
-		if made.values, err = parameters(m); err != nil {
+		if err = p.config.fill(write.Context, made, m); err != nil {
 			return nil, "", inPart(err, i, len(messages))
 		}
 		if seen[id]++; id != "" && seen[id] == 1 {

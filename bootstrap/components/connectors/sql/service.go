@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -31,8 +33,15 @@ type Service struct {
 var _ component.Service = (*Service)(nil)
 
 func newService(options *component.Config, env component.Env) (*Service, error) {
-	return &Service{config: readServiceConfig(options, env)}, nil
+	config, err := readServiceConfig(options, env)
+	return &Service{config: config}, err
 }
+
+// Evaluates implements expression.Evaluator.
+func (s *Service) Evaluates() bool { return s.config.script != nil }
+
+// ReadColumns implements expression.Evaluator.
+func (s *Service) ReadColumns(rows exact.Rows) error { return s.config.readColumns(rows) }
 
 // Open prepares the pool, which connects for the first message.
 func (s *Service) Open(context.Context) (err error) {
@@ -40,8 +49,8 @@ func (s *Service) Open(context.Context) (err error) {
 		return fmt.Errorf("%s: already open", s.config.Path)
 	}
 	if s.connection, err = newConnection(s.config.connectionConfig, false); err == nil {
-		s.lookUps = newAtomicity(s.connection, s.config.statement, s.config.atomic)
-		tableUsersOf(s.config.Adapter).Store(s.config.Path, &reader{server: s.connection, words: wordsOf(s.config.statement)})
+		s.lookUps = newAtomicity(s.connection, s.config.texts(), s.config.atomic)
+		tableUsersOf(s.config.Adapter).Store(s.config.Path, &reader{server: s.connection, words: wordsOf(strings.Join(s.config.texts(), "\n"))})
 	}
 	return err
 }
@@ -60,7 +69,7 @@ func (s *Service) Process(ctx context.Context, messages []*component.Message) ([
 	parts := make([]*part, len(messages))
 	for i, m := range messages {
 		parts[i] = &part{number: i + 1}
-		parts[i].values, parts[i].err = parameters(m)
+		parts[i].err = s.config.fill(ctx, parts[i], m)
 	}
 	if err := s.run(ctx, messages, parts); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.config.Path, classified(err))
@@ -82,6 +91,9 @@ func (s *Service) Process(ctx context.Context, messages []*component.Message) ([
 func (s *Service) run(ctx context.Context, messages []*component.Message, parts []*part) error {
 	failed := slices.IndexFunc(parts, func(p *part) bool { return p.err != nil })
 	w := s.writing()
+	if w == nil && !s.config.script.onlyQueries() { // in a repeat, a query before the write could fail on what the first run has changed
+		w = s.beginToWrite(ctx)
+	}
 	if w == nil {
 		err := s.lookUp(ctx, slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.err != nil }))
 		if !isKind(err, kindReadOnly) {
@@ -117,7 +129,7 @@ func (s *Service) beginToWrite(ctx context.Context) *writer {
 	if s.writer == nil {
 		s.Logger.Info("the statement writes: each message runs it once", "component", s.config.Path)
 		s.writes.Store(true)
-		s.writer = newWriter(ctx, s.connection, s.config.WriterConfig, s.config.statement, s.config.keeps)
+		s.writer = newWriter(ctx, s.connection, s.config.WriterConfig, s.config.work, s.config.keeps)
 	}
 	return s.writer
 }
@@ -126,12 +138,11 @@ func (s *Service) beginToWrite(ctx context.Context) *writer {
 // writes, or the results are too large.
 func (s *Service) lookUp(ctx context.Context, parts []*part) error {
 	found := results{keeps: s.config.keeps, inOrder: s.config.inOrder, style: s.config.style}
-	values := valuesOf(parts)
 	for retried := false; len(parts) > 0; {
 		done := 0
 		found.parts = parts
 		err := s.use(ctx, func(l *link) (err error) {
-			done, err = l.lookUp(ctx, s.config.statement, values, found.visit, s.lookUps)
+			done, err = l.lookUp(ctx, &s.config, parts, found.visit, s.lookUps)
 			return err
 		})
 		_, tooLarge := errors.AsType[*budget.LimitError](err)
@@ -151,7 +162,7 @@ func (s *Service) lookUp(ctx context.Context, parts []*part) error {
 			}
 			return nil
 		}
-		parts, values = parts[done:], values[done:]
+		parts = parts[done:]
 	}
 	return nil
 }

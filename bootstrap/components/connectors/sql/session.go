@@ -14,6 +14,10 @@ type session interface {
 	run(ctx context.Context, text string, values [][]any, visit visitor) (done int, err error)
 	// changed is the number of rows that the last run has changed, if that had one list of values and no visitor.
 	changed() int64
+	// insertID is the id that the server has generated in such a run, or 0.
+	insertID() uint64
+	// verify has the server check a statement without running it.
+	verify(ctx context.Context, text string) error
 	// unmatched has the indexes of the lists for which the last run was an update or a delete that changed no row.
 	unmatched() []int
 	// broken reports whether the session cannot be used any more.

@@ -40,7 +40,9 @@ func (s style) value(c column, cell []byte) (any, error) {
 // local returns the instant in the zone of the node.
 func (i instant) local() string {
 	if at, err := time.Parse(time.RFC3339Nano, string(i)); err == nil {
-		return at.Local().Format(time.RFC3339Nano)
+		if _, offset := at.Local().Zone(); offset%60 == 0 { // RFC 3339 would drop the seconds of a historical offset
+			return at.Local().Format(time.RFC3339Nano)
+		}
 	}
 	return string(i)
 }

@@ -12,14 +12,21 @@ import (
 )
 
 // parameters returns the values that the option values has for a part.
-func parameters(part *component.Message) ([]any, error) {
+func parameters(part *component.Message, fields []bool) ([]any, error) {
 	values, err := part.Values("values")
 	if err != nil || len(values) == 0 {
 		return nil, err
 	}
-	list := make([]any, len(values))
+	return plainAll(values, fields)
+}
+
+// plainAll applies plain to values. fields is the result of fieldsAmong for their expressions.
+func plainAll(values []any, fields []bool) (list []any, err error) {
+	list = make([]any, len(values))
 	for i, value := range values {
-		if list[i], err = plain(value); err != nil {
+		if text, is := value.(string); is && i < len(fields) && fields[i] {
+			list[i] = fieldText(text)
+		} else if list[i], err = plain(value); err != nil {
 			return nil, component.Content(fmt.Errorf("value %d: %w", i+1, err))
 		}
 	}
@@ -75,6 +82,8 @@ func sizeOf(value any) int {
 	switch value := value.(type) {
 	case string:
 		return overhead + len(value)
+	case fieldText:
+		return overhead + len(value)
 	case literal:
 		return overhead + len(value)
 	case []byte:
@@ -92,6 +101,8 @@ func textIn(value any) string {
 	switch value := value.(type) {
 	case string:
 		return value
+	case fieldText:
+		return string(value)
 	case []byte:
 		return string(value)
 	case jsonValue:

@@ -21,7 +21,7 @@ import (
 type writer struct {
 	*connection
 	WriterConfig
-	statement string
+	work
 	// keeps says which result of the statement is needed, and is stored for a repeat.
 	keeps     keeping
 	fence     fence
@@ -48,7 +48,9 @@ type part struct {
 	number int
 	key    string
 	former formerKey
+	// values are those of a single statement, and input is for a script.
 	values []any
+	input  *scriptInput
 	// known says that an earlier transaction has written the part.
 	known bool
 	// unmatched says that the statement is an update or a delete, and has changed no row.
@@ -96,16 +98,18 @@ func (w *writer) partKey(names ...string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func newWriter(ctx context.Context, connected *connection, config WriterConfig, statement string, keeps keeping) *writer {
+func newWriter(ctx context.Context, connected *connection, config WriterConfig, todo work, keeps keeping) *writer {
 	w := &writer{
-		connection: connected, WriterConfig: config, statement: statement, keeps: keeps,
+		connection: connected, WriterConfig: config, work: todo, keeps: keeps,
 		fence: fence{dialect: connected.dialect, adapter: literal(connected.adapterID())},
 		done:  doneTable{dialect: connected.dialect, create: config.create},
 
-		atomicity: newAtomicity(connected, statement, config.atomic),
+		atomicity: newAtomicity(connected, todo.texts(), config.atomic),
 	}
 	ctx, w.stop = context.WithCancel(context.WithoutCancel(ctx)) // until it is closed
-	w.forgetting.Go(func() { w.forget(ctx) })
+	if !config.untracked {
+		w.forgetting.Go(func() { w.forget(ctx) })
+	}
 	return w
 }
 
@@ -117,9 +121,41 @@ func (w *writer) end() {
 
 // write commits parts in one transaction. shared says that they belong to several messages, which are not repeated together after a conflict.
 func (w *writer) write(ctx context.Context, parts []*part, term string, shared bool) error {
+	if w.untracked {
+		return w.writeUntracked(ctx, parts)
+	}
 	return w.repeat(ctx, shared, func() error {
 		return w.use(ctx, func(l *link) error { return w.writeOnce(ctx, l, parts, term) })
 	})
+}
+
+// errInDoubt ends the attempts of an untracked write. The node then decides about a repeat, and marks it.
+var errInDoubt = errors.New("the database may have the message")
+
+// writeUntracked writes without our tables. It repeats only an attempt that has certainly left nothing.
+func (w *writer) writeUntracked(ctx context.Context, parts []*part) error {
+	err := w.repeat(ctx, false, func() error {
+		return w.use(ctx, func(l *link) error {
+			if err := w.prepare(ctx, l); err != nil {
+				return err
+			}
+			var begun, executed bool
+			err := l.transact(ctx, txWrite, func() (err error) {
+				begun = true
+				_, err = w.executeWatched(ctx, l, parts, len(parts) > 1)
+				executed = err == nil
+				return err
+			})
+			if err != nil && (begun && w.atomicity.mayEscape() || executed && !isContent(err) && !isConflict(err)) {
+				return ports.Inconclusive(fmt.Errorf("%w; %w", err, errInDoubt))
+			}
+			return err
+		})
+	})
+	if err == nil || errors.Is(err, errInDoubt) {
+		return err
+	}
+	return ports.Rejected(err)
 }
 
 // repeat makes attempts until one succeeds, or the timeout has passed. A repeat does no harm: understudy_done has the parts that were written.
@@ -135,7 +171,8 @@ func (w *writer) repeat(ctx context.Context, shared bool, attempt func() error) 
 		if isKind(err, kindOther) {
 			w.done.checkAgain() // a restore or a failover may have removed the tables
 		}
-		if err == nil || errors.Is(err, component.ErrFenced) || failsAgain(err) || isRefusal(err) || shared && isConflict(err) {
+		final := errors.Is(err, component.ErrFenced) || errors.Is(err, errInDoubt) || failsAgain(err) || isRefusal(err)
+		if err == nil || final || shared && isConflict(err) {
 			return err
 		}
 		select {
@@ -150,8 +187,10 @@ func (w *writer) repeat(ctx context.Context, shared bool, attempt func() error) 
 
 // prepare checks the tables.
 func (w *writer) prepare(ctx context.Context, l *link) error {
-	if err := w.done.prepare(ctx, l); err != nil {
-		return err
+	if !w.untracked {
+		if err := w.done.prepare(ctx, l); err != nil {
+			return err
+		}
 	}
 	return w.atomicity.checkEngine(ctx, l, w.dialect.withoutRollback)
 }
@@ -191,20 +230,14 @@ func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term str
 // transact writes parts in one transaction. It returns errKnown if the database has one of them. numbered says that an error names its part.
 func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted admission, numbered bool) error {
 	var unwritten []*part
-	err := w.fencedTransaction(ctx, l, admitted, func() error {
+	err := w.fencedTransaction(ctx, l, admitted, func() (err error) {
 		if err := w.done.add(ctx, l, parts); err != nil {
 			return err
 		}
-		return w.atomicity.watch(ctx, l, func() error {
-			failed, err := w.execute(ctx, l, parts)
-			if err == nil {
-				return nil
-			}
-			unwritten = parts[min(failed, len(parts)-1):]
-			return unwritten[0].blame(err, numbered)
-		})
+		unwritten, err = w.executeWatched(ctx, l, parts, numbered)
+		return err
 	})
-	if unwritten == nil || sqlState(err) == "" {
+	if unwritten == nil || sqlState(err) == "" && !failsAgain(err) {
 		return err
 	}
 	if w.atomicity.mayCommit {
@@ -215,7 +248,7 @@ func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted 
 	}
 	unkeyed := slices.ContainsFunc(parts, func(p *part) bool { return p.key == "" })
 	switch {
-	case w.atomicity.mayCommit, w.atomicity.lacksRollback.Load():
+	case w.atomicity.mayEscape():
 		return ports.Inconclusive(err)
 	case unkeyed:
 		return err
@@ -223,26 +256,48 @@ func (w *writer) transact(ctx context.Context, l *link, parts []*part, admitted 
 	return ports.Rejected(err) // the keys were new, so no earlier attempt has committed these parts
 }
 
-func (w *writer) fencedTransaction(ctx context.Context, l *link, admitted admission, work func() error) error {
+func (w *writer) fencedTransaction(ctx context.Context, l *link, admitted admission, body func() error) error {
 	return l.transact(ctx, txWrite, func() error {
 		if err := w.fence.hold(ctx, l, admitted); err != nil {
 			return err
 		}
-		return work()
+		return body()
 	})
 }
 
-// execute runs the statement for each part, and stores the results. With an error it returns the index of the part.
+// executeWatched is execute with a check of atomicity. If a statement fails, it returns the parts from the failed one on.
+func (w *writer) executeWatched(ctx context.Context, l *link, parts []*part, numbered bool) (unwritten []*part, _ error) {
+	err := w.atomicity.watch(ctx, l, func() error {
+		failed, err := w.execute(ctx, l, parts)
+		if err == nil {
+			return nil
+		}
+		unwritten = parts[min(failed, len(parts)-1):]
+		return unwritten[0].blame(err, numbered)
+	})
+	return unwritten, err
+}
+
+// run runs the statement or the script for each part. With an error it returns the index of the part.
+func (w *work) run(ctx context.Context, l *link, parts []*part, style style, visit visitor) (int, error) {
+	if w.script != nil {
+		return w.script.runAll(ctx, l, parts, style, visit)
+	}
+	done, err := l.runAll(ctx, w.statement, valuesOf(parts), visit)
+	for i, p := range parts[:min(done, len(parts))] {
+		_, p.unmatched = slices.BinarySearch(l.unmatched, i)
+	}
+	return done, err
+}
+
+// execute runs the statements for each part, and stores the results. With an error it returns the index of the part.
 func (w *writer) execute(ctx context.Context, l *link, parts []*part) (int, error) {
 	var visit visitor
 	if w.keeps != keepNothing {
 		visit = (&results{parts: parts, keeps: w.keeps, inOrder: w.inOrder, style: w.style}).visit
 	}
-	if failed, err := l.runAll(ctx, w.statement, valuesOf(parts), visit); err != nil {
+	if failed, err := w.run(ctx, l, parts, w.style, visit); err != nil {
 		return failed, err
-	}
-	for i, p := range parts {
-		_, p.unmatched = slices.BinarySearch(l.unmatched, i)
 	}
 	if visit == nil {
 		return 0, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/expression"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/internal/connect"
@@ -39,6 +40,8 @@ type Instance struct {
 	destination string
 	// templates is nil unless the component renders them itself.
 	templates *templates
+	// evaluator is nil unless the component evaluates expressions itself.
+	evaluator expression.Evaluator
 	// untraced is set by WithholdTraces.
 	untraced bool
 	// dials observes the connections of the component.
@@ -52,12 +55,15 @@ func Build(definition component.Definition, config *component.Config, env compon
 		in.templates = compileTemplates(config)
 	}
 	in.expressions = compile(config, in.templates == nil)
-	if in.Writes = message.WritesNowhere; in.evaluates() {
-		in.Writes = message.WritesInside
-	}
 	built, err := definition.BuildParsed(config, env)
 	if err != nil {
 		return nil, err
+	}
+	if own, is := built.(expression.Evaluator); is && own.Evaluates() {
+		in.evaluator = own
+	}
+	if in.Writes = message.WritesNowhere; in.evaluates() {
+		in.Writes = message.WritesInside
 	}
 	if in.Spec.Kind == component.KindProducer {
 		in.destination = destinationOf(in.Spec.Name, config)
@@ -82,7 +88,9 @@ func (in *Instance) Service() *Service {
 func (in *Instance) Producer() ports.Producer { return &producer{port{in}} }
 
 // evaluates reports whether expressions may run on the messages of a call, and so write to them.
-func (in *Instance) evaluates() bool { return len(in.expressions) > 0 || in.templates != nil }
+func (in *Instance) evaluates() bool {
+	return len(in.expressions) > 0 || in.templates != nil || in.evaluator != nil
+}
 
 // port is what the three kinds of ports have in common.
 type port struct{ in *Instance }

@@ -1,19 +1,14 @@
 package bridge
 
 import (
-	"encoding/json"
 	"fmt"
 	"regexp"
-	"strconv"
-	"strings"
-	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
-	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/expression"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -37,15 +32,12 @@ func compile(config *component.Config, withTemplates bool) (all []evaluator) {
 			}
 			all = append(all, templateEvaluator(path, template))
 		case option.Type == component.TypeExpressions && len(owner.Strings(option.Name)) > 0:
-			expressions := owner.Strings(option.Name)
-			mapping, err := parseExpressions(expressions)
+			list, err := expression.Parse(path, owner.Strings(option.Name))
 			if err != nil {
 				owner.Errorf(option.Name, "%v", err)
 				return
 			}
-			all = append(all, evaluator{path, func(batch service.MessageBatch) func(int) ([]any, error) {
-				return func(i int) ([]any, error) { return query(path, mapping, len(expressions), batch[i]) }
-			}})
+			all = append(all, listEvaluator(path, list))
 		}
 	})
 	return all
@@ -99,6 +91,21 @@ func parseTemplate(text string, notNull bool) (*service.InterpolatedString, erro
 	return service.NewInterpolatedString(exact.Own.Template(text))
 }
 
+func listEvaluator(option string, list *expression.List) evaluator {
+	return evaluator{option, func(batch service.MessageBatch) func(int) ([]any, error) {
+		return func(i int) ([]any, error) { return list.Values(batch[i]) }
+	}}
+}
+
+// Source returns the message of a part, for expression.SubjectOf.
+func (h *host) Source(part *component.Message) (*service.Message, error) {
+	batch, err := h.origins([]*component.Message{part})
+	if err != nil {
+		return nil, err
+	}
+	return batch[0], nil
+}
+
 func templateEvaluator(option string, template *service.InterpolatedString) evaluator {
 	if text, static := template.Static(); static {
 		values := []any{text}
@@ -115,55 +122,4 @@ func templateEvaluator(option string, template *service.InterpolatedString) eval
 			return []any{text}, nil
 		}
 	}}
-}
-
-// parseExpressions returns a mapping that stores the result of expression i in the field "v" + i.
-func parseExpressions(expressions []string) (*bloblang.Executor, error) {
-	var all strings.Builder
-	var invalid []string
-	for i, expression := range expressions {
-		if _, err := bloblang.Parse("root.v = " + expression); err != nil {
-			text, _, _ := strings.Cut(err.Error(), "\n")
-			invalid = append(invalid, fmt.Sprintf("value %d, %q: want an expression of Bloblang, such as this.id or meta(\"message-id\"): %s", i+1, expression, text))
-		}
-		fmt.Fprintf(&all, "root.v%d = %s\n", i, expression)
-	}
-	if len(invalid) > 0 {
-		return nil, fmt.Errorf("%s", strings.Join(invalid, "\n"))
-	}
-	return exact.Parse(all.String())
-}
-
-// query returns the values that such a mapping yields for a message. A missing value is nil.
-func query(option string, mapping *bloblang.Executor, count int, m *service.Message) ([]any, error) {
-	result, err := message.Query(m, mapping)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", option, err)
-	}
-	var object map[string]any
-	if result != nil {
-		if root, err := result.AsStructured(); err == nil {
-			object, _ = root.(map[string]any)
-		}
-	}
-	values := make([]any, count)
-	for i := range values {
-		if values[i], err = publicValue(object["v"+strconv.Itoa(i)]); err != nil {
-			return nil, fmt.Errorf("value %d: %w", i+1, err)
-		}
-	}
-	return values, nil
-}
-
-// publicValue converts a value of Bloblang to a type that component.Message allows. A list or an object must be valid as JSON.
-func publicValue(value any) (any, error) {
-	switch value := value.(type) {
-	case json.Number, time.Time:
-		return value, nil
-	case []any, map[string]any:
-		return value, message.CheckValue(value)
-	case fmt.Stringer:
-		return value.String(), nil
-	}
-	return value, nil
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/expression"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/need"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -89,6 +91,32 @@ func (s *Service) asMessage(attempt ports.Attempt, part *component.Message) *com
 // TestConnection implements component.ConnectionTester.
 func (s *Service) TestConnection(ctx context.Context) error {
 	return component.TestConnection(ctx, s.Producer)
+}
+
+// Evaluates implements expression.Evaluator.
+func (s *Service) Evaluates() bool {
+	own, is := s.Producer.(expression.Evaluator)
+	return is && own.Evaluates()
+}
+
+// ReadColumns implements expression.Evaluator.
+func (s *Service) ReadColumns(rows exact.Rows) error {
+	if own, is := s.Producer.(expression.Evaluator); is {
+		return own.ReadColumns(rows)
+	}
+	return nil
+}
+
+type previewFunc = func(context.Context, *component.Message) (map[string]string, error)
+
+// PreviewParts implements components.PartsPreviewer for a producer whose values the options do not show.
+func (s *Service) PreviewParts(parts []*component.Message) previewFunc {
+	if own, is := s.Producer.(interface {
+		PreviewParts([]*component.Message) previewFunc
+	}); is && s.Evaluates() {
+		return own.PreviewParts(parts)
+	}
+	return nil
 }
 
 // Needs implements need.Declarer.
