@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/profiler"
@@ -95,6 +96,8 @@ type Adapter struct {
 	directory
 	// onError is the adapter's own on-error, if it has one. Guarded by lifecycle.
 	onError []*errorHandler
+	// queuePlan is that of cfg. Guarded by lifecycle.
+	queuePlan queues.Plan
 
 	// lifecycle serializes changes of state, and guards run and stuck.
 	lifecycle

@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // DropOrder is what an operator wants of Drop.
@@ -23,6 +24,9 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 	r := a.current.Load()
 	if r == nil {
 		return Dropped{}, ErrNotRunning
+	}
+	if cluster.IsMember(id) {
+		return r.dropMember(ctx, id, with)
 	}
 	for {
 		claim, released := r.Table.TryClaim(id)

@@ -39,7 +39,7 @@ func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []stri
 	cancel()
 	early := a.dropPending(now, &out, with, orders)
 	late := a.dropPending(ctx, &out, with, orders)
-	return out, errors.Join(early, late)
+	return out, errors.Join(early, late, r.queues.FinishedElsewhere(ctx, ids))
 }
 
 // dropPending drops the messages of out.Pending, and leaves those there whose workers have not stopped when ctx ends.

@@ -75,6 +75,10 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	for _, s := range cfg.Stateful(factory) {
 		err = errors.Join(err, r.checkFormat(s.Workflow.ID, s.By))
 	}
+	if next, concerned := a.queuesAfter(cfg, factory); concerned {
+		effects, refusal := r.queues.Forecast(ctx, next)
+		lines, err = append(lines, effects...), errors.Join(err, refusal)
+	}
 	successions := spec.Successions(a.cfg, cfg)
 	for _, u := range a.units() {
 		before, after := &u.workflow.Policy, policies[u.cfg.ID]

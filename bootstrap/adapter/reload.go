@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
@@ -101,6 +102,9 @@ type reloadPlan struct {
 	// built are the new units, and retired the old units that are not needed any more.
 	built, retired []*unit
 	successions    []spec.Succession
+	// queues is the plan of cfg. concernsQueues says that it or the adapter has any.
+	queues         queues.Plan
+	concernsQueues bool
 	// newNodes are on-errors and channels that are new.
 	newNodes []*node
 	// failures are why units of built do not start in a running adapter, nodeFailures why newNodes do not.
@@ -151,6 +155,7 @@ func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Fact
 	b.imported = cfg.Compatibility.Imported
 	change, stay := a.compare(cfg, b)
 	n := &reloadPlan{adapter: a, change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.root.children, failures: map[*unit]error{}}
+	n.queues, n.concernsQueues = a.queuesAfter(cfg, factory)
 	n.rebuildAll = !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
 	if n.rebuildAll {
 		holder := &node{at: a.root.at}
@@ -177,6 +182,11 @@ func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Fact
 func (n *reloadPlan) refusal(ctx context.Context) error {
 	if n.adapter.run == nil || n.rollsBack {
 		return nil
+	}
+	if n.concernsQueues {
+		if _, err := n.adapter.run.queues.Forecast(ctx, n.queues); err != nil {
+			return err
+		}
 	}
 	for _, old := range n.retired {
 		var after *flow.Policy
@@ -260,6 +270,9 @@ func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 		}
 	}
 	n.refused = n.refusal(ctx)
+	if a.run != nil && n.concernsQueues && n.refused == nil {
+		n.refused = a.run.queues.Change(ctx, n.queues, n.rollsBack)
+	}
 	for _, u := range n.built {
 		switch {
 		case stuck[u.cfg.ID] != nil, stopped[u.cfg.ID]:
@@ -365,6 +378,7 @@ func (n *reloadPlan) swap(stuck map[string]*unit) {
 	}
 	a.channels = n.channels
 	a.cfg, a.builder, a.onError, a.root.children = n.cfg, n.builder, n.onError, n.errorNodes
+	a.queuePlan = n.queues
 }
 
 // attach puts the channels and workflows into the lifecycle tree. Until then a new channel changes its state without its workflows.

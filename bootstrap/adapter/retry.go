@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // ErrNotRunning is returned by operations that need running workflows.
@@ -37,6 +38,8 @@ const (
 	RetryDropped RetryState = "dropped"
 	// RetryUnderWay: it is still under way.
 	RetryUnderWay RetryState = "under way"
+	// RetryGroupClosed: it is the member of a queue, and its group is delivered next.
+	RetryGroupClosed RetryState = "group closed"
 )
 
 // Outcome is the end of a retry.
@@ -275,6 +278,9 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 	r := a.current.Load()
 	if r == nil {
 		return Outcome{}, ErrNotRunning
+	}
+	if cluster.IsMember(id) {
+		return r.releaseMember(ctx, id, who)
 	}
 	held, err := r.reserve(ctx, id)
 	switch {

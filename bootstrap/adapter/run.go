@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -21,6 +22,7 @@ type run struct {
 	adapter   *Adapter
 	keeper    *keeper
 	memory    *ports.Memory
+	queues    *queues.Set
 	stopMarks stopMarks
 	catchUp   catchUp
 	// inOrder is described in opening.go. unopened has the ids of the workflows of Start that have not opened yet.
@@ -50,7 +52,7 @@ func newRun(a *Adapter, with ports.Run) *run {
 		options.LogContext = a.weaver.LogContext()
 	}
 	r.Term = worker.NewTerm(with, options)
-	r.keeper = newKeeper(r)
+	r.keeper, r.queues = newKeeper(r), r.newQueues()
 	if !with.Unmirrored {
 		r.memory = ports.NewMemory(with.InFlight, r.Understood, func(ctx context.Context, id, text string) error {
 			refused, err := r.writer().Mark(ctx, id, text)
@@ -69,6 +71,7 @@ func (r *run) writer() worker.Writer { return r.Writer(r.Log) }
 func (r *run) consumerContext(ctx context.Context) context.Context {
 	return ports.WithCall(ctx, func(c *ports.Call) {
 		c.Format, c.History, c.Memory = r.Understood, history{r}, r.memory
+		c.Queues = r.Queues
 		c.Takeover = component.Takeover{Since: r.VacantSince, Mirrored: !r.Unmirrored}
 	})
 }
@@ -126,6 +129,7 @@ func (r *run) drain(ctx context.Context) error {
 		return err
 	}
 	r.giveBackParked(ctx, "", r.Halted())
+	r.queues.Stop()
 	r.reportLost()
 	if r.AtRest != nil {
 		r.AtRest()

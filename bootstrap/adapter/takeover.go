@@ -26,6 +26,9 @@ const takeoverWrites = 256
 // takeOver decides what becomes of each message that was in flight, before anything new can come in.
 func (r *run) takeOver(ctx context.Context, entries []ports.Entry) error {
 	first, late := &takeover{run: r, table: r.Table}, &takeover{run: r}
+	if entries = r.queues.Inherit(entries); r.Backlog == nil || len(r.Backlog.Queued) == 0 {
+		r.queues.Load()
+	}
 	if r.Backlog != nil {
 		entries = late.deferBacklog(entries) //nolint:contextcheck // the backlog is loaded within the term
 	}
@@ -62,7 +65,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	}
 	defer a.unlock()
 	t := &takeover{run: r, table: r.Table, claims: map[string]*inflight.Claim{}}
-	err = t.inherit(ctx, entries)
+	err = errors.Join(r.queues.Adopt(ctx, entries), t.inherit(ctx, entries))
 	for _, claim := range t.claims {
 		claim.Release()
 	}
@@ -97,6 +100,9 @@ func (t *takeover) deferBacklog(entries []ports.Entry) (rest []ports.Entry) {
 	var marks []ports.Entry
 	t.Table.Defer(t.Backlog.Families, t.Backlog.Counts, func(table *inflight.Table) {
 		loaded, err := t.Backlog.Load(t.Work)
+		if loaded = t.queues.Inherit(loaded); err == nil {
+			t.queues.Load()
+		}
 		if t.table = table; err != nil || t.inherit(t.Work, append(loaded, marks...)) != nil {
 			t.Cancel(ports.ErrGateShut) // before any worker continues with an incomplete table
 		}

@@ -70,7 +70,7 @@ func (l *loader) loadChunk(ctx context.Context, path string) error {
 			ops = append(ops, finishedOps(e.MessageID, e.WorkflowID, e.Receipt, e.Changed)...)
 			continue
 		}
-		e.PossibleDuplicate = !ports.IsMark(e.MessageID) // the lost cluster may have delivered it after the backup
+		e.PossibleDuplicate = !ports.IsMark(e.MessageID) || cluster.IsMember(e.MessageID) // the lost cluster may have delivered it after the backup
 		entries, ops = append(entries, e), append(ops, entryops.Of(&e)...)
 	}
 	for _, done := range chunk.GetDone() {

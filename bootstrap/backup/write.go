@@ -19,6 +19,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/plugins/component"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -148,7 +149,7 @@ func (w *Writer) AddChunk(chunk *mirrorv1.SnapshotChunk) error {
 			return errors.New("the cluster is being restored; try again when it works")
 		case failed:
 			w.CountFailed(e.GetMessageId())
-		case !ports.IsMark(e.GetMessageId()):
+		case !ports.IsMark(e.GetMessageId()), cluster.IsMember(e.GetMessageId()):
 			m.InFlight++
 		}
 	}

@@ -63,7 +63,7 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 	flags.StringArrayVar(&request.Keys, "key", nil, "a business key, as `NAME=VALUE`; may be repeated")
 	flags.StringVar(&request.File, "file", "", "the `name` of the file, without its folder")
 	flags.StringArrayVar(&request.Ids, "id", nil, "the `id` of a message; may be repeated")
-	flags.StringVar(&request.ParentId, "parent", "", "the parts and copies of the message with this `id`")
+	flags.StringVar(&request.ParentId, "parent", "", "the parts, copies and groups of the message with this `id`")
 	flags.StringVar(&request.Workflow, "workflow", "", "the `id` of a workflow")
 	flags.StringVar(&request.Outcome, "outcome", "", "the `outcome`: "+strings.Join(timeline.Outcomes(), ", "))
 	flags.StringVar(&since, "since", "", "arrived at or after this `time`: 2h (ago), 2026-03-01 or 2026-03-01T14:30")

@@ -95,7 +95,7 @@ func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse, asked stri
 		return err
 	}
 	if len(shown.Related) > 0 {
-		fmt.Fprintln(w, "\nparts and copies:")
+		fmt.Fprintln(w, "\nparts, copies and groups:")
 		if err := printSummaries(w, shown.Related); err != nil {
 			return err
 		}
@@ -155,6 +155,8 @@ func eventHeadline(m *historyv1.Summary, e *historyv1.Event) string {
 		return "done in " + fine(e.TookNanos)
 	case kind == ports.EventProduce:
 		return "sent in " + fine(e.TookNanos)
+	case kind == ports.EventMember:
+		return "has a member from " + e.RelatedId
 	case kind == ports.EventSplit:
 		return "split off " + e.RelatedId
 	case kind == ports.EventOperator && e.RelatedId != "":

@@ -222,7 +222,7 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 		Use: "release ID...", Short: "resume held messages at their step",
 		Long: "Resumes each held message after its last mirrored step, one at a time, as soon as a worker is free. The message is held again\n" +
 			"if it fails and no on-error accepts it, or if its workflow stops or another node takes over before a worker\n" +
-			"has it.",
+			"has it. For the member of a queue, the command closes its open group, which is then delivered.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := messageIDs(cmd, args, all, heldIDs(dataDir))
 			if err != nil {
@@ -277,7 +277,7 @@ func printRelease(w io.Writer, output outputFlag, id string, r *controlv1.Releas
 	}
 	var said string
 	switch state := adapter.RetryState(r.Outcome); {
-	case state == adapter.RetryDone, state == adapter.RetryDoneBefore:
+	case state == adapter.RetryDone, state == adapter.RetryDoneBefore, state == adapter.RetryGroupClosed:
 		said = r.Outcome
 	case state == adapter.RetryUnderWay && !waited:
 		said = "goes on"

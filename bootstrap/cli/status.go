@@ -92,6 +92,9 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	if err := printWork(w, s); err != nil {
 		return err
 	}
+	if err := printQueues(w, s); err != nil {
+		return err
+	}
 	if err := printShares(w, s); err != nil {
 		return err
 	}

@@ -39,6 +39,8 @@ var conformanceRuns = map[string]string{
 	"pgp_sign service":     "formats/pgp/pgp_test.go TestConformance",
 	"pgp_verify service":   "formats/pgp/pgp_test.go TestConformance",
 	"produce service":      "conformance_produce_test.go TestProduceConformance",
+	"queue consumer":       "connectors/queue/conformance_test.go TestConsumerConformance",
+	"queue producer":       "connectors/queue/conformance_test.go TestProducerConformance",
 	"reply producer":       "steps/reply/conformance_test.go TestConformance",
 	"reply service":        "steps/reply/conformance_test.go TestConformance",
 	"s3 consumer":          "files/s3/conformance_test.go (s *store) testConformance",

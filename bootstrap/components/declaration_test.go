@@ -52,7 +52,7 @@ func TestEveryBuiltinProducerDeclaresItsChecks(t *testing.T) {
 	wanted := map[string]map[string]checks{ // by type and options
 		"kafka": {"{}": {keysByPath: true}, "{transactional-id: a}": {claim: true}},
 		"all":   neither, "amqp": neither, "file": neither, "fs": neither, "ftp": neither, "http": neither, "http_client": neither,
-		"jetstream": neither, "reply": neither, "s3": neither, "sftp": neither, "smtp": neither, "sql": neither, "subprocess": neither,
+		"jetstream": neither, "queue": neither, "reply": neither, "s3": neither, "sftp": neither, "smtp": neither, "sql": neither, "subprocess": neither,
 	}
 	for _, definition := range components.Builtin() {
 		name := definition.Spec.Name
@@ -73,7 +73,7 @@ func TestEveryBuiltinProducerDeclaresItsChecks(t *testing.T) {
 
 // The checks of a renamed workflow find it by the usual names of its consumer's options.
 func TestEveryBuiltinConsumerIsRecognisedAfterARename(t *testing.T) {
-	withoutSource := map[string]bool{"cron": true, "subprocess": true}
+	withoutSource := map[string]bool{"cron": true, "subprocess": true, "queue": true} // the ids of a queue do not have the path
 	for _, definition := range components.Builtin() {
 		name := definition.Spec.Name
 		if definition.Spec.Kind != component.KindConsumer || withoutSource[name] {

@@ -21,6 +21,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/kafka"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mail"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/queue"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/sql"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/subprocess"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/confine"
@@ -55,7 +56,7 @@ func bridged() []component.Definition {
 		kafka.Components(), mail.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
 	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), pgp.Components(), reply.Components())
-	return append(slices.Concat(connectors, services), produce.Definition(connectors), fanout.Definition())
+	return append(slices.Concat(connectors, services, queue.Components()), produce.Definition(connectors), fanout.Definition())
 }
 
 // nativeTypes returns the built-in components that are also types of Benthos, because released adapter files use them inside its inputs,

@@ -80,7 +80,7 @@ func (v *survey) visit(s *steptree.Step) {
 	v.previous = s
 	v.risks(s)
 	if s.Kind == profiler.KindConsumer {
-		v.consumer, v.warnings = s, append(v.warnings, v.sizes(s)...)
+		v.consumer, v.warnings = s, slices.Concat(v.warnings, v.sizes(s), v.queueSize(s))
 	}
 	if s.Kind == profiler.KindProducer {
 		starved := v.starves(s)

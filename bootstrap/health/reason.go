@@ -70,6 +70,8 @@ const (
 	PollLimit       = "poll-limit"
 	TimeZone        = "time-zone"
 	Silence         = "silence"
+	QueueFull       = "queue-full"
+	QueueStranded   = "queue-stranded"
 )
 
 // Reason is one reason why the verdict is not OK. Its texts are shown without a login and are sent to chat services, so they must

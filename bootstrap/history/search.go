@@ -148,7 +148,9 @@ func (s *search) chooseTerms() {
 		byText(value)
 	case q.ParentId != "":
 		s.terms = []store.Term{store.RelatedTerm(store.TextTerm(q.ParentId))}
-		s.mayMatch = func(r *historyv1.Record) bool { return r.ParentId == q.ParentId || r.OriginalId == q.ParentId }
+		s.mayMatch = func(r *historyv1.Record) bool {
+			return r.ParentId == q.ParentId || r.OriginalId == q.ParentId || slices.Contains(timeline.Sources(r.Events), q.ParentId)
+		}
 	case q.Workflow != "" || q.Outcome != "":
 		s.terms = []store.Term{store.StateTerm(q.Workflow, q.Outcome)}
 		if s.filter = store.Containing(q.Workflow); q.Outcome != "" && q.Outcome != string(ports.OutcomeInFlight) && q.Outcome != string(ports.OutcomePartial) {

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config/scaffold"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/failover"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -206,7 +207,7 @@ func (r *runner) withUnfinished(ctx context.Context, reasons []health.Reason) []
 	list, err := r.Host().Mirror().InFlight(ctx, "")
 	count := 0
 	for i := range list.Entries {
-		if !ports.IsMark(list.Entries[i].MessageID) {
+		if id := list.Entries[i].MessageID; !ports.IsMark(id) || cluster.IsMember(id) {
 			count++
 		}
 	}

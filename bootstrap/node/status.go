@@ -86,6 +86,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 			out.Workflows = append(out.Workflows, control.WorkflowProto(w))
 		}
 	}
+	out.Queues = control.QueuesProto(r.engine.Adapter())
 	r.shared.addToStatus(out)
 	totals := r.weaver.Totals()
 	out.Steps, out.NestedSteps = stepTotals(totals), nestedTotals(totals)

@@ -25,20 +25,24 @@ type entrySet struct {
 	families []uint64
 	places   map[string]int
 	counts   map[string]uint64
+	members  memberSet
 }
 
 func newEntrySet() entrySet {
-	return entrySet{active: map[string]*cluster.Entry{}, places: map[string]int{}, counts: map[string]uint64{}}
+	return entrySet{active: map[string]*cluster.Entry{}, places: map[string]int{}, counts: map[string]uint64{}, members: newMemberSet()}
 }
 
-func (s *entrySet) len() int { return len(s.active) + len(s.failed) }
+func (s *entrySet) len() int { return len(s.active) + len(s.failed) + len(s.members.list) }
 
 func (s *entrySet) all() []*cluster.Entry {
-	return slices.AppendSeq(append(make([]*cluster.Entry, 0, s.len()), s.failed...), maps.Values(s.active))
+	return slices.AppendSeq(append(append(make([]*cluster.Entry, 0, s.len()), s.failed...), s.members.list...), maps.Values(s.active))
 }
 
 // get returns nil for an unknown id.
 func (s *entrySet) get(id string) *cluster.Entry {
+	if cluster.IsMember(id) {
+		return s.members.get(id)
+	}
 	if i, failed := s.places[id]; failed {
 		return s.failed[i]
 	}
@@ -46,6 +50,10 @@ func (s *entrySet) get(id string) *cluster.Entry {
 }
 
 func (s *entrySet) put(e *cluster.Entry) {
+	if cluster.IsMember(e.MessageID) {
+		s.members.put(e)
+		return
+	}
 	if e.State != cluster.EntryHeld || e.FinishedElsewhere || !strings.HasPrefix(e.Reason, failedReason) {
 		s.removeFailed(e.MessageID)
 		s.active[e.MessageID] = e
@@ -59,6 +67,7 @@ func (s *entrySet) put(e *cluster.Entry) {
 
 func (s *entrySet) remove(id string) {
 	delete(s.active, id)
+	s.members.remove(id)
 	s.removeFailed(id)
 }
 
@@ -81,27 +90,28 @@ func decrement(counts map[string]uint64, workflow string) {
 	}
 }
 
-// SplitBacklog is Entries, but returns failed messages as a backlog if they are many. reason is the text with which the caller begins the
-// reasons of failed messages; there is no backlog unless it is "failed: ".
+// SplitBacklog is Entries, but returns failed messages and the members of queues as a backlog if they are many. reason is the text with
+// which the caller begins the reasons of failed messages; there is no backlog unless it is "failed: ".
 func (t *Table) SplitBacklog(reason string) ([]cluster.Entry, *cluster.Backlog) {
 	s := &t.entries
-	if reason != failedReason || len(s.failed) <= minBacklog {
+	if reason != failedReason || len(s.failed)+len(s.members.list) <= minBacklog {
 		return t.Entries(), nil
 	}
 	active := make(map[uint64]bool, len(s.active))
 	for id := range s.active {
 		active[cluster.Family(id)] = true
 	}
-	now, later := slices.Collect(maps.Values(s.active)), make([]*cluster.Entry, 0, len(s.failed))
+	now, later := slices.Collect(maps.Values(s.active)), append(make([]*cluster.Entry, 0, len(s.failed)+len(s.members.list)), s.members.list...)
 	backlog := &cluster.Backlog{Families: make([]uint64, 0, len(s.failed)), Counts: maps.Clone(s.counts), Close: func() {}}
 	for i, e := range s.failed {
-		if active[s.families[i]] {
+		if active[s.families[i]] || len(s.failed) <= minBacklog {
 			now = append(now, e)
 			decrement(backlog.Counts, e.WorkflowID)
 		} else {
 			later, backlog.Families = append(later, e), append(backlog.Families, s.families[i])
 		}
 	}
+	maps.Copy(backlog.Counts, s.members.sizes)
 	if sortByArrival(now); len(later) == 0 {
 		return copies(now), nil
 	}

@@ -2,14 +2,14 @@ package cluster
 
 import "context"
 
-// Backlog is the failed messages that a new master loads after its workflows have started.
+// Backlog is the failed messages and the members of queues that a new master loads after its workflows have started.
 //
 // Invariant: the messages of a Family are either all in the backlog, or none is. So a message of any other family can be processed as if
 // the backlog did not exist.
 type Backlog struct {
 	// Families may repeat a value.
 	Families []uint64
-	// Counts is the number of messages of each workflow.
+	// Counts is the number of messages of each workflow. For the workflow of the members of a queue, it is the sum of their MemberSize.
 	Counts map[string]uint64
 	// Load returns the messages as they were when the term was sealed, in any order. It may be called once.
 	Load func(context.Context) ([]Entry, error)

@@ -426,6 +426,17 @@ var importRules = []importRule{
 		why:      "a core is pure: events in, requests and effects out",
 	},
 	{
+		packages: []string{"bootstrap/adapter/queues/groups"},
+		ours:     []string{"bootstrap/adapter/ports"},
+		std:      append([]string{"context", "sync", "sync/..."}, noIO...),
+		why:      "a core is pure: members and times in, groups out",
+	},
+	{
+		packages: []string{"bootstrap/adapter/queues/queuetest"},
+		ours:     []string{"bootstrap/adapter/ports", "cachesync/ledger"},
+		why:      "the tests of queues run on the real ledger",
+	},
+	{
 		packages: []string{"bootstrap/adapter/..."},
 		ours:     []string{"bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup", "github.com/magiconair/properties"},

@@ -37,6 +37,9 @@ type Call struct {
 	// Deferring is set for Delivery.Settle if Delivery.Flush follows.
 	Deferring bool
 
+	// Queues is set for Consumer.Open and for a producer, if there is a mirror.
+	Queues Queues
+
 	// Attempt is set for a service with side effects.
 	Attempt Attempt
 	// Cluster is component.Clustered.Cluster. It is nil outside of a worker.

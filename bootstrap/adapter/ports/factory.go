@@ -108,6 +108,8 @@ type Inspection struct {
 	Outline Outline
 	// Writers are the steps in the component whose receivers may remove duplicates.
 	Writers []Writer
+	// Queues are the steps in the component that read or write a queue.
+	Queues []QueueUse
 	// Layout is a digest of the branches of a producer, with their receivers and keys.
 	Layout string
 	// SelfContained is set if the component works on the message alone, without a server, a database, a cache or a program.

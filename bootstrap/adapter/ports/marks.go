@@ -27,6 +27,8 @@ const (
 	NotePrefix = markPrefix + "note/"
 	// MemoryPrefix is followed by the path of a component, see Memory.
 	MemoryPrefix = markPrefix + "memory/"
+	// GroupPrefix is followed by the name of a queue and the key of a closed group. cluster.MemberPrefix begins with markPrefix too.
+	GroupPrefix = markPrefix + "group/"
 	// RestoredMark describes the backup that the mirror was restored from.
 	RestoredMark = markPrefix + "restored"
 	// SurvivedMark lists, one a line, the terms of masters that stopped cleanly with messages in flight. These terms do not count against

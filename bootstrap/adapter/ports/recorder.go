@@ -88,6 +88,8 @@ const (
 	EventNote     EventKind = "note"
 	EventOperator EventKind = "operator"
 	EventEnd      EventKind = "end"
+	// EventMember belongs to a message from a queue. The Related message has written one of its members.
+	EventMember EventKind = "member"
 )
 
 // Outcome is how a period of work on a message has ended. The values are stored.

@@ -47,6 +47,8 @@ type Run struct {
 type Backlog struct {
 	Families []uint64
 	Counts   map[string]uint64
+	// Queued has the size of the members of each queue, which are not in Counts.
+	Queued map[string]uint64
 	// Load may be called once. If it fails before ctx has ended, it has shut the gate.
 	Load func(ctx context.Context) ([]Entry, error)
 }

@@ -2,6 +2,7 @@ package simulation_test
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -10,7 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-// splitBacklog gives two of three masters their failed messages late, however few these are.
+// splitBacklog gives two of three masters their failed and queued messages late, however few these are.
 func splitBacklog(entries []ports.Entry, term cluster.Term) (now []ports.Entry, backlog *ports.Backlog) {
 	if term.Number%3 == 1 {
 		return entries, nil
@@ -22,12 +23,15 @@ func splitBacklog(entries []ports.Entry, term cluster.Term) (now []ports.Entry, 
 		}
 	}
 	var later []ports.Entry
-	backlog = &ports.Backlog{Counts: map[string]uint64{}, Load: func(ctx context.Context) ([]ports.Entry, error) {
+	backlog = &ports.Backlog{Counts: map[string]uint64{}, Queued: map[string]uint64{}, Load: func(ctx context.Context) ([]ports.Entry, error) {
 		wait.Sleep(ctx, 300*time.Millisecond)
 		return later, ctx.Err()
 	}}
 	for _, e := range entries {
-		if family := cluster.Family(e.MessageID); active[family] {
+		if cluster.IsMember(e.MessageID) {
+			later = append(later, e)
+			backlog.Queued[strings.TrimPrefix(e.WorkflowID, cluster.QueueWorkflowPrefix)] += uint64(cluster.MemberSize(e.Payload))
+		} else if family := cluster.Family(e.MessageID); active[family] {
 			now = append(now, e)
 		} else {
 			later, backlog.Families = append(later, e), append(backlog.Families, family)

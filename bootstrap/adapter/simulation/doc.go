@@ -1,6 +1,7 @@
 // Package simulation has no code but tests. They run the whole engine on random workflows, in virtual time, with the real ledger, codec,
 // routers and failed-message stores, and a model of sources, services and receivers. A crash, a failure or an operator's action is possible
 // at every call. The invariants are in writes_test.go and check_test.go, and excuses_test.go lists every deviation that they accept.
+// queues_test.go does the same for workflows that a queue connects.
 //
 //	go test ./bootstrap/adapter/simulation -run Simulation -v -schedules=100000
 //	go test ./bootstrap/adapter/simulation -run Simulation -v -seed=7 -log

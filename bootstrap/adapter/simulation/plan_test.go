@@ -65,6 +65,8 @@ type plan struct {
 	Twin bool `yaml:",omitempty"`
 	// Memory is the memory budget.
 	Memory int64 `yaml:",omitempty"`
+	// Queue replaces the workflow by two writers and the reader of a queue; see queues_test.go.
+	Queue *queuePlan `yaml:",omitempty"`
 	// Mutation is a fault that the model puts back in.
 	Mutation string `yaml:",omitempty"`
 }
@@ -102,6 +104,9 @@ func (p *plan) String() string {
 
 // file returns the adapter file of a release.
 func (p *plan) file(release int) string {
+	if p.Queue != nil {
+		return p.Queue.file(release)
+	}
 	var services []string
 	for _, s := range p.Releases[release].Services {
 		text := fmt.Sprintf("%s: {revision: %d, calls: %s()}, checkpoint: %t", s.Type, s.Revision, s.kind(), s.Checkpoint)

@@ -14,6 +14,9 @@ import (
 
 func (m *master) newFactory() ports.Factory {
 	w := m.world
+	if w.Queue != nil {
+		return m.newQueueFactory()
+	}
 	if w.Releases[0].Producer == nil {
 		return factory{m}
 	}

@@ -27,6 +27,8 @@ type Options struct {
 	HandOver func(context.Context, ports.Failed) error
 	// CatchingUp reports whether a message that was received after Run.RepeatsUntil may have waited in its source since before.
 	CatchingUp func(workflow string, received time.Time) bool
+	// Queues is ports.Call.Queues. It is set before the first loop is made.
+	Queues ports.Queues
 	// Recorder is nil if this node keeps no history.
 	Recorder ports.Recorder
 	// Memory, MaxMirrored, RedeliveryWait and Grace are those of adapter.Options.

@@ -56,7 +56,7 @@ func (l *Loop) withWorker(do func(*worker)) {
 func (w *worker) renew() {
 	w.ctx, w.cancel = context.WithCancel(ports.WithCall(budget.With(w.loop.ctx, w.memory), func(c *ports.Call) {
 		c.Retrying, c.Answer, c.RetriesServices = w.triesAgain, w.answer, w.loop.Workflow.Config.Retry.Services
-		c.Cluster, c.PlanWait = w.loop.term.Cluster, w.planWait
+		c.Cluster, c.PlanWait, c.Queues = w.loop.term.Cluster, w.planWait, w.loop.term.Queues
 	}))
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/durable"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -125,7 +126,7 @@ func targetsOf(erasures []*historyv1.Erasure) targets {
 
 // until returns the time up to which the records of a record's message are removed; 0 if the record itself is not removed.
 func (t *targets) until(r *historyv1.Record) (until int64) {
-	for _, id := range [...]string{r.MessageId, r.ParentId, r.OriginalId} {
+	for _, id := range append([]string{r.MessageId, r.ParentId, r.OriginalId}, timeline.Sources(r.Events)...) {
 		if id != "" {
 			until = max(until, t.ids[digestOf(id)])
 		}

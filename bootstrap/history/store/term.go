@@ -28,7 +28,7 @@ func hash(h uint32, text string) uint32 {
 // TextTerm finds the records with events that have this message id, file name or value of a business key.
 func TextTerm(text string) Term { return hash(fnvOffset, text) }
 
-// RelatedTerm finds the records of the parts and the copies of the message whose id has a TextTerm.
+// RelatedTerm finds the records of the parts, the copies and the groups of the message whose id has a TextTerm.
 func RelatedTerm(id Term) Term { return hash(id, "\x00related") }
 
 // PayloadTerm finds the chunks of the message whose id has a TextTerm.
@@ -61,7 +61,7 @@ func termsOf(records []*historyv1.Record) []Term {
 				terms = append(terms, TextTerm(value))
 			}
 		}
-		for _, id := range [...]string{r.ParentId, r.OriginalId} {
+		for _, id := range append([]string{r.ParentId, r.OriginalId}, timeline.Sources(r.Events)...) {
 			if id != "" {
 				terms = append(terms, RelatedTerm(TextTerm(id)))
 			}

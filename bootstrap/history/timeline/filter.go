@@ -15,7 +15,7 @@ func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*
 	case q.Workflow != "" && q.Workflow != s.Workflow,
 		q.File != "" && q.File != s.File,
 		len(q.Ids) > 0 && !slices.Contains(q.Ids, s.MessageId),
-		q.ParentId != "" && q.ParentId != s.ParentId && q.ParentId != s.OriginalId,
+		q.ParentId != "" && q.ParentId != s.ParentId && q.ParentId != s.OriginalId && !slices.Contains(Sources(events), q.ParentId),
 		q.Text != "" && q.Text != s.MessageId && q.Text != s.File && (q.WithoutKeys || !HasKey(s.Keys, "", q.Text)):
 		return false
 	}
@@ -28,6 +28,16 @@ func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*
 		return slices.ContainsFunc(events, func(e *historyv1.Event) bool { return e.Outcome == q.Outcome })
 	}
 	return q.Outcome == "" || q.Outcome == s.Outcome || q.Outcome == s.Item.GetOutcome()
+}
+
+// Sources returns the messages that have written the members of a message from a queue.
+func Sources(events []*historyv1.Event) (ids []string) {
+	for _, e := range events {
+		if is(e, ports.EventMember) {
+			ids = append(ids, e.RelatedId)
+		}
+	}
+	return ids
 }
 
 // HasKey reports whether the key with a name has a value. An empty name stands for any key.

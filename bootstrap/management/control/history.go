@@ -144,6 +144,9 @@ func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.Er
 	if err == nil && slices.ContainsFunc(ids, func(id string) bool { return s.keepsReply(ctx, id) }) {
 		response.Warnings = append(response.Warnings, "the mirror keeps the reply to an erased request for its repeats, until cachesync.dedupe.time has passed")
 	}
+	if err == nil {
+		response.Warnings = append(response.Warnings, queuedWarning(s.engine.Adapter(), ids)...)
+	}
 	return response, historyError(err)
 }
 

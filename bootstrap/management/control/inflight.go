@@ -16,10 +16,12 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -67,6 +69,8 @@ type inflightView struct {
 	table    contract.EntryList
 	// fault is the reason why the view is incomplete.
 	fault string
+	// leftOut counts the members of queues that messages has not returned.
+	leftOut int
 }
 
 // inflight queries the mirror and the engine for one message, or for all if id is empty. It fails on a standby without a mirror.
@@ -101,7 +105,7 @@ func (s *inflightHandler) inflight(ctx context.Context, id string) (*inflightVie
 	return v, nil
 }
 
-// messages returns the messages of the view, the oldest first.
+// messages returns the messages of the view, the oldest first, and then the members of queues.
 func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage {
 	channels := s.channels()
 	var out []*controlv1.InflightMessage
@@ -132,7 +136,9 @@ func (v *inflightView) messages(s *inflightHandler) []*controlv1.InflightMessage
 		m.Channel = channels[m.Workflow]
 	}
 	slices.SortStableFunc(out, func(a, b *controlv1.InflightMessage) int { return cmp.Compare(a.ReceivedUnixNano, b.ReceivedUnixNano) })
-	return out
+	members, leftOut := v.members(s.engine.Adapter())
+	v.leftOut = leftOut
+	return append(out, members...)
 }
 
 // channels returns the channel of each workflow of the adapter file.
@@ -235,6 +241,9 @@ func (s *inflightHandler) listInflight(ctx context.Context, most uint32, active 
 	}
 	if v.fault != "" {
 		out.Faults = []string{v.fault}
+	}
+	if v.leftOut > 0 {
+		out.Faults = append(out.Faults, fmt.Sprintf("this lists the oldest %d members of each queue, and leaves out %d", maxListedMembers, v.leftOut))
 	}
 	if s.engine.Config().HasAllNodes() {
 		out.Faults = append(out.Faults, "this does not list the messages that workflows with nodes: all are processing; bootstrap status counts them for each node")
@@ -464,7 +473,7 @@ func (s *inflightHandler) changeInflight(id string, waitNanos int64) (*adapter.A
 	if workflow, mark := ports.StopMark(id); mark {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message; bootstrap workflow start %s starts the workflow", id, workflow)
 	}
-	if ports.IsMark(id) {
+	if ports.IsMark(id) && !cluster.IsMember(id) {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message", id)
 	}
 	a, err := s.workingAdapter()
@@ -476,7 +485,7 @@ func inflightError(err error) error {
 	switch {
 	case errors.Is(err, adapter.ErrNoSuchInFlight):
 		return status.Error(codes.NotFound, err.Error()+"; bootstrap inflight list shows those that there are")
-	case errors.Is(err, adapter.ErrBusy), errors.Is(err, adapter.ErrNotMoved), errors.Is(err, adapter.ErrNotRunning):
+	case errors.Is(err, adapter.ErrBusy), errors.Is(err, adapter.ErrNotMoved), errors.Is(err, adapter.ErrNotRunning), errors.Is(err, queues.ErrState):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return grpcError(err)

@@ -43,6 +43,10 @@ const orders = {
     title: 'Release this message?', detail: [message(id), paragraph('', 'It continues after its last step.')], label: 'Release',
     run: () => post('inflight/release', { messageId: id, waitNanos: '10000000000' }), said: outcome,
   }),
+  'close-group': ({ id }) => ({
+    title: 'Close the group of this member?', detail: [message(id), paragraph('', 'The group is delivered now, with the members that it has.')], label: 'Close group',
+    run: () => post('inflight/release', { messageId: id }), said: () => paragraph('good', 'The group is closed.'),
+  }),
   drop: ({ id }) => ({
     title: 'Discard this message permanently?', detail: message(id), label: 'Drop', destructive: true,
     run: () => post('failed/drop', { messageId: id }), said: () => paragraph('good', 'dropped'),

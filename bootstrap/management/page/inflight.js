@@ -10,7 +10,8 @@ function draw({ at, operator }, list) {
   const rows = list.messages.filter((m) => m.state !== 'failed' && m.state !== 'held').map((m) => row(m.messageId, // an older master sends those too
     messageCell(m.messageId), name(m.workflow), progress(m), duration(Math.max(0, at - millis(m.receivedUnixNano))), number(m.bytes),
     [unquoted(m.reason), m.possibleDuplicate && [' ', badge('warn', 'receiver may have it')]],
-    operator && [action('View', 'look', { id: m.messageId, path: 'inflight' }), action('Move to failed …', 'fail', { id: m.messageId }), action('Drop …', 'abort', { id: m.messageId })]));
+    operator && [action('View', 'look', { id: m.messageId, path: 'inflight' }), m.state === 'queued' ? action('Close group …', 'close-group', { id: m.messageId }) : action('Move to failed …', 'fail', { id: m.messageId }),
+      action('Drop …', 'abort', { id: m.messageId })]));
   const columns = [['Message', 'short'], ['Workflow', 'short'], ['State', 'short'], ['Age', 'short age'], ['Bytes', 'number'], ['Waits because', 'text'], ['', 'actions']];
   return section('inflight', heading('Messages in flight'), origin(list), warnings(list.faults), rows.length ? table(columns, rows) : empty('No message is in flight.'),
     count(list.leftOut) > 0 && paragraph('quiet', `These are the oldest; ${number(list.leftOut)} more are not shown. bootstrap inflight list has them all.`));

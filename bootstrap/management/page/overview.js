@@ -4,6 +4,7 @@ import { hasMessages, waitingCount } from './cluster.js';
 import { heading, paragraph, section } from './elements.js';
 import { causesTable } from './failed.js';
 import { nodesSection } from './nodes.js';
+import { queuesSection } from './queues.js';
 import { levelSection, releaseSection } from './release.js';
 import { link } from './route.js';
 import { sharesSection } from './shares.js';
@@ -27,7 +28,7 @@ async function load({ cluster }) {
 function draw(context, { measures = {}, failed, takeovers }) {
   const list = failed && failed.value;
   const problem = (key, title, result) => result && result.fault && section(key, heading(title), paragraph('bad', result.fault));
-  return [verdictSection(context), nodesSection(context), workflowsSection(context, measures, list ? list.causes : []), sharesSection(context),
+  return [verdictSection(context), nodesSection(context), workflowsSection(context, measures, list ? list.causes : []), queuesSection(context), sharesSection(context),
     problem('causes', 'Failed messages', failed),
     list && list.causes.length > 0 && section('causes', heading('Failed messages by cause', link('failed', null, `Show all ${number(list.total)}`)), causesTable(context, list, shownCauses)),
     releaseSection(context), levelSection(context), problem('takeovers', 'Latest takeovers', takeovers), takeovers && takeovers.value && takeoversSection(context, takeovers.value, shownTakeovers)];

@@ -21,6 +21,7 @@ const titles = {
   produce: (e) => [name(e.step), e.error ? ' failed' : ' delivered'],
   split: () => 'A part was split off',
   operator: (e) => [`Operator: ${e.action}`, e.operator && styled('quiet', ` by ${e.operator}`)],
+  member: () => 'Has a member from',
   note: () => 'Note',
   end: (e) => ['Outcome ', outcomeBadge(e.outcome)],
 };
@@ -91,7 +92,7 @@ function draw({ operator }, { message: m, events, related, warnings: notes }) {
         m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(m.parentId)], m.originalId && ['Copy of', messageLink(m.originalId)]]),
       loginHint('see business keys, answers and errors')),
     section('timeline', heading('Timeline'), timeline(folded(events, m.workflow))),
-    related.length > 0 && section('related', heading('Parts and copies', link('history', { parent: id }, 'Show all')), summariesTable(related)),
+    related.length > 0 && section('related', heading('Parts, copies and groups', link('history', { parent: id }, 'Show all')), summariesTable(related)),
   ];
 }
 

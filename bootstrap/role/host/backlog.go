@@ -3,8 +3,10 @@ package host
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -17,11 +19,19 @@ func (m *masterTerm) backlog(lead contract.Lead) *ports.Backlog {
 	context.AfterFunc(m.pass.Context(), b.Close)
 	clean := endedCleanly(lead.Entries)
 	crashed := slices.DeleteFunc(slices.Clone(lead.Ended), func(t contract.Term) bool { return slices.Contains(clean, t.String()) })
-	return &ports.Backlog{Families: b.Families, Counts: b.Counts, Load: func(ctx context.Context) ([]ports.Entry, error) {
+	counts, queued := map[string]uint64{}, map[string]uint64{}
+	for workflow, count := range b.Counts {
+		if name, isQueue := strings.CutPrefix(workflow, cluster.QueueWorkflowPrefix); isQueue {
+			queued[name] = count
+		} else {
+			counts[workflow] = count
+		}
+	}
+	return &ports.Backlog{Families: b.Families, Counts: counts, Queued: queued, Load: func(ctx context.Context) ([]ports.Entry, error) {
 		loaded, err := b.Load(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
-				m.gate.ShutTerm(m.term, "the failed messages could not be loaded from the mirror: "+err.Error())
+				m.gate.ShutTerm(m.term, "the failed and queued messages could not be loaded from the mirror: "+err.Error())
 			}
 			return nil, err
 		}

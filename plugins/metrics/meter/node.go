@@ -166,7 +166,7 @@ func nodeMetrics(s *controlv1.StatusResponse) []prometheus.Metric {
 		out = append(out, flag(pluginUp, p.GetState() == "running", text(p.GetName())),
 			counter(pluginRestarts, uint64(p.GetRestarts()), text(p.GetName())))
 	}
-	return slices.Concat(out, workflowMetrics(s), healthMetrics(s, leads), stepMetrics(s), memoryMetrics(s), figures(s))
+	return slices.Concat(out, workflowMetrics(s), healthMetrics(s, leads), stepMetrics(s), memoryMetrics(s), queueMetrics(s), figures(s))
 }
 
 // knownTerm is the term that the node holds, or else that of the latest master among its live peers.

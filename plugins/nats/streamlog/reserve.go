@@ -18,6 +18,9 @@ type reserve struct {
 // finish: marks, which have no workflow, and split-off parts, whose ids are PARENT!POSITION. Half of it is also open to the new messages of
 // a workflow with inherited ones, because its source may deliver those only after the new ones.
 func (w *Writer) Admits(op *cluster.Op) bool {
+	if cluster.IsMember(op.MessageID) { // they leave a quarter of the room, because their deliveries are messages too
+		return w.has(op.MessageID) || !w.Full(op.Size()+int(w.room/32*3))
+	}
 	if !w.Full(op.Size()) {
 		w.reserve.taken = nil
 		return true

@@ -31,6 +31,7 @@ func TestRecipes(t *testing.T) {
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
 		"new-rows": tryNewRows,
 		"soap":     trySOAP,
+		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,
 	}
 	if pages, err := os.ReadDir(recipePages); err != nil || len(pages) != len(trials)+1 {
 		t.Fatalf("want an index and %d recipes, got %v, %v", len(trials), pages, err)

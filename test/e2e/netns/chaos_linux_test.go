@@ -112,6 +112,8 @@ type chaos struct {
 	refused []string
 	// grouped are the flows that commit groups, by the ids of their workflows.
 	grouped groupedFlows
+	// pairs is the flow through a queue.
+	pairs *cluster.Pairs
 
 	// held are the other messages that wait for an operator at the end.
 	held     []*controlv1.FailedMessage
@@ -148,6 +150,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		lined: filepath.Join(dir, "lines"), appended: filepath.Join(dir, "appended"),
 		parts:   &cluster.Lines{In: filepath.Join(dir, "parts"), Out: filepath.Join(dir, "taken"), Journal: "taken.log"},
 		grouped: newGroupedFlows(dir),
+		pairs:   cluster.NewPairs(dir, pairsTimeout),
 	}
 	properties := map[string]string{
 		"failover.delay": "300", "failover.retries": "5", "cachesync.store": store, "cachesync.interface": "eth0", "stop.timeout": "20s",
@@ -156,7 +159,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		properties["failover.members"] = strconv.Itoa(members)
 		properties["failover.fitness"] = "true"
 	}
-	adapter := chaosAdapter(dir, c.parts) + c.grouped.workflows()
+	adapter := chaosAdapter(dir, c.parts) + c.grouped.workflows() + c.pairs.Workflows()
 	s := layOutWith(t, cluster.Options{Dir: dir, Nodes: 3, Properties: properties, Adapter: adapter, Journal: "journal.log"})
 	if kind.fromInit {
 		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", strconv.Itoa(members)} })
@@ -169,13 +172,13 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 			c.data[node.ID] = newDisk(t, dir, dataSize)
 		}
 	}
-	for _, out := range []string{s.Out, c.posted, c.appended, c.parts.Out} {
+	for _, out := range []string{s.Out, c.posted, c.appended, c.parts.Out, c.pairs.Out} {
 		c.outs = append(c.outs, newDisk(t, out, outSize))
 	}
 	for _, flow := range c.grouped {
 		c.outs = append(c.outs, newDisk(t, flow.out, outSize))
 	}
-	for _, folder := range []string{c.sunk, c.lined, c.parts.In} {
+	for _, folder := range []string{c.sunk, c.lined, c.parts.In, c.pairs.Orders, c.pairs.Payments} {
 		if err := os.Mkdir(folder, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -226,6 +229,7 @@ func (c *chaos) suffer() {
 
 	master := c.settled()
 	<-time.After(calm) // Faults come at any moment.
+	c.feedPairs()
 	c.burst()
 	o := ordeal{name: b.name, master: master.ID, torn: c.members == 0 && b.apart, struck: time.Now()}
 	before, reopened := c.promoted(), c.reopened()
@@ -313,7 +317,7 @@ func (c *chaos) drain() bool {
 
 // inputs returns all input folders.
 func (c *chaos) inputs() []string {
-	folders := []string{c.In, c.sunk, c.lined, c.parts.In}
+	folders := []string{c.In, c.sunk, c.lined, c.parts.In, c.pairs.Orders, c.pairs.Payments}
 	for _, flow := range c.grouped {
 		folders = append(folders, flow.in)
 	}
@@ -411,6 +415,7 @@ func (c *chaos) count() {
 	concerned = append(concerned, c.countAppended()...)
 	c.countParts()
 	c.countGrouped()
+	c.countPairs()
 
 	c.read()
 	o := orderOf(c.writes)

@@ -2714,7 +2714,7 @@ type InflightMessage struct {
 	Channel   string                 `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
 	Workflow  string                 `protobuf:"bytes,3,opt,name=workflow,proto3" json:"workflow,omitempty"`
 	// received: no step has been committed since it came in, or since its last service; producing; held: it waits for an
-	// operator; failed: the failed-message store has it.
+	// operator; failed: the failed-message store has it; queued: it is the member of a queue.
 	State string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	// The last service that has finished; empty before the first.
 	Step string `protobuf:"bytes,5,opt,name=step,proto3" json:"step,omitempty"`
@@ -7128,8 +7128,10 @@ type StatusResponse struct {
 	Compatibility string `protobuf:"bytes,73,opt,name=compatibility,proto3" json:"compatibility,omitempty"`
 	// The value of cluster.compatibility, or "none"; empty on a worker, and from older nodes.
 	ClusterCompatibility string `protobuf:"bytes,74,opt,name=cluster_compatibility,json=clusterCompatibility,proto3" json:"cluster_compatibility,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// On a master: the queues of the adapter file, and any other that has messages.
+	Queues        []*QueueStatus `protobuf:"bytes,85,rep,name=queues,proto3" json:"queues,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -7470,6 +7472,110 @@ func (x *StatusResponse) GetClusterCompatibility() string {
 	return ""
 }
 
+func (x *StatusResponse) GetQueues() []*QueueStatus {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+// QueueStatus is the state of a queue inside the cluster.
+type QueueStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The workflow of its consumer; empty if the adapter file has none.
+	Workflow string `protobuf:"bytes,2,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	// Its messages, including those that are being delivered.
+	Depth      uint64 `protobuf:"varint,3,opt,name=depth,proto3" json:"depth,omitempty"`
+	OpenGroups uint64 `protobuf:"varint,4,opt,name=open_groups,json=openGroups,proto3" json:"open_groups,omitempty"`
+	// How long the first message has waited.
+	OldestAgeNanos int64 `protobuf:"varint,5,opt,name=oldest_age_nanos,json=oldestAgeNanos,proto3" json:"oldest_age_nanos,omitempty"`
+	// What the messages take of the capacity, from which the producers wait.
+	Bytes         uint64 `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Capacity      uint64 `protobuf:"varint,7,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueueStatus) Reset() {
+	*x = QueueStatus{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueStatus) ProtoMessage() {}
+
+func (x *QueueStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueStatus.ProtoReflect.Descriptor instead.
+func (*QueueStatus) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *QueueStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *QueueStatus) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *QueueStatus) GetDepth() uint64 {
+	if x != nil {
+		return x.Depth
+	}
+	return 0
+}
+
+func (x *QueueStatus) GetOpenGroups() uint64 {
+	if x != nil {
+		return x.OpenGroups
+	}
+	return 0
+}
+
+func (x *QueueStatus) GetOldestAgeNanos() int64 {
+	if x != nil {
+		return x.OldestAgeNanos
+	}
+	return 0
+}
+
+func (x *QueueStatus) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *QueueStatus) GetCapacity() uint64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
 type AspectsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -7478,7 +7584,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7490,7 +7596,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7503,7 +7609,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
 }
 
 type AspectsResponse struct {
@@ -7523,7 +7629,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7535,7 +7641,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7548,7 +7654,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -7614,7 +7720,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7626,7 +7732,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7639,7 +7745,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -7713,7 +7819,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7725,7 +7831,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7738,7 +7844,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -8359,7 +8465,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x0e\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x0e\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -8410,7 +8516,17 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06shares\x18G \x03(\v2\x1c.understudy.control.v1.ShareR\x06shares\x12%\n" +
 	"\x0eformat_version\x18H \x01(\rR\rformatVersion\x12$\n" +
 	"\rcompatibility\x18I \x01(\tR\rcompatibility\x123\n" +
-	"\x15cluster_compatibility\x18J \x01(\tR\x14clusterCompatibility\"\x10\n" +
+	"\x15cluster_compatibility\x18J \x01(\tR\x14clusterCompatibility\x12:\n" +
+	"\x06queues\x18U \x03(\v2\".understudy.control.v1.QueueStatusR\x06queues\"\xd0\x01\n" +
+	"\vQueueStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x14\n" +
+	"\x05depth\x18\x03 \x01(\x04R\x05depth\x12\x1f\n" +
+	"\vopen_groups\x18\x04 \x01(\x04R\n" +
+	"openGroups\x12(\n" +
+	"\x10oldest_age_nanos\x18\x05 \x01(\x03R\x0eoldestAgeNanos\x12\x14\n" +
+	"\x05bytes\x18\x06 \x01(\x04R\x05bytes\x12\x1a\n" +
+	"\bcapacity\x18\a \x01(\x04R\bcapacity\"\x10\n" +
 	"\x0eAspectsRequest\"\x85\x02\n" +
 	"\x0fAspectsResponse\x12\x1d\n" +
 	"\n" +
@@ -8489,7 +8605,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),          // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),         // 1: understudy.control.v1.ForwardedResponse
@@ -8573,41 +8689,42 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ProgramStatus)(nil),             // 79: understudy.control.v1.ProgramStatus
 	(*Figure)(nil),                    // 80: understudy.control.v1.Figure
 	(*StatusResponse)(nil),            // 81: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),            // 82: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),           // 83: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),            // 84: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),               // 85: understudy.control.v1.AgentEvents
-	nil,                               // 86: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                               // 87: understudy.control.v1.Figure.LabelsEntry
-	(*ProfileRequest)(nil),            // 88: understudy.control.v1.ProfileRequest
-	(*ActivityExchange)(nil),          // 89: understudy.control.v1.ActivityExchange
-	(*ExchangeHealthRequest)(nil),     // 90: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),        // 91: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),   // 92: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),  // 93: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),           // 94: understudy.control.v1.ProfileResponse
-	(*ExchangeHealthResponse)(nil),    // 95: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),       // 96: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),  // 97: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil), // 98: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                    // 99: understudy.history.v1.Key
-	(*v12.Position)(nil),              // 100: understudy.cluster.v1.Position
-	(*v12.Term)(nil),                  // 101: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),              // 102: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                     // 103: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),        // 104: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),        // 105: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                    // 106: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),   // 107: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),     // 108: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),    // 109: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),      // 110: understudy.audit.v1.ListAuditRequest
-	(*ActivityRequest)(nil),           // 111: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),  // 112: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),    // 113: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),   // 114: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),     // 115: understudy.audit.v1.ListAuditResponse
-	(*ActivityResponse)(nil),          // 116: understudy.control.v1.ActivityResponse
+	(*QueueStatus)(nil),               // 82: understudy.control.v1.QueueStatus
+	(*AspectsRequest)(nil),            // 83: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),           // 84: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),            // 85: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),               // 86: understudy.control.v1.AgentEvents
+	nil,                               // 87: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                               // 88: understudy.control.v1.Figure.LabelsEntry
+	(*ProfileRequest)(nil),            // 89: understudy.control.v1.ProfileRequest
+	(*ActivityExchange)(nil),          // 90: understudy.control.v1.ActivityExchange
+	(*ExchangeHealthRequest)(nil),     // 91: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 92: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 93: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 94: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),           // 95: understudy.control.v1.ProfileResponse
+	(*ExchangeHealthResponse)(nil),    // 96: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 97: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 98: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 99: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 100: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 101: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 102: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 103: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 104: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 105: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 106: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 107: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 108: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 109: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 110: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 111: understudy.audit.v1.ListAuditRequest
+	(*ActivityRequest)(nil),           // 112: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),  // 113: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 114: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 115: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 116: understudy.audit.v1.ListAuditResponse
+	(*ActivityResponse)(nil),          // 117: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -8618,8 +8735,8 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
 	66,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	88,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
-	89,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	89,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	90,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
 	68,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 11: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
 	27,  // 12: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
@@ -8632,13 +8749,13 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	43,  // 19: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
 	51,  // 20: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
 	56,  // 21: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
-	90,  // 22: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	91,  // 22: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
 	21,  // 23: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
 	62,  // 24: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
 	44,  // 25: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	91,  // 26: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	92,  // 27: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	93,  // 28: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	92,  // 26: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	93,  // 27: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	94,  // 28: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
 	31,  // 29: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
 	33,  // 30: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
 	35,  // 31: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
@@ -8647,8 +8764,8 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	5,   // 34: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
 	26,  // 35: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
 	81,  // 36: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	94,  // 37: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	89,  // 38: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	95,  // 37: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	90,  // 38: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
 	69,  // 39: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
 	8,   // 40: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
 	29,  // 41: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
@@ -8661,24 +8778,24 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	47,  // 48: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
 	52,  // 49: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
 	57,  // 50: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
-	95,  // 51: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	96,  // 51: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
 	22,  // 52: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
 	63,  // 53: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
 	45,  // 54: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	96,  // 55: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	97,  // 56: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	98,  // 57: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	99,  // 58: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	97,  // 55: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	98,  // 56: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	99,  // 57: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	100, // 58: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
 	2,   // 59: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
 	4,   // 60: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	86,  // 61: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	87,  // 61: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
 	2,   // 62: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
 	7,   // 63: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
 	13,  // 64: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
 	2,   // 65: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
 	20,  // 66: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
 	19,  // 67: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	100, // 68: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	101, // 68: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
 	24,  // 69: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
 	24,  // 70: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
 	28,  // 71: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
@@ -8693,9 +8810,9 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	53,  // 80: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
 	47,  // 81: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
 	57,  // 82: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	101, // 83: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	101, // 84: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	102, // 85: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	102, // 83: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	102, // 84: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	103, // 85: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
 	81,  // 86: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
 	75,  // 87: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
 	74,  // 88: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
@@ -8704,92 +8821,93 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	73,  // 91: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
 	76,  // 92: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
 	76,  // 93: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	87,  // 94: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	103, // 95: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	101, // 96: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	88,  // 94: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	104, // 95: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	102, // 96: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
 	70,  // 97: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
 	76,  // 98: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	104, // 99: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	105, // 100: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	105, // 99: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	106, // 100: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
 	79,  // 101: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
 	50,  // 102: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
 	72,  // 103: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
 	72,  // 104: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
 	67,  // 105: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
 	80,  // 106: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	106, // 107: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	107, // 107: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
 	19,  // 108: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	84,  // 109: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	85,  // 110: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	66,  // 111: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	60,  // 112: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	62,  // 113: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	58,  // 114: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	64,  // 115: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 116: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 117: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 118: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 119: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 120: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 121: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 122: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 123: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 124: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 125: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 126: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 127: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	107, // 128: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	108, // 129: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	92,  // 130: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	109, // 131: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	110, // 132: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 133: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	40,  // 134: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	77,  // 135: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	43,  // 136: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	44,  // 137: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	48,  // 138: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	54,  // 139: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	88,  // 140: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	111, // 141: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	82,  // 142: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	81,  // 143: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	61,  // 144: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	63,  // 145: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	59,  // 146: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	65,  // 147: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 148: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 149: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 150: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 151: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 152: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 153: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 154: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 155: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 156: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 157: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 158: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 159: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	112, // 160: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	113, // 161: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	97,  // 162: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	114, // 163: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	115, // 164: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 165: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	41,  // 166: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	78,  // 167: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	47,  // 168: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	45,  // 169: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	49,  // 170: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	55,  // 171: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	94,  // 172: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	116, // 173: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	83,  // 174: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	143, // [143:175] is the sub-list for method output_type
-	111, // [111:143] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	82,  // 109: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	85,  // 110: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	86,  // 111: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	66,  // 112: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	60,  // 113: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	62,  // 114: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	58,  // 115: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	64,  // 116: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 117: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 118: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 119: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 120: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 121: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 122: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 123: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 124: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 125: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 126: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 127: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 128: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	108, // 129: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	109, // 130: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	93,  // 131: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	110, // 132: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	111, // 133: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 134: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	40,  // 135: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	77,  // 136: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	43,  // 137: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	44,  // 138: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	48,  // 139: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	54,  // 140: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	89,  // 141: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	112, // 142: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	83,  // 143: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	81,  // 144: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	61,  // 145: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	63,  // 146: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	59,  // 147: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	65,  // 148: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 149: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 150: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 151: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 152: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 153: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 154: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 155: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 156: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 157: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 158: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 159: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 160: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	113, // 161: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	114, // 162: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	98,  // 163: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	115, // 164: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	116, // 165: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 166: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 167: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	78,  // 168: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	47,  // 169: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	45,  // 170: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	49,  // 171: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	55,  // 172: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	95,  // 173: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	117, // 174: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	84,  // 175: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	144, // [144:176] is the sub-list for method output_type
+	112, // [112:144] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -8868,7 +8986,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   88,
+			NumMessages:   89,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

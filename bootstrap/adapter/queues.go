@@ -1,0 +1,157 @@
+package adapter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// This file connects the queues of a term, which package queues runs, with the adapter file, the history and the operators.
+
+// queuePlan returns what an adapter file says about its queues.
+func queuePlan(cfg *spec.Config, factory ports.Factory) queues.Plan {
+	plan := queues.Plan{}
+	for _, s := range cfg.QueueSteps(factory) {
+		uses := plan[s.Name]
+		if s.Reads {
+			uses.Workflow, uses.Reader = s.Workflow, s.QueueUse
+		} else {
+			uses.Writers = append(uses.Writers, s.QueueUse)
+		}
+		plan[s.Name] = uses
+	}
+	return plan
+}
+
+// newQueues gives the term its queues. Without a mirror no component can reach them.
+func (r *run) newQueues() *queues.Set {
+	term, _ := component.ParseTerm(r.Gate.Term()) // a node with a mirror has a term
+	var deferred map[string]uint64
+	if r.Backlog != nil {
+		deferred = r.Backlog.Queued
+	}
+	set := queues.New(queues.Options{
+		Work: r.Work, Halted: r.Halted, Term: term.Number, Mirror: r.Mirror, Codec: r.Codec, Log: r.Log, Delivered: r.recordMembers,
+	}, r.adapter.queuePlan, deferred)
+	if !r.Unmirrored {
+		r.Queues = set
+	}
+	return set
+}
+
+// The history links a group with up to maxLinks messages, so that a large one does not crowd out other records. A trail takes trailLinks.
+const maxLinks, trailLinks = 10_000, 500
+
+// recordMembers implements queues.Options.Delivered.
+func (r *run) recordMembers(workflow, messageID string, sources []string) {
+	if u := r.adapter.unit(workflow); r.Recorder == nil || u == nil || u.cfg.History == spec.HistoryOff {
+		return
+	}
+	sources = slices.Compact(sources) // the parts of one message
+	subject := ports.Subject{MessageID: messageID, Workflow: workflow, Term: r.Gate.Term()}
+	for some := range slices.Chunk(sources[:min(len(sources), maxLinks)], trailLinks) {
+		trail := r.Recorder.Open(subject)
+		for _, source := range some {
+			trail.Add(ports.Event{Kind: ports.EventMember, Related: source})
+		}
+	}
+	if len(sources) > maxLinks {
+		r.Recorder.Open(subject).Add(ports.Event{Kind: ports.EventNote, Detail: fmt.Sprintf("only the members of the first %d messages are listed", maxLinks)})
+	}
+}
+
+// queuesAfter returns the plan of another adapter file, and whether that concerns any queue. Only then does a reload wait for the members.
+func (a *Adapter) queuesAfter(cfg *spec.Config, factory ports.Factory) (next queues.Plan, concerned bool) {
+	next = queuePlan(cfg, factory)
+	return next, len(next)+len(a.queuePlan) > 0
+}
+
+// Queues returns the state of each queue that the adapter file names, or that has members. a may be nil or not running.
+func (a *Adapter) Queues() []queues.Status {
+	if a == nil {
+		return nil
+	}
+	if r := cmp.Or(a.current.Load(), a.draining.Load()); r != nil {
+		return r.queues.Status()
+	}
+	return nil
+}
+
+// Member returns what the member of a queue waits for, and the id of the message that has written it. Both are empty if that is unknown.
+func (a *Adapter) Member(id string) (reason, source string) {
+	if r := cmp.Or(a.current.Load(), a.draining.Load()); r != nil {
+		return r.queues.Describe(id)
+	}
+	return "", ""
+}
+
+// MembersOf returns the ids of the members that these messages have written. a may be nil or not running.
+func (a *Adapter) MembersOf(messages []string) []string {
+	if a == nil {
+		return nil
+	}
+	if r := a.current.Load(); r != nil {
+		return r.queues.WrittenBy(messages)
+	}
+	return nil
+}
+
+// dropMember is Drop for the member of a queue.
+func (r *run) dropMember(ctx context.Context, id string, with DropOrder) (Dropped, error) {
+	if _, begun := r.adapter.Flight(queues.MessageID(id)); begun {
+		return Dropped{}, fmt.Errorf("%w: the member is in flight as message %s; drop that", queues.ErrState, queues.MessageID(id))
+	}
+	_, source := r.queues.Describe(id)
+	if err := r.queues.Drop(ctx, id); err != nil {
+		return Dropped{}, memberError(id, err)
+	}
+	with.Log(r.Log, id, false, "written-by", source)
+	return Dropped{}, nil
+}
+
+// releaseMember is Release for the member of a queue.
+func (r *run) releaseMember(ctx context.Context, id, who string) (Outcome, error) {
+	if err := r.queues.Release(ctx, id); err != nil {
+		return Outcome{}, memberError(id, err)
+	}
+	r.Log.Info("a group was closed at an operator's request", "member", id, "by", who)
+	return Outcome{State: RetryGroupClosed}, nil
+}
+
+func memberError(id string, err error) error {
+	if errors.Is(err, queues.ErrNoMember) {
+		return fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
+	}
+	return err
+}
+
+// QueueReasons reports the queues that are full, or have members which the adapter file does not suit. a may be nil or not running.
+func (a *Adapter) QueueReasons() (reasons []health.Reason) {
+	for _, q := range a.Queues() {
+		add := func(code, text, remedy string) {
+			reasons = append(reasons, health.Reason{
+				Code: code, Level: health.Degraded, Workflow: q.Workflow, Step: q.Name, Text: "queue " + q.Name + " " + text, Remedy: remedy,
+			})
+		}
+		if q.IsFull() {
+			add(health.QueueFull, fmt.Sprintf("is full with %d messages in %d open groups, so its producers wait", q.Depth, q.OpenGroups),
+				"Nothing is lost. `bootstrap inflight list` shows what the messages wait for. Correct that, or raise the capacity of the consumer.")
+		}
+		const restore = "Deploy the earlier consumer and producers of the queue again. `bootstrap inflight list` shows the messages, and " +
+			"`bootstrap inflight drop ID` discards one."
+		if q.Stranded > 0 {
+			add(health.QueueStranded, fmt.Sprintf("has %d messages for which the adapter file has no suitable consumer", q.Stranded), restore)
+		} else if q.Regrouped > 0 {
+			add(health.QueueStranded, fmt.Sprintf("has %d messages that were written with another option group, and may miss their partners", q.Regrouped), restore)
+		}
+	}
+	return reasons
+}

@@ -1,0 +1,113 @@
+package queue
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"unicode/utf8"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The metadata in which a member keeps its trace context.
+const (
+	metaTraceParent = "understudy-traceparent"
+	metaTraceState  = "understudy-tracestate"
+)
+
+// ownMetadata describes the message that has written a member, and would be wrong for the one that delivers it.
+var ownMetadata = []string{component.MetaMessageID, component.MetaTerm, component.MetaPossibleDuplicate, "first-attempt", ports.MetaResentFrom}
+
+// metadataOf returns the metadata that a part keeps in a queue. A sender's credentials are left out.
+func metadataOf(part *component.Message) map[string]any {
+	kept := map[string]any{}
+	maps.Copy(kept, part.Metadata)
+	marks, _ := url.ParseQuery(part.Meta(credential.MetaKey)) // it returns all that it can read
+	for name := range marks {
+		if marks.Get(name) == credential.Checksum(part.Meta(name)) {
+			delete(kept, name)
+		}
+	}
+	delete(kept, credential.MetaKey)
+	for _, name := range ownMetadata {
+		delete(kept, name)
+	}
+	for name, value := range map[string]string{metaTraceParent: part.Trace.Parent, metaTraceState: part.Trace.State} {
+		if delete(kept, name); value != "" {
+			kept[name] = value
+		}
+	}
+	return kept
+}
+
+func encode(content []byte, metadata map[string]any) ([]byte, error) {
+	batch := message.NewBatch(bridge.Import([]*component.Message{{Content: content, Metadata: metadata}}))
+	return message.Codec{}.Marshal([]ports.Batch{batch}, component.FormatState)
+}
+
+func decode(payload []byte) (*component.Message, error) {
+	batches, err := message.Codec{}.Unmarshal(payload)
+	if err != nil {
+		return nil, fmt.Errorf("a member cannot be read: %w", err)
+	}
+	if len(batches) != 1 || batches[0].Parts() != 1 {
+		return nil, errors.New("a member cannot be read: it does not have exactly one part")
+	}
+	messages, err := message.From(batches[0])
+	if err != nil {
+		return nil, err
+	}
+	content, _ := messages[0].AsBytes() // Benthos never returns an error
+	part := component.NewMessage(content)
+	_ = messages[0].MetaWalkMut(func(key string, value any) error { // the walk ends with the first error, and there is none
+		part.Metadata[key] = value
+		return nil
+	})
+	part.Trace = component.TraceContext{Parent: part.Meta(metaTraceParent), State: part.Meta(metaTraceState)}
+	delete(part.Metadata, metaTraceParent)
+	delete(part.Metadata, metaTraceState)
+	return part, nil
+}
+
+// elementOf returns a content as an element of a JSON list: JSON as it is, and any other text as a string.
+func elementOf(content []byte) ([]byte, error) {
+	switch {
+	case !utf8.Valid(content):
+		return nil, errors.New("a member of a group must be JSON or text in UTF-8; convert its character set, or encode it with base64")
+	case json.Valid(content):
+		return content, nil
+	}
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(string(content))
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), err
+}
+
+// listOf returns the content of a group. If a member cannot be read, the list has its payload in base64, and the error says so.
+func listOf(payloads [][]byte) (list []byte, fault error) {
+	size := 2
+	for _, payload := range payloads {
+		size += len(payload)
+	}
+	list = append(make([]byte, 0, size), '[')
+	for i, payload := range payloads {
+		if i > 0 {
+			list = append(list, ',')
+		}
+		if part, err := decode(payload); err != nil {
+			encoded, _ := json.Marshal(payload) // bytes can be encoded
+			list, fault = append(list, encoded...), fmt.Errorf("member %d: %w", i+1, err)
+		} else {
+			list = append(list, part.Content...)
+		}
+	}
+	return append(list, ']'), fault
+}

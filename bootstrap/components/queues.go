@@ -1,0 +1,53 @@
+package components
+
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/queue"
+)
+
+// queueShare is the part of a node's memory that a queue may fill by default. The master has each member twice, and room for garbage.
+const queueShare = 8
+
+// queueUse returns what a step says about the queue that it reads or writes, if it does.
+func (a *analyzer) queueUse(s *steptree.Step) (use ports.QueueUse, uses bool) {
+	if s.Definition == nil || !a.declared(s).KeepsState {
+		return use, false
+	}
+	instance, _ := a.instance(s) // Check reports the errors
+	if instance == nil {
+		return use, false
+	}
+	user, uses := instance.Component.(interface{ QueueUse() ports.QueueUse })
+	if uses {
+		use = user.QueueUse()
+	}
+	return use, uses
+}
+
+// queues returns ports.Inspection.Queues.
+func (f *Factory) queues(root *steptree.Step) (all []ports.QueueUse) {
+	for s := range root.All {
+		use, uses := f.analyzer.queueUse(s)
+		if !uses {
+			continue
+		}
+		if memory := f.options.MemoryLimit; use.Reads && use.Capacity == 0 {
+			if use.Capacity = queue.DefaultCapacity; memory > 0 {
+				use.Capacity = min(use.Capacity, memory/queueShare)
+			}
+		}
+		all = append(all, use)
+	}
+	return all
+}
+
+// queueSize warns of a queue that this node has no memory for.
+func (v *survey) queueSize(s *steptree.Step) []error {
+	use, _ := v.queueUse(s)
+	if v.memoryLimit == 0 || use.Capacity <= v.memoryLimit/queueShare {
+		return nil
+	}
+	return []error{v.source(s.File).Fault(s.Node.Line, "consumer %s: capacity is %d bytes, more than an eighth of the node's memory of %d bytes, "+
+		"so a full queue can crash the node; lower capacity, or give the node more memory", s.Type, use.Capacity, v.memoryLimit)}
+}

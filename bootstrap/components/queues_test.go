@@ -1,0 +1,35 @@
+package components_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	adapterspec "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+)
+
+func TestQueuesAreCheckedTogether(t *testing.T) {
+	const source = "{id: s, consumer: {generate: {mapping: root = 1}}, producer: "
+	pass := func(id, from, to string) string {
+		return fmt.Sprintf("{id: %s, consumer: {queue: {name: %s}}, producer: %s}", id, from, to)
+	}
+	toA, toB, end := "{queue: {name: a}}", "{queue: {name: b}}", "{drop: {}}"
+	for _, c := range []struct{ onError, workflows, want string }{
+		{"store", source + toA + "}, " + pass("x", "a", toB) + ", " + pass("y", "b", end), "<nil>"},
+		{"store", pass("x", "a", end), "<nil>"},
+		{"store", source + "{all: [" + toA + ", " + toB + "]}}, " + pass("x", "a", end), "queue b has no consumer"},
+		{"store", pass("x", "a", end) + ", " + pass("y", "a", end), "is also read by workflow x"},
+		{"store", pass("x", "a", toB) + ", " + pass("y", "b", toA), "is in a cycle (x -> y -> x)"},
+		{"store", source + "{queue: {name: a, group: g}}}, " + pass("x", "a", end), "forms none"},
+		{"{producer: " + toA + "}", pass("x", "a", end), "is in a cycle (x -> x)"},
+		{"{producer: " + toA + "}", source + end + "}, " + pass("x", "a", end+", on-error: store"), "<nil>"},
+	} {
+		text := fmt.Sprintf("adapter: {id: a, on-error: %s, channels: [{workflows: [%s]}]}", c.onError, c.workflows)
+		cfg, err := adapterspec.LoadGenerated("adapter.yaml", []byte(text), nil)
+		must(t, err)
+		if err := adapterspec.Check(cfg, factory(t, components.Options{})); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: %v, want %q", text, err, c.want)
+		}
+	}
+}

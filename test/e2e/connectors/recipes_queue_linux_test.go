@@ -1,0 +1,57 @@
+package connectors_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/internal/freeport"
+)
+
+func tryMatching(r *recipe) {
+	r.readme = strings.ReplaceAll(r.readme, "timeout: 48h", "timeout: 5s")
+	r.launch(fmt.Sprint("LISTEN=127.0.0.1:", freeport.For(r.t)))
+	r.await(r.edited("payment", "A-17", "B-2", "P-1", "P-2"), "")
+	r.await("cat unmatched/*", `[{"amount":19.90,"payment":"P-2","reference":"B-2"}]`)
+	r.deliver("19.90", "5")
+	r.deliver()
+	r.run(r.block("payment") + "\n" + r.block("payment"))
+	r.awaitResult("cat out/*")
+	r.deliver(`"A-17"`, "null")
+	r.awaitFailed("group")
+}
+
+func tryDailyFile(r *recipe) {
+	r.launch()
+	r.deliver()
+	r.awaitResult("cat out/payments-2026-03-02-*.csv")
+	r.deliver("R-1", "R;1", "03-02", "03-03")
+	r.awaitFailed("invalid reference")
+	r.await("cat out/payments-2026-03-03-*.csv", "D;R-2;2026-03-03;1234.20\nT;1;1234.20")
+}
+
+func tryBuffer(r *recipe) {
+	var up atomic.Bool
+	var mu sync.Mutex
+	var bodies []string
+	url := r.serve(func(w http.ResponseWriter, request *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch body, err := io.ReadAll(request.Body); {
+		case request.Method == http.MethodGet:
+			fmt.Fprint(w, strings.Join(bodies, "\n"))
+		case err != nil || !up.Load():
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			bodies = append(bodies, string(body))
+		}
+	})
+	r.launch(fmt.Sprint("LISTEN=127.0.0.1:", freeport.For(r.t)), "API_URL="+url)
+	r.await(r.block("sample"), "")
+	r.run(r.block("sample"))
+	up.Store(true)
+	r.awaitResult(`curl -sS "$API_URL"`)
+}
