@@ -99,7 +99,8 @@ var effects = map[string]string{
 	"if-grown: continue":          "a kept file that has grown delivers only its new records instead of all",
 
 	// Level 0.6.
-	"sql if-ambiguous: fail": "a text field for a binary or JSON column fails until its expression states the encoding",
+	"sql if-ambiguous: fail":    "a text field for a binary or JSON column fails until its expression states the encoding",
+	"if-internal-error: repeat": "an upload that is missing after InternalError is repeated and marked; a recipient that collects at once may get it twice",
 
 	"charset: declared": "a text is converted to UTF-8 from the charset in its Content-Type",
 	"get_body: false":   "GET and HEAD have no body, instead of the content of the message",

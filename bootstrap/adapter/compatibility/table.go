@@ -134,6 +134,7 @@ var later = []Default{
 
 	// The defaults of 0.6.0.
 	{V06, Consumer | InAdapterFile, "http http_server", "charset", "declared", lacksRawMetadata},
+	{V06, Producer, "s3", "if-internal-error", "repeat", nil},
 	{V06, Service | Producer, "http http_client", "get_body", "false", mayGetWithContent},
 	{V06, Service | Producer, "sql", "if-ambiguous", "fail", nil},
 }

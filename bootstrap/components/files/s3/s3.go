@@ -42,17 +42,21 @@ func backend() files.Backend {
 			Doc: "Have the store encrypt new and archived objects with its own key, or with one of KMS. By default an archived object is encrypted like its original."},
 		{Name: "kms-key", Type: component.TypeString, Doc: "The id or ARN of the key for `encryption: kms`; by default the store's."},
 		remote.TimeoutOption(),
-	}, remote.TLSOptions()), ForProducer: readContentType, ProducerOptions: []component.Option{
+	}, remote.TLSOptions()), ForProducer: readProducerOptions, ProducerOptions: []component.Option{
 		{Name: "content-type", Type: component.TypeString, Default: "application/octet-stream", Doc: "The content type of new objects."},
+		{Name: "if-internal-error", Type: component.TypeString, Default: "fail", Choices: []string{"fail", "repeat"},
+			Doc: "With `track-uploads`: what to do if an upload ends with [`InternalError`](s3.md#writing) and its object is missing. " +
+				"`repeat` at compatibility level 0.6."},
 	}}
 }
 
-func readContentType(options *component.Config, made files.Storage) {
+func readProducerOptions(options *component.Config, made files.Storage) {
 	text := options.String("content-type")
 	if kind, _, err := mime.ParseMediaType(text); err != nil || !strings.Contains(kind, "/") {
 		options.Errorf("content-type", "%q: want a type such as text/csv", text)
 	}
-	made.(*storage).contentType = text
+	s, _ := made.(*storage)
+	s.contentType, s.repeatsInternalErrors = text, options.String("if-internal-error") == "repeat"
 }
 
 func newLocation(options *component.Config, env component.Env) (files.Location, error) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -30,6 +31,9 @@ type storage struct {
 	contentType string
 	// partSize and copySize are the most that one request uploads or copies.
 	partSize, copySize int64
+	// repeatsInternalErrors is set for if-internal-error: repeat. toMark has the names whose next upload is such a repeat.
+	repeatsInternalErrors bool
+	toMark                sync.Map
 }
 
 // Features implements files.Storage.

@@ -55,7 +55,7 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	if err != nil {
 		return err
 	}
-	attributes := minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption}
+	attributes := minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption, UserMetadata: s.markOf(name)}
 	source := &parts{upload: remote.NewUpload(content, size, nil), left: size, size: max(s.partSize, size/maxParts+1)}
 	var sent atomic.Bool                // a request has begun since the content was read to its end
 	var wrote atomic.Pointer[time.Time] // when the latest request was complete
@@ -68,7 +68,7 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	if size <= source.size {
 		var whole part
 		if whole, err = source.next(); err == nil {
-			final.ContentType, final.ServerSideEncryption = s.contentType, s.encryption
+			final.ContentType, final.ServerSideEncryption, final.UserMetadata = s.contentType, s.encryption, attributes.UserMetadata
 			final.DisableContentSha256 = true // it is given, so the body need not be sent in signed chunks
 			_, err = s.client.PutObject(ctx, s.bucket, key, bytes.NewReader(whole.data), size, whole.md5, whole.sha256, final)
 		}
@@ -86,10 +86,13 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	switch {
 	case source.upload.Err() != nil:
 		return remote.Failed("write", name, source.upload.Err())
+	case err == nil:
+		s.toMark.Delete(name)
 	case isPreconditionFailed(err):
 		err = fs.ErrExist
-	case sent.Load() && isInternalError(err) && s.isMissing(untraced, name, *wrote.Load()):
-	case err != nil && sent.Load() && !isRefusal(err):
+	case sent.Load() && s.repeatsInternalErrors && isInternalError(err) && s.isMissing(untraced, name, *wrote.Load()):
+		s.toMark.Store(name, true)
+	case sent.Load() && !isRefusal(err):
 		return fmt.Errorf("%w: %w", files.ErrUnconfirmed, s.failed("write", name, err))
 	}
 	return s.failed("write", name, err)
