@@ -25,6 +25,17 @@ func parse(kind component.Kind, name, options string) (*bridge.Instance, error) 
 	return typeOf(kind, name).Parse(document.Content[0], component.Env{})
 }
 
+func TestAnEmptySignatureIsNotAnAbsentOne(t *testing.T) {
+	for options, valid := range map[string]bool{
+		"{}": true, "signature: {scheme: github, secret: a}": true,
+		"signature: {}": false, "signature:": false, `signature: ""`: false, "signature: {scheme: github, secret: }": false,
+	} {
+		if _, err := parse(component.KindConsumer, "http_server", options); (err == nil) != valid {
+			t.Errorf("%s: %v", options, err)
+		}
+	}
+}
+
 // Released files were read by Benthos, so its spellings stay valid, and options that are not set keep their defaults.
 func TestSpellingsOfBenthos(t *testing.T) {
 	instance, err := parse(component.KindProducer, "http_client", `

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gorilla/handlers"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -74,6 +75,7 @@ func (p *place) removeRoutes() {
 // leave turns away the waiting senders, and ends the serving.
 func (p *place) leave(ctx context.Context) error {
 	p.endpoint.end(ctx)
+	p.endpoint.forgetMismatches()
 	defer p.removeRoutes()
 	if p.server == nil {
 		return nil
@@ -92,6 +94,7 @@ func Definition(asHTTP bool) component.Definition {
 		if c.addresses = component.Shared(env.Process, func() *Addresses { return &Addresses{} }); env.Path != "" {
 			c.log = c.log.With("component", env.Path)
 		}
+		c.ReportTo(problem.For(env))
 		return c, nil
 	}).Declaring(declare)
 }
@@ -111,6 +114,9 @@ type Consumer struct {
 func (c *Consumer) LimitRate(access func(context.Context) (time.Duration, error)) {
 	c.config.access = access
 }
+
+// ReportTo sets where health reasons go. It is called before Open.
+func (c *Consumer) ReportTo(problems problem.Reporter) { c.config.problems = problems }
 
 // Open begins to take requests.
 func (c *Consumer) Open(ctx context.Context) error {

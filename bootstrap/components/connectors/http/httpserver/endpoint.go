@@ -35,6 +35,8 @@ type Endpoint struct {
 	unsigned atomic.Int64
 	// unsignedLogged is when one of them was last logged, or nil.
 	unsignedLogged atomic.Pointer[time.Time]
+	// mismatches counts the well-formed signatures that were refused since the last valid one.
+	mismatches atomic.Int64
 }
 
 // exchange is a request whose message waits for a worker, or for its end.

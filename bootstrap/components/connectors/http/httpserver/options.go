@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpmeta"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/signature"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -42,6 +43,7 @@ type endpointConfig struct {
 	// signature is nil if requests need none.
 	signature *signature.Verifier
 	charset   httpbody.Charset
+	problems  problem.Reporter
 	// access asks the rate limit, and returns how long to wait; nil without one.
 	access                      func(ctx context.Context) (time.Duration, error)
 	corsOrigins                 []string

@@ -29,7 +29,10 @@ var algorithms = map[string]func() hash.Hash{"sha1": sha1.New, "sha256": sha256.
 func Option() component.Option {
 	const text = component.TypeString
 	return component.Option{Name: OptionName, Type: component.TypeObject, Doc: "The signature that each request needs.", Options: []component.Option{
-		{Name: "scheme", Type: text, Choices: []string{schemeStandard, schemeGitHub, schemeStripe, schemeHMAC}, Doc: "How the sender signs."},
+		{ // Without a required option, Benthos would make an empty signature of an absent one.
+			Name: "scheme", Type: text, Required: true, Example: schemeGitHub, Choices: []string{schemeStandard, schemeGitHub, schemeStripe, schemeHMAC},
+			Doc: "How the sender signs.",
+		},
 		{Name: "secret", Type: text, Secret: true, Doc: "The secret, as the sender shows it."},
 		{Name: "previous_secret", Type: text, Secret: true, Doc: "A second secret that is accepted during a rotation. It may be empty."},
 		{Name: "tolerance", Type: component.TypeDuration, Default: "5m", Min: "1s", Doc: "How far a signed timestamp may be from the node's clock."},
@@ -42,10 +45,10 @@ func Option() component.Option {
 
 // Read returns the Verifier for the options of a consumer, or nil if they have no signature. It reports errors to the options.
 func Read(consumer *component.Config) *Verifier {
-	options := consumer.Object(OptionName)
-	if len(options.Node().Items) == 0 {
+	if !consumer.Has(OptionName) {
 		return nil
 	}
+	options := consumer.Object(OptionName)
 	v := &Verifier{scheme: readScheme(options), hash: algorithms[options.String("algorithm")], tolerance: options.Duration("tolerance")}
 	if options.String("secret") == "" {
 		options.Errorf("secret", "is missing or empty, so anybody could sign; want the secret that the sender shows")
@@ -79,8 +82,7 @@ func readScheme(options *component.Config) scheme {
 	case schemeHMAC:
 		return readPlain(options)
 	}
-	options.Errorf("scheme", "is missing; want standard-webhooks, github, stripe or hmac")
-	return scheme{}
+	return scheme{} // the option has an error
 }
 
 func readPlain(options *component.Config) scheme {

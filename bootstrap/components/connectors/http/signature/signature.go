@@ -16,6 +16,9 @@ import (
 // ErrMismatch is the error for a well-formed signature that no secret yields.
 var ErrMismatch = errors.New("the signature does not match the body and the secret")
 
+// ErrUntimely matches the error for a timestamp outside the tolerance.
+var ErrUntimely = errors.New("the timestamp of the signature differs from the receiver's clock")
+
 // Verifier verifies the requests of one sender. It is safe for concurrent use. Its errors quote neither a secret nor a header's value.
 type Verifier struct {
 	scheme scheme
@@ -51,8 +54,7 @@ func (v *Verifier) Claim(header http.Header, now time.Time) (Claim, error) {
 		return Claim{}, errors.New("the timestamp of the signature is not a number of seconds since 1970")
 	}
 	if distance := now.Sub(time.Unix(int64(seconds), 0)).Abs(); distance > v.tolerance {
-		return Claim{}, fmt.Errorf("the timestamp of the signature differs from the receiver's clock by %s, and the tolerance is %s",
-			distance.Round(time.Second), v.tolerance)
+		return Claim{}, fmt.Errorf("%w by %s, and the tolerance is %s", ErrUntimely, distance.Round(time.Second), v.tolerance)
 	}
 	return claim, nil
 }

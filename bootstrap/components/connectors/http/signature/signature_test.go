@@ -130,7 +130,8 @@ func TestChangedHeaders(t *testing.T) {
 
 func TestWrongOptions(t *testing.T) {
 	for options, want := range map[string]string{
-		"secret: HIDDEN": "scheme: is missing",
+		"":               "secret: is missing or empty",
+		"secret: HIDDEN": "scheme is missing",
 		"scheme: github": "secret: is missing or empty",
 		"scheme: github, secret: '', previous_secret: a": "secret: is missing or empty",
 		"scheme: github, secret: HIDDEN, tolerance: 1m":  "tolerance: has no effect",
