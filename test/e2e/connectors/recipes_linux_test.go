@@ -119,6 +119,7 @@ func tryOutbox(r *recipe) {
 
 func tryNewRows(r *recipe) {
 	api := &stalledAPI{t: r.t}
+	var up atomic.Bool
 	r.launch("API_URL=" + r.serve(func(w http.ResponseWriter, request *http.Request) {
 		body, err := io.ReadAll(request.Body)
 		if err != nil || strings.Contains(string(body), "unknown") {
@@ -126,6 +127,9 @@ func tryNewRows(r *recipe) {
 			return
 		}
 		api.record(request.Header, string(body))
+		if !up.Swap(true) {
+			w.WriteHeader(http.StatusBadGateway)
+		}
 	}))
 	r.run(psql(r.block("sample")))
 	api.await(r.block("result"))

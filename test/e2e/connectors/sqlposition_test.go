@@ -5,6 +5,7 @@ package connectors_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -88,8 +89,9 @@ func TestSQLPositionWithKilledMasters(t *testing.T) {
 	var writing sync.WaitGroup
 	for writer := 1; writer <= 6; writer++ {
 		writing.Go(func() {
-			if _, err := a.database.SQL(t.Context(), fmt.Sprintf("call write_accounts(%d)", writer)); err != nil {
-				t.Error(err)
+			argv := append(a.database.Client(), "-c", fmt.Sprintf("call write_accounts(%d)", writer)) // SQL has a time limit
+			if out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput(); err != nil {
+				t.Errorf("writer %d: %v: %s", writer, err, out)
 			}
 		})
 	}

@@ -14,8 +14,8 @@ import (
 // returnPause is how long the messages of a batch wait after the node has returned one.
 const returnPause = time.Second
 
-// handout delivers the messages of one batch until the node has accepted all. The next batch begins only then, so that two versions of an
-// item are never in work together. It is safe for concurrent use.
+// handout delivers the messages of one batch until the node has accepted all. The next batch begins only then, so that it never hands out
+// two versions of an item together. It is safe for concurrent use.
 type handout struct {
 	messages []floor.Message
 	// settled has a value after each settlement.
