@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -96,15 +95,16 @@ func TestSQLPositionWithKilledMasters(t *testing.T) {
 		})
 	}
 	t.Cleanup(writing.Wait)
-	const kills = 4
-	for kill := range kills {
-		arrived, err := strconv.Atoi(a.sql("select count(*) from arrivals"))
-		must(t, err)
-		a.await(fmt.Sprintf("select count(*) > %d from arrivals", max(arrived+100, []int{2000, 10500, 12500, 0}[kill])), "t")
+	// The first two masters die during the load, and the others when the workflow has caught up and gets rows that committed late.
+	const late = "select count(*) from (select at < max(at) filter (where id > 0) over (order by n) as late from arrivals) numbered where late"
+	conditions := []string{"count(*) > 2000 from arrivals", "count(*) > 10500 from arrivals", "(" + late + ") > 5", "(" + late + ") > 25"}
+	for _, condition := range conditions {
+		a.await("select "+condition, "t")
 		master := settled(t, c)
 		master.Kill()
 		must(t, master.Start())
 	}
+	settled(t, c)
 	a.sql("insert into finish default values")
 	writing.Wait()
 
@@ -112,9 +112,8 @@ func TestSQLPositionWithKilledMasters(t *testing.T) {
 	if n := a.sql("select count(*) from (select version <= lag(version) over (partition by id order by n) as wrong from arrivals) pairs where wrong"); n != "0" {
 		t.Errorf("%s versions have arrived twice or out of order", n)
 	}
-	t.Logf("%d masters killed; rows|versions written: %s; versions arrived|behind a later position: %s", kills,
-		a.sql("select count(*), sum(version) from accounts"),
-		a.sql("select count(*), count(*) filter (where at < newest) from (select at, max(at) filter (where id > 0) over (order by n) as newest from arrivals) a"))
+	t.Logf("%d masters killed; rows|versions written: %s; %s versions arrived, %s of them behind a later position", len(conditions),
+		a.sql("select count(*), sum(version) from accounts"), a.sql("select count(*) from arrivals"), a.sql(late))
 }
 
 // TestSQLPositionThroughRestoreAndRename shows that the position has survived by a row below it, which a new workflow would read.
