@@ -95,6 +95,12 @@ var importRules = []importRule{
 		why:      "it is in the host, and client-go would take half a minute more to compile",
 	},
 	{
+		packages: []string{"internal/propertyfile"},
+		ours:     []string{"internal/textfile"},
+		third:    []string{"github.com/magiconair/properties"},
+		why:      "every properties file is read in one way",
+	},
+	{
 		packages: []string{"internal/privatefile"},
 		ours:     []string{"internal/textfile"},
 		third:    []string{"gopkg.in/yaml.v3"},
@@ -296,8 +302,8 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/config/..."},
-		ours:     []string{"bootstrap/config/...", "bootstrap/adapter/compatibility", "profiler", "internal/property", "internal/textfile"},
-		third:    []string{"github.com/magiconair/properties", "github.com/google/uuid", "gopkg.in/yaml.v3", "github.com/agnivade/levenshtein"},
+		ours:     []string{"bootstrap/config/...", "bootstrap/adapter/compatibility", "profiler", "internal/property", "internal/propertyfile", "internal/textfile"},
+		third:    []string{"github.com/google/uuid", "gopkg.in/yaml.v3", "github.com/agnivade/levenshtein"},
 		why:      "reading the configuration starts nothing and needs nobody",
 	},
 	{
@@ -397,7 +403,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/adapter/failedstore"},
 		ours: []string{
 			"bootstrap/adapter/record", "bootstrap/adapter/ports", "bootstrap/components/files/filename", "bootstrap/components/formats/charset",
-			"internal/durable", "proto/gen/...",
+			"internal/durable", "internal/propertyfile", "proto/gen/...",
 		},
 		third: []string{"github.com/magiconair/properties", "google.golang.org/protobuf/..."},
 		why:   "the store implements one port of the engine on disk",
@@ -438,7 +444,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/adapter/..."},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "profiler", "internal/propertyfile", "internal/textfile", "internal/yamltree", "plugins/component"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup", "github.com/magiconair/properties"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
@@ -475,6 +481,7 @@ var importRules = []importRule{
 			"github.com/pkg/sftp", "golang.org/x/crypto/ssh/...", "github.com/jlaffaye/ftp", "github.com/minio/minio-go/v7/...",
 			"golang.org/x/net/proxy", "github.com/ProtonMail/go-crypto/...",
 			"github.com/Azure/go-amqp", "github.com/dop251/goja/...", "github.com/cockroachdb/apd/v3",
+			"github.com/xuri/excelize/v2",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",

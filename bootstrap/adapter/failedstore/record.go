@@ -17,6 +17,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+	"github.com/understudy-ha/understudy/internal/propertyfile"
 	"github.com/understudy-ha/understudy/internal/redact"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -268,11 +269,7 @@ func parseProperties(text []byte) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(text)
-	if err != nil {
-		return nil, err
-	}
-	return p.Map(), nil
+	return propertyfile.Parse(string(text))
 }
 
 // part rebuilds a part from its stored files.

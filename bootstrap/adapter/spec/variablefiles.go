@@ -3,18 +3,16 @@ package spec
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/magiconair/properties"
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/internal/propertyfile"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -31,18 +29,11 @@ var fileVariable = regexp.MustCompile(`\$\{\{[^}]*\}\}|\$\{([\w.-]+)(?::[^}|]*)?
 // Variables are the definitions of properties files.
 type Variables map[string]string
 
-// Add reads a properties file in UTF-8 or ISO-8859-1. Its definitions replace earlier ones.
+// Add reads a properties file in UTF-8, UTF-16 or ISO-8859-1. Its definitions replace earlier ones.
 func (v Variables) Add(text []byte) error {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	if !utf8.Valid(text) {
-		loader.Encoding = properties.ISO_8859_1
-	}
-	loaded, err := loader.LoadBytes([]byte(strings.TrimPrefix(string(text), "\uFEFF")))
-	if err != nil {
-		return errors.New("not a valid properties file") // the parser's error may quote a secret
-	}
-	maps.Copy(v, loaded.Map())
-	return nil
+	values, err := propertyfile.Read(text)
+	maps.Copy(v, values)
+	return err
 }
 
 // keyEscape escapes what would end a name, or make its line a comment.
