@@ -18,6 +18,8 @@ var conformanceRuns = map[string]string{
 	"cron consumer":        "connectors/cron/conformance_test.go TestConformance",
 	"file producer":        "conformance_wrapped_test.go TestFileConformance",
 	"format_csv service":   "conformance_test.go TestFormatCSVConformance",
+	"format_fixed service": "conformance_formats_test.go TestFormatFixedConformance",
+	"format_xlsx service":  "conformance_formats_test.go TestFormatXLSXConformance",
 	"fs consumer":          "files/fs/conformance_test.go TestConsumerConformance",
 	"fs producer":          "files/fs/conformance_test.go TestProducerConformance",
 	"ftp consumer":         "files/ftp/conformance_test.go TestConformance",
@@ -53,6 +55,7 @@ var conformanceRuns = map[string]string{
 	"sql service":          "connectors/sql/conformance_test.go TestConformance",
 	"subprocess consumer":  "conformance_wrapped_test.go TestSubprocessConsumerConformance",
 	"subprocess producer":  "conformance_wrapped_test.go TestSubprocessProducerConformance",
+	"xlsx service":         "conformance_formats_test.go TestXLSXConformance",
 }
 
 // TestEveryBuiltinHasAConformanceRun fails for a registered type without a run, and for an entry that is out of date.

@@ -197,6 +197,7 @@ func serviceCases() []serviceCase {
 		{step: `mapping: 'root.m = this.n'`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
 		{step: `charset: {from: utf-8, to: windows-1252}`, sample: "ü#", result: "\xfc#", bad: "注"},
 		{step: `csv: {}`, sample: "a\n#\nx#\n", result: `[{"a":"#"},{"a":"x#"}]`, bad: "a\n\"1"},
+		{step: `fixed: {layouts: [{fields: [{name: a, width: 3}]}]}`, sample: "#\n", result: `[{"a":"#"}]`, bad: "1\n"},
 		{step: `xml: {operator: to_json}`, sample: "<o>#</o>", result: `{"o":"#"}`, bad: "<o>"},
 		{step: `xml: {operator: split, path: /r/o}`, sample: "<r><o>#</o><o>#!</o></r>", result: declaration + "<o>#</o>|" + declaration + "<o>#!</o>", bad: "<r><p>1</p></r>"},
 		{step: `xsd: {schema: order.xsd}`, sample: "<o>#</o>", result: "<o>#</o>", bad: "<p/>", program: "xmllint"},

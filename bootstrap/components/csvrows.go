@@ -67,7 +67,8 @@ func (a *analyzer) stepsBefore(s *steptree.Step) (steps []*steptree.Step) {
 }
 
 func readsCSV(s *steptree.Step) bool {
-	return s.Type == "csv" || parsesContent.MatchString(scalarsOf(s.Options)) ||
+	return s.Type == "csv" || s.Type == "xlsx" || s.Kind == profiler.KindConsumer && hasValue(s.Options, "records", "xlsx") ||
+		parsesContent.MatchString(scalarsOf(s.Options)) ||
 		s.Type == "unarchive" && strings.HasPrefix(scalarsOf(document.Value(s.Options, "format")), "csv") ||
 		slices.ContainsFunc([]string{"records", "scanner", "codec"}, func(option string) bool {
 			return s.Kind == profiler.KindConsumer && strings.Contains(scalarsOf(document.Value(s.Options, option)), "csv")

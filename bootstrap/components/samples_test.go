@@ -38,6 +38,7 @@ var servicesWithoutSample = map[string]string{
 	"pgp_verify":  "it needs keys; package pgp tests it",
 	"produce":     "it writes to a receiver; its own tests cover it",
 	"sql":         "it needs a database server; package database tests it",
+	"xlsx":        "its input is binary; a sample of processors has it",
 }
 
 func onJSON(options ...string) (samples []serviceSample) {
@@ -64,6 +65,9 @@ var serviceSamples = map[string][]serviceSample{
 	"dedupe":         onJSON(`{cache: c, key: '${! uuid_v4() }'}`),
 	"for_each":       onJSON(sampleStep),
 	"format_csv":     {{options: `{}`, content: `[{"a":#,"b":"x"},{"a":2,"b":"y"}]`}},
+	"fixed":          {{options: `{layouts: [{fields: [{name: a, width: 9, align: left, decimals: 0}]}], short-lines: fill}`, content: "#\n2\n"}},
+	"format_fixed":   {{options: `{layouts: [{fields: [{name: a, width: 9}]}], count: bytes, charset: shift_jis}`, content: `{"a":"注 #"}`}},
+	"format_xlsx":    {{options: `{}`, content: `[{"a":#,"b":"x"},{"a":2,"b":"y"}]`}},
 	"grok":           {{options: `{expressions: ['%{WORD:word} %{INT:n:int}']}`, content: "order #"}},
 	"group_by":       onJSON(`[{check: this.n > 1, processors: ` + sampleStep + `}]`),
 	"group_by_value": onJSON(`{value: '${! this.n + batch_index() }'}`),
@@ -88,6 +92,7 @@ var serviceSamples = map[string][]serviceSample{
 		{options: `{format: syslog_rfc3164, default_year: "2020"}`, content: `<28>Dec  2 16:49:23 host app[#]: order #`},
 	},
 	"processors": append(onJSON(sampleStep, `[{compress: {algorithm: gzip}}, {decompress: {algorithm: gzip}}]`,
+		`[{mapping: 'root.number = this.n'}, {format_xlsx: {}}, {xlsx: {}}]`,
 		`[{archive: {format: zip}}, {unarchive: {format: zip}}, {mapping: 'meta = deleted()'}]`),
 		// Later steps must not change a constant of an earlier one.
 		onJSON(`[{mapping: 'root = {"a": {"b": [1]}}'}, {mutation: 'root.a.b = this.a.b.append(2)'}]`,

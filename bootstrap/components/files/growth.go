@@ -91,7 +91,7 @@ func (f *recordFile) changeFrom(ctx context.Context, earlier reading, handling *
 		return changeOther, nil
 	}
 	open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
-	reader := handling.Records.Open(open, records.Position{}, slog.New(slog.DiscardHandler))
+	reader := handling.Records.Open(open, f.part.Stream.Size, records.Position{}, slog.New(slog.DiscardHandler))
 	defer reader.Close()
 	var sum, beforeLast uint64
 	for range earlier.Read {

@@ -121,7 +121,7 @@ func (f *recordFile) read(life, call context.Context, handling *Handling, log *s
 		var ctx context.Context
 		ctx, f.closeSource = context.WithCancel(life)
 		open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
-		f.reader = handling.Records.Open(open, f.position, log.With("file", f.part.Meta("fs_path")))
+		f.reader = handling.Records.Open(open, f.part.Stream.Size, f.position, log.With("file", f.part.Meta("fs_path")))
 	}
 	stop := context.AfterFunc(call, f.closeSource)
 	m, err := f.cut(handling.Batch)

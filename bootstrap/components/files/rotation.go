@@ -76,7 +76,7 @@ func (m *Memory) formerFiles() []formerFile {
 // repeatsOf counts the records of the longest former file with which this one begins. It takes former over.
 func (f *recordFile) repeatsOf(ctx context.Context, former []formerFile, format records.Format) (repeats int64, _ error) {
 	open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
-	reader := format.Open(open, records.Position{}, slog.New(slog.DiscardHandler))
+	reader := format.Open(open, f.part.Stream.Size, records.Position{}, slog.New(slog.DiscardHandler))
 	defer reader.Close()
 	var sum uint64
 	for count := int64(1); len(former) > 0; count++ {

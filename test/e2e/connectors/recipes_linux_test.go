@@ -31,6 +31,7 @@ func TestRecipes(t *testing.T) {
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
 		"new-rows": tryNewRows,
 		"soap":     trySOAP,
+		"workbook": tryWorkbook,
 		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,
 	}
 	if pages, err := os.ReadDir(recipePages); err != nil || len(pages) != len(trials)+1 {
@@ -204,7 +205,7 @@ func tryFixedWidth(r *recipe) {
 	r.deliver("D0004", "D0005", "12500", "12501")
 	r.awaitFailed("wrong total")
 	r.deliver("D0004", "D0005", "ü", "ue")
-	r.awaitFailed("not a booking")
+	r.awaitFailed("layout 1 has 38")
 	r.await(check, r.block("result"))
 }
 

@@ -1,4 +1,4 @@
-// Package records splits a file into lines, CSV rows or XML elements while it is read, and continues at a saved position.
+// Package records splits a file into lines, rows, fixed-width records or XML elements while it is read, and continues at a saved position.
 package records
 
 import (
@@ -11,6 +11,8 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/fixed"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xlsx"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -18,8 +20,8 @@ import (
 type Format interface {
 	// Name differs between formats that number the records of a file differently.
 	Name() string
-	// Open reads nothing yet. open returns the file from an offset on.
-	Open(open func(offset int64) (io.ReadCloser, error), at Position, log *slog.Logger) Reader
+	// Open reads nothing yet. open returns the file, which has this size, from an offset on.
+	Open(open func(offset int64) (io.ReadCloser, error), size int64, at Position, log *slog.Logger) Reader
 }
 
 // Reader is a file that is being split.
@@ -55,7 +57,7 @@ type Position struct {
 	// Offset counts the bytes of the text after its conversion to UTF-8, and Lines its line breaks.
 	Offset int64 `json:"offset,omitempty"`
 	Lines  int   `json:"lines,omitempty"`
-	// CSV replaces Offset and Lines for that format.
+	// CSV replaces Offset and Lines for that format, and for a workbook.
 	CSV csv.Position `json:"csv,omitzero"`
 	// Doctype and Ancestors, the start tags of the open elements, are what an XML record inherits.
 	Doctype   string   `json:"doctype,omitempty"`
@@ -66,30 +68,40 @@ type Position struct {
 const (
 	kindLines = "lines"
 	kindCSV   = "csv"
+	kindXLSX  = "xlsx"
+	kindFixed = "fixed"
 	kindXML   = "xml"
 )
 
 // Options returns the options that Read needs.
 func Options() []component.Option {
-	table := csv.Options()
-	for i := range table {
-		table[i].Doc = strings.ReplaceAll(table[i].Doc, "](#", "](csv.md#")
-	}
 	return []component.Option{
-		{Name: "records", Type: component.TypeString, Choices: []string{kindLines, kindCSV, kindXML},
+		{Name: "records", Type: component.TypeString, Choices: []string{kindLines, kindCSV, kindXLSX, kindFixed, kindXML},
 			Doc: "Read a file of any size as a stream, and make a message of each [record](files.md#read-records)."},
-		{Name: "csv", Type: component.TypeObject, Options: table, Doc: "For `records: csv`. The options of the service [`csv`](csv.md)."},
+		{Name: "csv", Type: component.TypeObject, Options: linkedTo("csv.md", csv.Options()), Doc: "For `records: csv`. The options of the service [`csv`](csv.md)."},
+		{Name: "xlsx", Type: component.TypeObject, Options: xlsx.Options(), Doc: "For `records: xlsx`. The options of the service [`xlsx`](xlsx.md)."},
+		{Name: "fixed", Type: component.TypeObject, Options: linkedTo("fixed.md", fixed.Options()),
+			Doc: "Required for `records: fixed`. The options of the service [`fixed`](fixed.md)."},
 		{Name: "element", Type: component.TypeString, Doc: "Required for `records: xml`. The element that is a record: `order`, or a path such as `/orders/order`."},
 		{Name: "if-none", Type: component.TypeString, Default: "fail", Choices: []string{"fail", "filter"},
 			Doc: "For `records: xml`. `filter` accepts a document that has no such element."},
 	}
 }
 
+// linkedTo makes the links within the page of a service point to that page.
+func linkedTo(page string, options []component.Option) []component.Option {
+	for i := range options {
+		options[i].Doc = strings.ReplaceAll(options[i].Doc, "](#", "]("+page+"#")
+		linkedTo(page, options[i].Options)
+	}
+	return options
+}
+
 // Read returns the format that the options describe, or nil, and reports their errors to them. decoder may be nil. limit is the size of
 // the largest record.
 func Read(options *component.Config, decoder *charset.Decoder, limit int64) Format {
 	kind := options.String("records")
-	for _, option := range [][2]string{{"csv", kindCSV}, {"element", kindXML}, {"if-none", kindXML}} {
+	for _, option := range [][2]string{{"csv", kindCSV}, {"xlsx", kindXLSX}, {"fixed", kindFixed}, {"element", kindXML}, {"if-none", kindXML}} {
 		if options.Has(option[0]) && kind != option[1] {
 			options.Errorf(option[0], "is for records: %s", option[1])
 		}
@@ -104,6 +116,10 @@ func Read(options *component.Config, decoder *charset.Decoder, limit int64) Form
 			options.Errorf("csv", "%v", err)
 		}
 		f.split = func(t *text, at Position, log *slog.Logger) (splitFunc, error) { return splitCSV(splitter, t, at, log) }
+	case kindXLSX:
+		f.readWorkbook(options)
+	case kindFixed:
+		f.readFixed(options)
 	case kindXML:
 		selector, err := parseSelector(options.String("element"))
 		if err != nil {
@@ -132,8 +148,8 @@ type format struct {
 
 func (f *format) Name() string { return f.name }
 
-func (f *format) Open(open func(int64) (io.ReadCloser, error), at Position, log *slog.Logger) Reader {
-	return &reader{format: f, text: &text{open: open}, start: at, log: log}
+func (f *format) Open(open func(int64) (io.ReadCloser, error), size int64, at Position, log *slog.Logger) Reader {
+	return &reader{format: f, text: &text{open: open, size: size}, start: at, log: log}
 }
 
 type reader struct {
@@ -171,7 +187,7 @@ func (r *reader) Next() (Record, error) {
 
 func (r *reader) read() (record Record, err error) {
 	if r.next == nil {
-		if r.text.encoding, r.text.mark = r.start.Encoding, r.start.Mark; r.start.Encoding == "" {
+		if r.text.encoding, r.text.mark = r.start.Encoding, r.start.Mark; r.start.Encoding == "" && r.format.kind != kindXLSX {
 			if err := r.text.detect(r.format); err != nil {
 				return record, err
 			}
@@ -192,6 +208,10 @@ func splitCSV(splitter *csv.Splitter, t *text, at Position, log *slog.Logger) (s
 	if err != nil {
 		return nil, err
 	}
+	return recordsOf(rows), nil
+}
+
+func recordsOf(rows *csv.Rows) splitFunc {
 	title := rows.Title()
 	return func() (Record, error) {
 		row, err := rows.Next()
@@ -199,5 +219,5 @@ func splitCSV(splitter *csv.Splitter, t *text, at Position, log *slog.Logger) (s
 			Content: row.Object, Line: row.Line, Fault: row.Fault, Metadata: title, LeftOut: row.LeftOut, After: Position{CSV: row.After},
 			Unterminated: row.Unterminated,
 		}, err
-	}, nil
+	}
 }

@@ -44,7 +44,7 @@ func readFrom(format records.Format, content string, at records.Position, breaks
 			return io.NopCloser(io.MultiReader(strings.NewReader(content[offset:max(int(offset), breaks)]), iotest.ErrReader(io.ErrClosedPipe))), nil
 		}
 		return io.NopCloser(strings.NewReader(content[offset:])), nil
-	}, at, slog.New(slog.DiscardHandler))
+	}, int64(len(content)), at, slog.New(slog.DiscardHandler))
 	defer reader.Close()
 	for {
 		record, err := reader.Next()

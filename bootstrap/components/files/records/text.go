@@ -14,6 +14,7 @@ import (
 // text is a file after its conversion to UTF-8. It has at most one reader open.
 type text struct {
 	open     func(offset int64) (io.ReadCloser, error)
+	size     int64
 	encoding string
 	mark     int
 	source   io.ReadCloser

@@ -34,6 +34,8 @@ type file struct {
 	separator string
 	// source, if not nil, reads the whole of a file of which text is only the beginning.
 	source func() io.Reader
+	// grid, if not nil, replaces the text.
+	grid *gridFile
 }
 
 // openFile removes the lines that are not CSV: a Markdown code fence, Excel's sep=; and the lines above headerRow.
@@ -75,6 +77,9 @@ func openFile(text []byte, headerRow int, left *leftOut) (file, error) {
 
 // each calls visit with every row, which is valid during the call, until visit returns an error.
 func (f file) each(d dialect, visit func(row) error) error {
+	if f.grid != nil {
+		return f.grid.each(visit)
+	}
 	var source io.Reader = bytes.NewReader(f.text)
 	if f.source != nil {
 		source = f.source()

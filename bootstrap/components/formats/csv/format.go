@@ -56,20 +56,25 @@ func newFormatService(config *component.Config, _ component.Env) (native.Merge, 
 // format makes the file. One bad row fails all parts, so that no file lacks a row. The file has the metadata of
 // the first part, and the first error that a part has from an earlier step.
 func (s *formatService) format(_ context.Context, parts service.MessageBatch) (*service.Message, error) {
+	return MergeRows("format_csv", parts, s.writer.write)
+}
+
+// MergeRows writes the rows of all parts into one file, for format_csv and the writers of other formats. name is that of the service.
+func MergeRows(name string, parts service.MessageBatch, write func(rows []any) ([]byte, error)) (*service.Message, error) {
 	file := parts[0].Copy()
 	var rows []any
 	for i, part := range parts {
 		value, err := message.Structured(part)
 		if err != nil {
-			return nil, fmt.Errorf("format_csv: part %d is not JSON: %w", i+1, err)
+			return nil, fmt.Errorf("%s: part %d is not JSON: %w", name, i+1, err)
 		}
 		if rows = appendRows(rows, value); file.GetError() == nil && part.GetError() != nil {
 			file.SetError(part.GetError())
 		}
 	}
-	content, err := s.writer.write(rows)
+	content, err := write(rows)
 	if err != nil {
-		return nil, fmt.Errorf("format_csv: %w", err)
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	file.SetBytes(content)
 	return file, nil

@@ -83,7 +83,7 @@ func (o *options) skipTitle(rows []sampleRow) (int, error) {
 	if at > 0 && at <= maxTitleRows {
 		head := rows[at]
 		narrower := !slices.ContainsFunc(rows[:at], func(r sampleRow) bool { return r.filled() >= head.filled() })
-		header := o.namesNumbers(head.row) || o.isClearHeader(head, rows[at+1:]) && !mayBeOneColumn(rows[:at], head, rows[at+1:])
+		header := o.namesNumbers(head.row) || o.isClearHeader(head, rows[at+1:]) && (o.grid || !mayBeOneColumn(rows[:at], head, rows[at+1:]))
 		header = header || rows[0].filled() == 1 && isNamedTable(rows[0], head, rows[at+1:])
 		switch {
 		case header && (narrower || isSetApart(head, rows[at+1:])):
@@ -92,6 +92,8 @@ func (o *options) skipTitle(rows []sampleRow) (int, error) {
 			return 0, nil
 		case o.guess && at+1 < len(rows) && len(rows[at+1].cells) > 1 && kindOf(head.cells[0]) < kindNumber:
 			return at, nil
+		case rows[0].filled() == 1 && o.grid:
+			return 0, fmt.Errorf("line %d has %d columns, but line %d has one: set header-row to the line of the header", head.line, head.filled(), rows[0].line)
 		case rows[0].filled() == 1:
 			return 0, fmt.Errorf("line %d has %d columns, but line %d has one: set header-row: %[1]d if the lines above it are a title, or "+
 				"separator: none if the file has one column", head.line, head.filled(), rows[0].line)

@@ -1,6 +1,7 @@
 package csv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,7 +16,9 @@ const maxEmptyRanges = 100
 
 // leftOut records the rows of a file that are not in the result, for the log, the history and the metadata.
 type leftOut struct {
-	rows []leftOutRow
+	// format begins the lines of the log; by default it is CSV.
+	format string
+	rows   []leftOutRow
 	// empty counts the empty rows. emptyRanges has the first and last line of each run of them.
 	empty       int
 	emptyRanges [][2]int
@@ -71,8 +74,9 @@ func (l *leftOut) texts(meta string) (texts []string) {
 
 // log writes a line for each row with content, and one line for all empty rows.
 func (l *leftOut) log(log *slog.Logger) {
+	format := cmp.Or(l.format, "CSV")
 	for _, r := range l.rows {
-		log.Info("CSV: " + r.String())
+		log.Info(format + ": " + r.String())
 	}
 	if l.empty == 0 {
 		return
@@ -88,5 +92,5 @@ func (l *leftOut) log(log *slog.Logger) {
 			lines = append(lines, fmt.Sprintf("%d-%d", run[0], run[1]))
 		}
 	}
-	log.Info(fmt.Sprintf("CSV: left out empty rows (%d in all): line %s", l.empty, strings.Join(lines, ", ")))
+	log.Info(fmt.Sprintf("%s: left out empty rows (%d in all): line %s", format, l.empty, strings.Join(lines, ", ")))
 }

@@ -57,6 +57,8 @@ func checkSeparator(option, value string) error {
 type cell struct {
 	text   []byte
 	quoted bool
+	// stored is the type of a cell of a Grid.
+	stored CellType
 }
 
 // trimmed returns the text without the spaces around it.

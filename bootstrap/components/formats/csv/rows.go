@@ -16,13 +16,13 @@ const unknown = -1
 
 // dataRows returns the rows of a table that are data, and records the others in table.left.
 type dataRows struct {
-	table  *table
-	reader *reader
+	table *table
+	// source returns each row of the file with the position behind it.
+	source func() (placedRow, error)
 	// total is the number of rows below the header that are not blank, or unknown.
 	total int
-	// offset is that of the reader, and at the position behind the last row that next has handled.
-	offset int64
-	at     Position
+	// at is the position behind the last row that next has handled.
+	at Position
 	// ahead are the rows of a stream that have been read, and filled counts those that are not blank. err is why there are no more.
 	ahead  []placedRow
 	filled int
@@ -34,12 +34,23 @@ type placedRow struct {
 	row
 	raw   []byte
 	after Position
+	// fault is that of a cell of a Grid.
+	fault error
 }
 
 // dataRows reads from a source that begins at a position.
 func (t *table) dataRows(source io.Reader, at Position, total int) *dataRows {
-	r := &dataRows{table: t, reader: newReader(source, t.dialect), total: total, offset: at.Offset, at: at}
-	r.reader.line, r.reader.ending = at.Line, at.Ending
+	text, offset := newReader(source, t.dialect), at.Offset
+	text.line, text.ending = at.Line, at.Ending
+	return t.dataRowsOf(func() (placedRow, error) {
+		read, err := text.read()
+		offset += int64(len(text.raw))
+		return placedRow{row: read, raw: text.raw, after: Position{Offset: offset, Line: text.line, Ending: text.ending}}, err
+	}, at, total)
+}
+
+func (t *table) dataRowsOf(source func() (placedRow, error), at Position, total int) *dataRows {
+	r := &dataRows{table: t, source: source, total: total, at: at}
 	for _, above := range t.sample {
 		if above.line < t.header.line {
 			t.left.add(above.line, "above the header", metaTitle, above.String())
@@ -93,15 +104,14 @@ func (r *dataRows) next() (placedRow, error) {
 // read returns the next row below the header that may be data, or sets err.
 func (r *dataRows) read() placedRow {
 	for t := r.table; r.err == nil; {
-		var read row
-		read, r.err = r.reader.read()
-		r.offset += int64(len(r.reader.raw))
+		var read placedRow
+		read, r.err = r.source()
 		switch blank := read.filled() == 0; {
 		case r.err != nil, read.line == t.header.line, read.line < t.header.line && !blank:
-		case blank && (read.line < t.header.line || !t.isEmptyRecord(read)):
+		case blank && (read.line < t.header.line || !t.isEmptyRecord(read.row)):
 			t.left.addEmpty(read.line)
 		default:
-			return placedRow{read, r.reader.raw, Position{Offset: r.offset, Line: r.reader.line, Ending: r.reader.ending}}
+			return read
 		}
 	}
 	return placedRow{}
@@ -121,7 +131,7 @@ func (r *dataRows) advance() (next placedRow, following int, err error) {
 		case len(r.ahead) == maxLookAhead:
 			r.err = rowErrorf(read.line, "follows more than %d rows that may be the end of the table: set footer: none", maxLookAhead)
 		default:
-			r.ahead = append(r.ahead, placedRow{read.clone(), bytes.Clone(read.raw), read.after})
+			r.ahead = append(r.ahead, placedRow{read.clone(), bytes.Clone(read.raw), read.after, read.fault})
 			r.filled += min(read.filled(), 1)
 		}
 	}

@@ -46,6 +46,8 @@ type options struct {
 	decimal                                        string
 	trim, trimQuoted, keepEmptyRows, failShortRows bool
 	skipEmptyLines, nullCells, fileOrder           bool
+	// grid is set if the cells come from a Grid, which has no separator and no short rows.
+	grid bool
 }
 
 var serviceSpec = component.Spec{
@@ -84,25 +86,35 @@ var serviceSpec = component.Spec{
 }
 
 func readOptions(config *component.Config) (*options, error) {
+	o, err := readTableOptions(config)
+	o.separator = config.String("separator")
+	o.quotes = map[string]quoting{"loose": quotesLoose, "backslash": quotesBackslash, none: quotesNone}[config.String("quotes")]
+	o.trimQuoted, o.failShortRows = config.Bool("trim-quoted"), config.String("short-rows") == "fail"
+	o.keepEmptyRows, o.skipEmptyLines = config.String("empty-rows") != "skip", config.String("empty-rows") == "separated"
+	if o.separator == "tab" {
+		o.separator = "\t"
+	}
+	if o.separator != auto && o.separator != none && checkSeparator("separator", o.separator) != nil {
+		err = errors.Join(err, fmt.Errorf("separator: %q must be auto, none, tab or one character", o.separator))
+	}
+	return o, err
+}
+
+// readTableOptions reads the options that a Grid has too.
+func readTableOptions(config *component.Config) (*options, error) {
 	var errs errorList
 	o := &options{
-		separator:      config.String("separator"),
-		quotes:         map[string]quoting{"loose": quotesLoose, "backslash": quotesBackslash, none: quotesNone}[config.String("quotes")],
-		unitsRow:       config.Bool("units-row"),
-		detectUnits:    !config.Has("units-row"),
-		guess:          config.String("if-ambiguous") == "guess",
-		strict:         slices.Contains([]string{"first-row", "strict"}, config.String("if-ambiguous")),
-		needsEvidence:  config.String("if-ambiguous") == "strict",
-		trimQuoted:     config.Bool("trim-quoted"),
-		columns:        config.Strings("columns"),
-		numbers:        config.Strings("numbers"),
-		decimal:        config.String("decimal"),
-		trim:           config.Bool("trim"),
-		keepEmptyRows:  config.String("empty-rows") != "skip",
-		skipEmptyLines: config.String("empty-rows") == "separated",
-		failShortRows:  config.String("short-rows") == "fail",
-		nullCells:      config.String("empty-cells") == "as-null",
-		fileOrder:      config.String("key-order") == "file",
+		unitsRow:      config.Bool("units-row"),
+		detectUnits:   !config.Has("units-row"),
+		guess:         config.String("if-ambiguous") == "guess",
+		strict:        slices.Contains([]string{"first-row", "strict"}, config.String("if-ambiguous")),
+		needsEvidence: config.String("if-ambiguous") == "strict",
+		columns:       config.Strings("columns"),
+		numbers:       config.Strings("numbers"),
+		decimal:       config.String("decimal"),
+		trim:          config.Bool("trim"),
+		nullCells:     config.String("empty-cells") == "as-null",
+		fileOrder:     config.String("key-order") == "file",
 	}
 	count := func(name string, least int, words map[string]int, allowed string) int {
 		value := config.String(name)
@@ -118,12 +130,6 @@ func readOptions(config *component.Config) (*options, error) {
 	}
 	o.headerRow = count("header-row", 1, map[string]int{auto: 0}, "auto or a line number from 1; for a file without a header, set columns")
 	o.footer = count("footer", 0, map[string]int{auto: footerAuto, "total": footerTotal, none: 0}, "auto, none, total or a number of rows")
-	if o.separator == "tab" {
-		o.separator = "\t"
-	}
-	if o.separator != auto && o.separator != none && checkSeparator("separator", o.separator) != nil {
-		errs.add(fmt.Errorf("separator: %q must be auto, none, tab or one character", o.separator))
-	}
 	if o.decimal != "" {
 		errs.add(checkDecimal(o.decimal))
 	}

@@ -168,7 +168,9 @@ func (r *Rows) read() (Row, error) {
 		return Row{}, err
 	}
 	row := Row{Line: next.line, After: r.rows.at, Unterminated: len(bytes.TrimRight(next.raw, "\r\n")) == len(next.raw)}
-	if utf8.Valid(next.raw) {
+	if next.fault != nil {
+		row.Fault = next.fault
+	} else if utf8.Valid(next.raw) {
 		row.Object, row.Fault = r.objects.append(make([]byte, 0, len(next.raw)+r.objects.format.overhead), next.row)
 	} else {
 		row.Fault = notUTF8(next.line, next.raw)

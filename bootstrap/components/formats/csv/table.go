@@ -60,6 +60,11 @@ func (t *table) detect(text []byte) (err error) {
 	if t.sample, err = t.file.sample(t.dialect); err != nil {
 		return err
 	}
+	return t.placeHeader()
+}
+
+// placeHeader finds the header and the row of units in the sample.
+func (t *table) placeHeader() error {
 	at, err := t.findHeader(t.sample)
 	if t.unitsRow || err == nil && at >= 0 && t.hasUnits(t.sample[at].row, t.sample[at+1:]) {
 		t.unitRows = 1
@@ -199,7 +204,7 @@ func (t *table) rulesOut(column int, decimal byte) bool {
 	return slices.ContainsFunc(t.sample, func(r sampleRow) bool {
 		text := r.at(column).trimmed()
 		_, err := numberFormat{decimal: decimal}.append(nil, text)
-		return r.line > t.header.line && err != nil && isNumber(text)
+		return r.line > t.header.line && err != nil && isNumber(text) && r.at(column).stored == CellText
 	})
 }
 
@@ -209,6 +214,8 @@ func (w *objectWriter) append(out []byte, r row) ([]byte, error) {
 	}
 	return w.format.append(out, func(out []byte, column int) (_ []byte, err error) {
 		switch c := r.at(column); {
+		case c.stored == CellNumber, c.stored == CellBool && !w.numeric[column]:
+			return append(out, c.text...), nil
 		case w.numeric[column]:
 			if out, err = w.number.append(out, c.trimmed()); err != nil {
 				return nil, fmt.Errorf("line %d, column %s: %w", r.line, excerpt(w.table.names[column]), err)
@@ -236,7 +243,11 @@ func (w *objectWriter) check(r row) error {
 	if len(r.cells) < len(t.names) && t.failShortRows {
 		return rowErrorf(r.line, "has %d of %d columns: correct the file, or set short-rows: fill", len(r.cells), len(t.names))
 	}
-	if t.strict && repeatsHeader(r, t.header) {
+	header := t.header
+	if t.grid { // its rows have no empty cells at the end
+		header.cells = header.cells[:header.filled()]
+	}
+	if t.strict && repeatsHeader(r, header) {
 		return rowErrorf(r.line, "repeats the header, as if files had been joined: correct the file, or set if-ambiguous: fail to read it as data")
 	}
 	for _, column := range w.unnamed {
@@ -251,6 +262,8 @@ func (w *objectWriter) check(r row) error {
 func (t *table) longRowAdvice() string {
 	width, _ := usualWidth(t.sample)
 	switch usual := slices.IndexFunc(t.sample, func(r sampleRow) bool { return len(r.cells) == width }); {
+	case t.grid:
+		return "name the column in the header, or check columns and header-row"
 	case len(t.names) == 1:
 		return "set separator: none if the file has one column, or header-row if the header is in a later line"
 	case usual >= 0 && width > len(t.names) && len(t.columns) == 0:

@@ -1,6 +1,7 @@
 package csv
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ type writer struct {
 	header, quoteAll, escapeFormulas, ignoreOtherKeys bool
 	// absentColumns is absentFail or absentEmpty.
 	absentColumns string
+	// service is the name of another service that arranges its rows with this writer, or "".
+	service string
 	// spell returns the name of an option as the user writes it: a mapping has underscores.
 	spell func(option string) string
 }
@@ -42,6 +45,12 @@ func (w *writer) prepare() error {
 		errs.add(fmt.Errorf("%s: %q must be lf or crlf", w.spell("line-ending"), w.lineEnding))
 	}
 	w.lineEnding = ending
+	errs.add(w.checkColumns())
+	return errors.Join(errs...)
+}
+
+func (w *writer) checkColumns() error {
+	var errs errorList
 	if !slices.Equal(uniqueNames(w.columns), w.columns) {
 		errs.add(errors.New("columns: each name may occur only once"))
 	}
@@ -120,7 +129,7 @@ func (w *writer) checkAbsent(rows []any) error {
 		if w.absentColumns == absentFail {
 			return fmt.Errorf("no row has the key %q: correct columns, or set %s to %q if it is optional", excerpt(name), w.spell("absent-columns"), absentEmpty)
 		}
-		message.PointOut(fmt.Sprintf("format_csv: no row has the key %q, so its column is empty", excerpt(name)))
+		message.PointOut(fmt.Sprintf("%s: no row has the key %q, so its column is empty", cmp.Or(w.service, "format_csv"), excerpt(name)))
 	}
 	return nil
 }

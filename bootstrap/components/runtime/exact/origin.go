@@ -127,5 +127,5 @@ func withColumn(value any, name string, optional bool) (any, error) {
 	case optional:
 		return value, nil
 	}
-	return nil, fmt.Errorf("the header of the CSV file has no column %q; correct the name, or append .or(null) if the column is optional", name)
+	return nil, fmt.Errorf("the header of the file has no column %q; correct the name, or append .or(null) if the column is optional", name)
 }

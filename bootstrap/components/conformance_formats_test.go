@@ -1,0 +1,75 @@
+package components_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"github.com/xuri/excelize/v2"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native/nativetest"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/xlsx"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/plugins/component/componenttest"
+)
+
+func numberRow(n int) []byte { return fmt.Appendf(nil, `{"number":%d}`, n) }
+
+// workbookWith calls format_xlsx directly. Its own package tests what that writes.
+func workbookWith(t *testing.T, rows ...[]byte) []byte {
+	t.Helper()
+	writer, err := nativetest.Build(xlsx.Components(), "format_xlsx", "{}", component.Env{})
+	must(t, err)
+	file, err := writer.Merge(t.Context(), service.MessageBatch{service.NewMessage(fmt.Appendf(nil, "[%s]", bytes.Join(rows, []byte(","))))})
+	must(t, err)
+	content, err := file.AsBytes()
+	must(t, err)
+	return content
+}
+
+func TestXLSXConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	definition, options := serviceUnderTest("xlsx: {}")
+	componenttest.Run(t, definition, func(t *testing.T) componenttest.Fixture {
+		return componenttest.Fixture{
+			Options: options, Bad: []byte("no workbook"),
+			Sample: func(n int) []byte { return workbookWith(t, numberRow(n)) },
+			Result: func(content []byte) [][]byte {
+				file, err := excelize.OpenReader(bytes.NewReader(content))
+				must(t, err)
+				number, err := file.GetCellValue("Sheet1", "A2")
+				must(t, err)
+				return [][]byte{fmt.Appendf(nil, `[{"number":%s}]`, number)}
+			},
+		}
+	})
+}
+
+func TestFormatXLSXConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	definition, options := serviceUnderTest("format_xlsx: {}")
+	componenttest.Run(t, definition, func(t *testing.T) componenttest.Fixture {
+		return componenttest.Fixture{
+			Options: options, Bad: []byte("1"), Atomic: true, Sample: numberRow,
+			Merged: func(rows [][]byte) [][]byte { return [][]byte{workbookWith(t, rows...)} },
+		}
+	})
+}
+
+func TestFormatFixedConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	definition, options := serviceUnderTest("format_fixed: {layouts: [{fields: [{name: number, width: 9}]}]}")
+	componenttest.Run(t, definition, func(*testing.T) componenttest.Fixture {
+		return componenttest.Fixture{
+			Options: options, Bad: []byte("1"), Atomic: true, Sample: numberRow,
+			Merged: func(rows [][]byte) [][]byte {
+				var file []byte
+				for _, row := range rows {
+					file = fmt.Appendf(file, "%-9s\n", bytes.Trim(row, `{"number:}`))
+				}
+				return [][]byte{file}
+			},
+		}
+	})
+}

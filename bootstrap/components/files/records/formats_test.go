@@ -1,0 +1,89 @@
+package records_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
+)
+
+// workbookOf leaves out the rows that are nil.
+func workbookOf(t *testing.T, rows ...[]any) string {
+	t.Helper()
+	file := excelize.NewFile()
+	for i, row := range rows {
+		must(t, file.SetSheetRow("Sheet1", fmt.Sprint("A", i+1), &row))
+	}
+	out, err := file.WriteToBuffer()
+	must(t, errors.Join(err, file.Close()))
+	return out.String()
+}
+
+// expectFromEachPosition requires the same records from the beginning, and behind each record.
+func expectFromEachPosition(t *testing.T, format records.Format, content string, want ...string) {
+	t.Helper()
+	all, err := readFrom(format, content, records.Position{}, len(content))
+	must(t, err)
+	if got := describe(all); !slices.EqualFunc(got, want, strings.HasPrefix) {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+	for i, record := range all {
+		rest, err := readFrom(format, content, record.After, len(content))
+		must(t, err)
+		same := func(a, b records.Record) bool { return a.Line == b.Line && string(a.Content) == string(b.Content) }
+		if !slices.EqualFunc(rest, all[i+1:], same) {
+			t.Errorf("behind record %d come %q", i+1, describe(rest))
+		}
+	}
+}
+
+func TestWorkbookContinuesBehindEachRow(t *testing.T) {
+	content := workbookOf(t, []any{"Prices"}, nil, []any{"name", "price"}, []any{"Bolt", 1.5}, nil, nil, []any{"Nut", "free"}, []any{"Pin", 2},
+		[]any{"Total", 3.5})
+	expectFromEachPosition(t, newFormat(t, "records: xlsx, xlsx: {numbers: [price]}", nil), content,
+		`{"name":"Bolt","price":1.5}`, "fault: Nut\tfree: line 7, column price", `{"name":"Pin","price":2}`)
+}
+
+func TestLargeWorkbookIsReadInFewRunsAndABrokenSourceIsNoFault(t *testing.T) {
+	random, rows := rand.NewChaCha8([32]byte{}), [][]any{{"name"}}
+	for range 300 { // they do not compress
+		text := make([]byte, 12_000)
+		_, _ = random.Read(text)
+		rows = append(rows, []any{fmt.Sprintf("%x", text)})
+	}
+	content, format, opened := workbookOf(t, rows...), newFormat(t, "records: xlsx", nil), 0
+	reader := format.Open(func(offset int64) (io.ReadCloser, error) {
+		opened++
+		return io.NopCloser(strings.NewReader(content[offset:])), nil
+	}, int64(len(content)), records.Position{}, slog.New(slog.DiscardHandler))
+	defer reader.Close()
+	for _, row := range rows[1:] {
+		if record, err := reader.Next(); err != nil || string(record.Content) != fmt.Sprintf(`{"name":%q}`, row[0]) {
+			t.Fatalf("got %.80s, %v, %v", record.Content, record.Fault, err)
+		}
+	}
+	if opened > 10 {
+		t.Errorf("the file was opened %d times", opened)
+	}
+	if all, err := readFrom(format, content, records.Position{}, len(content)/2); !errors.Is(err, io.ErrClosedPipe) || len(all) > 0 {
+		t.Errorf("a broken source gives %.80q, %v", describe(all), err)
+	}
+}
+
+func TestFixedContinuesBehindEachRecord(t *testing.T) {
+	const options = "records: fixed, fixed: {layouts: [{fields: [{name: a, width: 2}, {name: n, width: 2, decimals: 1}]}]"
+	want := []string{`{"a":"ü","n":1.5}`, "fault: b 1x: line", `{"a":"cd","n":0.0}`}
+	latin, err := charset.NewDecoder("windows-1252", "")
+	must(t, err)
+	expectFromEachPosition(t, newFormat(t, options+"}", nil), "\ufeffü 15\r\n\r\nb 1x\r\ncd00", want...)
+	expectFromEachPosition(t, newFormat(t, options+", count: bytes, line-ending: none}", latin), "\xfc 15b 1xcd00", want...)
+}
