@@ -15,6 +15,7 @@ import (
 func (f *Factory) CheckTogether(specs iter.Seq[ports.Spec]) []error {
 	v := survey{analyzer: f.analyzer}
 	for spec := range specs {
+		v.faults = append(v.faults, f.analyzer.mismatches(spec)...)
 		if f.analyzer.declared(f.Steps(spec)).SurveysWorkflow {
 			v.registered(f.Steps(spec))
 		}

@@ -73,9 +73,8 @@ func (v *survey) visit(s *steptree.Step) {
 	why := v.inVain(s.Spec, node)
 	warn(why != "" && !v.failing && !s.Marked, why)
 	warn(v.runtime.Has(node, "dedupe"), adviceOnDedupe)
-	if before := v.previous; before != nil {
-		warn(s.Type == "pgp_decrypt" && before == v.consumer && hasOption(before, "records", "charset"), adviceOnDecrypting)
-		warn(before.Type == "pgp_encrypt" && hasOption(s, "collect"), adviceOnEncrypting)
+	if found := mismatchOf(v.previous, s); found.advice != "" {
+		warn(!v.refuses(found), found.advice)
 	}
 	v.previous = s
 	v.risks(s)
@@ -108,12 +107,6 @@ func (v *survey) visit(s *steptree.Step) {
 		warn(name != "", name+" begins at the top whenever its workflow starts, "+again(s.Spec))
 	}
 }
-
-const adviceOnDecrypting = "the consumer applies records and charset before pgp_decrypt, which destroys an encrypted file; " +
-	"remove them, and split or convert the content with services after pgp_decrypt"
-
-const adviceOnEncrypting = "collect joins messages that pgp_encrypt has encrypted separately, and the recipient cannot decrypt such a file; " +
-	"collect into a local folder, and encrypt its files in a second workflow"
 
 // hasOption reports whether a step sets one of these options.
 func hasOption(s *steptree.Step, names ...string) bool {

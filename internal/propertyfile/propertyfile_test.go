@@ -5,9 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
-
 	"github.com/understudy-ha/understudy/internal/propertyfile"
 )
 
@@ -16,8 +13,10 @@ const sample = "# a comment is not continued \\\ncountries=DE,AT,\\\n  CH\nlong\
 func TestEachWayToSaveAFileGivesJavasValues(t *testing.T) {
 	want := map[string]string{"countries": "DE,AT,CH", "longkey": "Müller", "face": "😀", "path": `C:\in\`, "last": "end"}
 	windows := strings.ReplaceAll(sample, "\n", "\r\n")
-	latin1, _ := charmap.ISO8859_1.NewEncoder().String(windows)
-	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(windows)
+	latin1, utf16 := strings.ReplaceAll(windows, "ü", "\xfc"), "\xff\xfe"
+	for _, c := range []byte(latin1) {
+		utf16 += string([]byte{c, 0})
+	}
 	for name, text := range map[string]string{
 		"LF": sample, "CR LF": windows, "CR": strings.ReplaceAll(sample, "\n", "\r"), "BOM": "\ufeff" + windows, "ISO-8859-1": latin1, "UTF-16": utf16,
 	} {

@@ -142,4 +142,6 @@ var behaviours = []behaviour{
 		"An adapter file without a level has that of the cluster, unless the cluster has run such a file before"},
 	{V06, ofAdapter, func(l *Legacy) *bool { return &l.NotifiesHandovers }, func(f facts) bool { return f.Election },
 		"A clean `bootstrap handover` sends no notification"},
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.MismatchesOnlyWarn }, uses("pgp_decrypt", "pgp_encrypt", "decompress", "csv", "xml"),
+		"Steps that cannot work together, such as `records` before `pgp_decrypt`, are refused"},
 }

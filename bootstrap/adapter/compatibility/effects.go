@@ -102,9 +102,11 @@ var effects = map[string]string{
 	"sql if-ambiguous: fail":    "a text field for a binary or JSON column fails until its expression states the encoding",
 	"if-internal-error: repeat": "an upload that is missing after InternalError is repeated and marked; a recipient that collects at once may get it twice",
 
-	"charset: declared": "a text is converted to UTF-8 from the charset in its Content-Type",
-	"get_body: false":   "GET and HEAD have no body, instead of the content of the message",
-	"if-grown: ask":     "the adapter file is refused until it chooses whether a kept file that has grown continues or is read again",
+	"charset: declared":       "a text is converted to UTF-8 from the charset in its Content-Type",
+	"get_body: false":         "GET and HEAD have no body, instead of the content of the message",
+	"if-grown: ask":           "the adapter file is refused until it chooses whether a kept file that has grown continues or is read again",
+	"numbers-in-names: value": "prices-9.csv is taken before prices-10.csv",
+	"quiet-on-share: 45s":     "a file on a network share must be unchanged for 45 s instead of 3 s",
 }
 
 // methodSetting matches the default of a method as Apply returns it.

@@ -56,6 +56,8 @@ type Legacy struct {
 	RisksOnlyWarn bool
 	// RivalsOnlyWarn accepts two consumers of the same rows, group, durable or subscription.
 	RivalsOnlyWarn bool
+	// MismatchesOnlyWarn accepts neighbouring steps of which one destroys what the other needs, such as records before pgp_decrypt.
+	MismatchesOnlyWarn bool
 	// NoIgnoredKeyWarning takes the name http_server as the choice to ignore the Idempotency-Key, and does not warn of it.
 	NoIgnoredKeyWarning bool
 	// NoEndlessPagingWarning does not warn that the input http_client starts again after the last page.

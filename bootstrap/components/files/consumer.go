@@ -64,6 +64,9 @@ func NewLocalConsumer(at Location, config ConsumerConfig, open func(component.Ho
 	return c
 }
 
+// SetQuiet replaces the option quiet. It is called before Open.
+func (c *Consumer) SetQuiet(quiet time.Duration) { c.config.Quiet = quiet }
+
 // Open lists a local folder, unless that would delay the start of other workflows. It does not connect to a server: Receive does.
 func (c *Consumer) Open(ctx context.Context) (err error) {
 	if c.opened.Load() != nil {

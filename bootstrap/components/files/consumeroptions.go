@@ -26,6 +26,8 @@ type ConsumerConfig struct {
 	// Order is which file is taken first. Descending turns it around.
 	Order      Order
 	Descending bool
+	// NumbersByValue compares the numbers in names by their values.
+	NumbersByValue bool
 	// Poll is how long to wait before the folder is listed again.
 	Poll time.Duration
 	// Schedule is nil if files are taken at any time.
@@ -131,6 +133,9 @@ func ConsumerOptions(poll string) []component.Option {
 		{Name: "recursive", Type: component.TypeBool, Default: "false", Doc: "Also take files in subfolders. Links to folders are not followed, and folders are not deleted."},
 		{Name: "order", Type: component.TypeString, Default: string(OrderName), Choices: []string{string(OrderName), string(OrderTime), string(OrderSize)},
 			Doc: "Which file is taken first. With `time` it is the oldest, with `size` the smallest."},
+		{Name: "numbers-in-names", Type: component.TypeString, Default: "text", Choices: []string{"value", "text"},
+			Doc: "`value` puts `prices-9.csv` before `prices-10.csv`. `text` compares character by character, which suits hexadecimal numbers. " +
+				"`value` at compatibility level 0.6."},
 		{Name: "direction", Type: component.TypeString, Default: "up", Choices: []string{"up", "down"}, Doc: "`down` reverses the order."},
 		{Name: "poll", Type: component.TypeDuration, Default: poll, Min: "1ms", Doc: "How often the folder is listed while there is no work."},
 		{Name: "schedule", Type: component.TypeString, Doc: "Take files only [at these times](files.md#read-on-a-schedule), such as `0 6 * * MON-FRI`."},
@@ -189,6 +194,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		Charset:    readCharset(options),
 		Handling:   Handling{Marker: options.String("marker"), Stream: options.Bool("stream"), Batch: options.Int("batch"), StateDir: env.StateDir},
 	}
+	config.NumbersByValue = options.String("numbers-in-names") == "value"
 	config.Values = replicated.SetOf(env)
 	config.Values.Declare(replicated.Standby{File: config.memoryFile(), Mark: config.Path, Ahead: keepsMore})
 	if !config.Recursive && config.Filter.byPath() {
@@ -321,6 +327,9 @@ func (c *ConsumerConfig) compare(a, b Entry) (order int) {
 	case OrderSize:
 		order = cmp.Compare(a.Size, b.Size)
 	case OrderName:
+	}
+	if order == 0 && c.NumbersByValue {
+		order = compareByValue(a.Name, b.Name)
 	}
 	if order = cmp.Or(order, strings.Compare(a.Name, b.Name)); c.Descending {
 		return -order

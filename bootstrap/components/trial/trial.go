@@ -69,12 +69,8 @@ func New(ctx context.Context, cfg *spec.Config, factory *components.Factory, opt
 	specs := append(t.services(), t.workflow.Producer)
 	t.passing = specs[:spec.Passing(specs, t.handler, factory.Traits)]
 	specs = append(specs, t.handler.Steps()...)
-	faults := factory.Check(t.workflow.Consumer)
-	for _, s := range specs {
-		faults = append(faults, factory.Check(s)...)
-	}
-	if len(faults) > 0 {
-		return t, errors.Join(faults...)
+	if err := spec.Check(t.alone(cfg), factory); err != nil {
+		return t, err
 	}
 	for _, s := range specs {
 		for inner := range factory.Steps(s).All {
@@ -85,6 +81,7 @@ func New(ctx context.Context, cfg *spec.Config, factory *components.Factory, opt
 	if err := t.removeEffects(options); err != nil {
 		return t, err
 	}
+	var faults []error
 	for _, s := range specs {
 		faults = append(faults, t.build(ctx, s))
 	}
@@ -103,6 +100,27 @@ func (t *Trial) findWorkflow(cfg *spec.Config, id string) error {
 		}
 	}
 	return fmt.Errorf("%s has no workflow %q; %s", cfg.File, id, spelling.Allowed(id, known))
+}
+
+// alone returns the adapter with only the workflow and its on-error, so that a trial refuses what a node would, and no more.
+func (t *Trial) alone(cfg *spec.Config) *spec.Config {
+	alone := *cfg
+	if alone.OnError != t.handler {
+		alone.OnError = nil
+	}
+	for _, channel := range cfg.Channels {
+		if channel.OnError != t.handler {
+			channel.OnError = nil
+		}
+		for i := range channel.Workflows {
+			if &channel.Workflows[i] == t.workflow {
+				channel.Workflows = channel.Workflows[i : i+1]
+				alone.Channels = []spec.ChannelConfig{channel}
+				return &alone
+			}
+		}
+	}
+	return cfg
 }
 
 func (t *Trial) services() (specs []ports.Spec) {

@@ -23,7 +23,7 @@ const claimSuffix = files.ClaimSuffix
 // markSize is the length of the mark in the name of a claimed file.
 const markSize = len("_wip") + 12
 
-var mark = regexp.MustCompile(`_wip[0-9a-f]{12}`)
+var mark = regexp.MustCompile(`_wip[0-9a-g][0-9a-f]{11}`)
 
 // originalName is the name under which the file of an entry was put into the folder.
 func originalName(entry string) string {
@@ -38,7 +38,7 @@ func originalName(entry string) string {
 	return dir + base
 }
 
-// claimedName returns the name of a file once it is claimed. number is a unique tag of 12 hexadecimal digits. It is placed so that the
+// claimedName returns the name of a file once it is claimed. number is a unique tag of 12 characters. It is placed so that the
 // filter still matches, because older versions apply the filter to the tagged name when they recover the file. A name that is too long gets
 // no tag. Nor does a name where no position matches the filter, while the cluster has such older nodes.
 func claimedName(name, number string, filter *files.Filter, forms component.Format) string {
@@ -71,6 +71,9 @@ func (f *folder) Original(name string) (original string, claimed bool) {
 }
 
 func (f *folder) ID(name string, file files.Entry) string {
+	if hasPortableTag(name) {
+		return portableID(name, file.Size, file.ModTime)
+	}
 	return identity{file.Inode, file.Size, file.ModTime.UnixNano(), file.Born}.messageID(filepath.Join(f.origin, strings.TrimSuffix(name, claimSuffix)))
 }
 
@@ -107,9 +110,9 @@ func (f *folder) rename(ctx context.Context, name string, file files.Entry, keep
 		if keepsID { // an older release has begun its message
 			return name, nil
 		}
-		format = component.FormatReplies
+		format = max(format, component.FormatReplies)
 	}
-	plain, tagged := name+claimSuffix, claimedName(originalName(name), newTag(), &f.config.Filter, format)
+	plain, tagged := name+claimSuffix, claimedName(originalName(name), newTag(format), &f.config.Filter, format)
 	if keepsID || tagged == plain {
 		return plain, renameNew(f.path(name), f.path(plain))
 	}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -44,6 +45,7 @@ func (c *Consumer) open(ctx context.Context) error {
 	if err := cmp.Or(c.config.ensureFolders(), ctx.Err()); err != nil {
 		return err
 	}
+	c.config.Quiet = c.config.quietHere(isShare)
 	return c.Consumer.Open(ctx)
 }
 
@@ -105,9 +107,16 @@ func newKeeper(config ConsumerConfig) *keeper {
 
 // Open checks the folder.
 func (k *keeper) Open(ctx context.Context) error {
-	if err := openDetached(ctx, k.ensureFolder, func(*call) {}); err != nil {
+	var quiet time.Duration
+	prepare := func(ctx context.Context) error {
+		err := k.ensureFolder(ctx)
+		quiet = k.config.quietHere(isShare)
 		return err
 	}
+	if err := openDetached(ctx, prepare, func(*call) {}); err != nil {
+		return err
+	}
+	k.SetQuiet(quiet)
 	return k.Consumer.Open(ctx)
 }
 
@@ -144,7 +153,7 @@ func (k *keeper) readable() error {
 
 // Survey reports a folder that cannot be read now, and a filter that is probably a mistake.
 func (k *keeper) Survey() []component.Finding {
-	found := k.Consumer.Survey()
+	found := append(k.Consumer.Survey(), k.config.surveyShare(isShare)...)
 	if err := k.readable(); err != nil {
 		found = append(found, component.Finding{Option: "directory", Message: err.Error()})
 	}

@@ -15,6 +15,8 @@
 //
 //	orders.csv  ->  orders_wip5f0c9a7d21be.csv.wip
 //
+// Once all nodes have format version 6, that number begins with g, and the id leaves out what mounts report differently; see portableID.
+//
 // A build of 0.1.0 compares the name without .wip with its filter. That is why the number stands inside of the name, see claimedName: such
 // a build recovers the file under the same id. If the mirror does not have the message yet, its fs_name has the number in it. Where the
 // filter has room for no number, there is none as long as such a build is in the cluster.

@@ -4,11 +4,13 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"io/fs"
 	"math/bits"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -39,6 +41,21 @@ func (i identity) messageID(path string) string {
 	}
 	hash.Write(tail[:])
 	return hex.EncodeToString(hash.Sum(nil)[:16])
+}
+
+// portableTag begins the tag of a claim that has a portableID. It is no hexadecimal digit, so no claim of an earlier release has it. The name
+// thus records how the id is computed, and a message keeps its id through an upgrade.
+const portableTag = "g"
+
+func hasPortableTag(name string) bool {
+	return strings.HasSuffix(name, claimSuffix) && strings.HasPrefix(mark.FindString(filepath.Base(name)), "_wip"+portableTag)
+}
+
+// portableID is the id of a claimed file by what every mount of a share reports alike. Mounts differ in the path, the inode, the time of
+// creation and the fractions of a second. The tag in name makes it unique. Size and time give a corrected file another id.
+func portableID(name string, size int64, modified time.Time) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%d", name, size, modified.Unix()))
+	return hex.EncodeToString(sum[:16])
 }
 
 // distinguish gives a claimed file a unique modification time within the same second, and reports whether it succeeded. The message id is

@@ -60,7 +60,7 @@ func read(t testing.TB, path string) string {
 	return string(content)
 }
 
-var mark = regexp.MustCompile(`_wip[0-9a-f]{12}`)
+var mark = regexp.MustCompile(`_wip[0-9a-g][0-9a-f]{11}`)
 
 // claimed is the path of the claimed file that was put into the folder under a name.
 func claimed(t testing.TB, dir, name string) string {

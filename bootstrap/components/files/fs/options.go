@@ -37,6 +37,8 @@ var consumerSpec = component.Spec{
 		{Name: "directory", Type: component.TypeString, Required: true, Example: "in", Doc: "The folder."},
 	}, files.ConsumerOptions("200ms"), []component.Option{
 		{Name: "too-large", Type: component.TypeString, Doc: "A folder on the same file system to which files above `max-size` are moved."},
+		{Name: "quiet-on-share", Type: component.TypeDuration, Doc: "Replaces the default of `quiet` if the folder is on a [network share](#when-is-a-file-complete). " +
+			"`45s` at compatibility level 0.6 for a consumer without `quiet`, `marker` or `temporary`."},
 		{Name: "watch", Type: component.TypeBool, Default: "true", Doc: "Use the system's notifications, so that new files do not wait for the poll. Network file systems send none."},
 		{Name: "shared", Type: component.TypeBool, Default: "true", Doc: "The other nodes see the same folder. With `false` the next master does not look there for " +
 			"messages in flight, but continues them from the mirror at once."},
@@ -75,6 +77,8 @@ type ConsumerConfig struct {
 	Directory string
 	// Closed replaces Quiet where the system can report open files: a file is claimed when its writer has closed it.
 	Closed bool
+	// QuietOnShare replaces Quiet on a network share, unless it is 0.
+	QuietOnShare time.Duration
 	// TooLarge is where larger files are moved, an absolute path on the same file system; "" leaves them.
 	TooLarge string
 	// Watch: the system reports new files, so that they need not wait for the next poll.
@@ -111,6 +115,13 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		Shared:      options.Bool("shared"),
 		Sync:        options.Bool("fsync"),
 		TagClaims:   options.Bool("tag-claims"),
+	}
+	config.QuietOnShare = options.Duration("quiet-on-share")
+	if options.Has("quiet-on-share") && config.QuietOnShare == 0 {
+		options.Errorf("quiet-on-share", "must be above 0; to take files at once, set quiet: 0")
+	}
+	if config.Quiet == 0 || options.Has("quiet") || config.Marker != "" { // a level adds the option where a variable may stand for these
+		config.QuietOnShare = 0
 	}
 	if config.mount = NewMount(config.Directory, env.StateDir); !options.Bool("trust-close") {
 		config.renames = component.Shared(env.Process, func() *renames { return &renames{} })

@@ -24,7 +24,12 @@ const pendingMark = "_wip000000"
 var pendingSuffix = regexp.MustCompile(pendingMark + `[0-9a-f]{6}\.wip$`)
 
 // newTag returns the tag for a complete claim, which must not look pending.
-func newTag() string { return "f" + files.RandomName()[:11] }
+func newTag(format component.Format) string {
+	if format >= component.FormatState {
+		return portableTag + files.RandomName()[:11]
+	}
+	return "f" + files.RandomName()[:11]
+}
 
 func (f *folder) IsPending(claim string) bool { return pendingSuffix.MatchString(claim) }
 

@@ -37,3 +37,9 @@ func renameNew(from, to string) error {
 	}
 	return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
 }
+
+// isShare reports whether a folder is on another machine.
+func isShare(dir string) bool {
+	var system unix.Statfs_t
+	return unix.Statfs(dir, &system) == nil && system.Flags&unix.MNT_LOCAL == 0
+}

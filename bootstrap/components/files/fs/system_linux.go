@@ -95,6 +95,21 @@ func local(system uint32) bool {
 	return false
 }
 
+// isShare reports whether a folder is on a file system whose other clients may delay their writes.
+func isShare(dir string) bool {
+	const lustre = 0x0bd00bd0
+	var system unix.Statfs_t
+	if unix.Statfs(dir, &system) != nil {
+		return false
+	}
+	switch uint32(system.Type) {
+	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.AFS_SUPER_MAGIC,
+		unix.AFS_FS_MAGIC, unix.V9FS_MAGIC, unix.FUSE_SUPER_MAGIC, lustre:
+		return true
+	}
+	return false
+}
+
 // isMountPoint asks no server. It is true for a mount that fails, whose use reports the error. Kernels before 5.8 do not show a bind mount
 // within one file system.
 func isMountPoint(dir string) bool {

@@ -27,3 +27,6 @@ func look(path string) (info, error) {
 
 // renameNew renames a file, and fails with fs.ErrExist if the new name is taken.
 func renameNew(from, to string) error { return renameLinking(from, to) }
+
+// isShare detects none on this system.
+func isShare(string) bool { return false }

@@ -76,3 +76,9 @@ func local(path string) bool {
 	root, err := windows.UTF16PtrFromString(filepath.VolumeName(path) + `\`)
 	return err == nil && windows.GetDriveType(root) == windows.DRIVE_FIXED
 }
+
+// isShare reports whether a folder is on another machine, by a UNC path or a mapped drive.
+func isShare(dir string) bool {
+	root, err := windows.UTF16PtrFromString(filepath.VolumeName(dir) + `\`)
+	return err == nil && windows.GetDriveType(root) == windows.DRIVE_REMOTE
+}
