@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/keyorder"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/queues"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
@@ -57,6 +58,8 @@ type Options struct {
 	Memory *budget.Budget
 	// MaxMirrored is the size of the largest payload that the mirror takes; 0 if that is not known.
 	MaxMirrored int64
+	// WaitingLimit bounds the messages of a workflow with order-by that wait for their turn; zero means keyorder.DefaultLimit.
+	WaitingLimit keyorder.Limit
 }
 
 func (o Options) withDefaults() Options {
@@ -65,6 +68,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.RestartDrain <= 0 {
 		o.RestartDrain = 30 * time.Second
+	}
+	if o.WaitingLimit == (keyorder.Limit{}) {
+		o.WaitingLimit = keyorder.DefaultLimit()
 	}
 	if o.Grace <= 0 {
 		o.Grace = 5 * time.Second

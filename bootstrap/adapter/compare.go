@@ -60,7 +60,7 @@ func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
 	var out strings.Builder
 	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window, w.Legacy,
 		w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
-	fmt.Fprintln(&out, w.Consumer.Repeats, w.Consumer.NeedsID, w.Remember, w.History, spec.Canonical(w.Consumer.Track))
+	fmt.Fprintln(&out, w.Consumer.Repeats, w.Consumer.NeedsID, w.Remember, w.History, spec.Canonical(w.Consumer.Track), spec.Canonical(w.Consumer.OrderBy))
 	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }
 	add(w.Consumer)
 	for _, s := range w.Services {

@@ -165,8 +165,13 @@ type factory struct {
 func (f *factory) Inspect(ports.Spec) ports.Inspection {
 	return ports.Inspection{SelfContained: f.pure}
 }
-func (*factory) Tracker(ports.Spec) (ports.Tracker, error) { return nil, nil }
-func (*factory) UseMemory(*ports.Memory)                   {}
+func (*factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
+	if consumer.OrderBy != nil {
+		return byLetter{}, nil
+	}
+	return nil, nil
+}
+func (*factory) UseMemory(*ports.Memory) {}
 
 func (f *factory) Traits(spec ports.Spec) ports.Traits { return f.traits[spec.Path] }
 

@@ -22,6 +22,8 @@ type FailedMessage struct {
 	Held bool
 	// Mirrored: the mirror has it, so it is not lost with this node.
 	Mirrored bool
+	// Behind is how many messages with the same value of order-by wait for it. Only a list has it.
+	Behind int
 }
 
 // Cause returns the error alone.
@@ -63,6 +65,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 			return cmp.Or(x.Failed.Failed.Compare(y.Failed.Failed), cmp.Compare(x.MessageID, y.MessageID))
 		})
 	}
+	a.countBehind(out)
 	return out, errors.Join(err, r.keeper.unprovenWarning())
 }
 

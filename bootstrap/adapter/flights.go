@@ -25,6 +25,8 @@ const (
 	ActivityWorking Activity = "working"
 	// ActivityQueued: it continues when a worker is free.
 	ActivityQueued Activity = "queued"
+	// ActivityInLine: it continues after an earlier message with the same value of order-by.
+	ActivityInLine Activity = "waiting for its turn"
 	// ActivityAwaited: it continues when its source delivers it again.
 	ActivityAwaited Activity = "awaited"
 	// ActivityStopped: it continues when its workflow is started.
@@ -52,6 +54,8 @@ type Flight struct {
 	PossibleDuplicate bool
 	// Unmirrored: the failed-message store alone has it.
 	Unmirrored bool
+	// Behind is the message that one with ActivityInLine waits for.
+	Behind string
 }
 
 // Flights returns the messages in flight by their ids, nil if the adapter does not work.
@@ -63,6 +67,9 @@ func (a *Adapter) Flights() map[string]Flight {
 	found := map[string]Flight{}
 	r.Table.Complete()
 	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) { found[id] = flightOf(id, w, owner) })
+	for id, f := range found {
+		found[id] = r.withTurn(f)
+	}
 	return found
 }
 
@@ -70,6 +77,7 @@ func (a *Adapter) Flights() map[string]Flight {
 func (a *Adapter) Flight(id string) (f Flight, found bool) {
 	if r := cmp.Or(a.current.Load(), a.draining.Load()); r != nil {
 		r.Table.One(id, func(id string, w *inflight.Waiting, owner inflight.Owner) { f, found = flightOf(id, w, owner), true })
+		f = r.withTurn(f)
 	}
 	return f, found
 }

@@ -27,7 +27,7 @@ func (r *run) bookmarks(ctx context.Context, workflow string, flowing bool) map[
 			if p := owner.Progress(); p.Workflow == workflow && (flowing || p.Reason != "") {
 				all[id] = flow.Bookmark{Route: p.Route, Step: p.Step, Positional: positional}
 			}
-		} else if w != nil && w.WorkflowID == workflow {
+		} else if w != nil && w.WorkflowID == workflow && !w.Unbegun { // such a message begins like a new one
 			all[id], payloads[id] = flow.Bookmark{Step: w.Step, Failed: w.Status == flow.InStore, Positional: positional}, w.Payload
 		}
 	})
@@ -89,6 +89,7 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 			err = errors.Join(err, fmt.Errorf("workflow %s: %w", u.cfg.ID, refusal))
 			continue
 		}
+		lines = append(lines, r.orderForecast(u, after)...)
 		if after == nil || otherLevel || after.Route.String() != before.Route.String() || !sameWriters(before, after) {
 			for _, line := range recovery.Reload(before, after, r.bookmarks(ctx, u.cfg.ID, true)).Lines() {
 				lines = append(lines, "workflow "+u.cfg.ID+": "+line)
@@ -133,6 +134,9 @@ func sameWriters(a, b *flow.Policy) bool {
 // refusal returns why the waiting messages of a workflow forbid its change, or nil. after is nil if no workflow has its id any more. It reads
 // the messages only if there can be a reason.
 func (r *run) refusal(ctx context.Context, u *unit, after *flow.Policy, successions []spec.Succession) error {
+	if err := r.orderRefusal(u, after); err != nil {
+		return err
+	}
 	before, newIDs := &u.workflow.Policy, ""
 	if i := slices.IndexFunc(successions, func(s spec.Succession) bool { return s.Before.ID == u.cfg.ID && (s.Guarded || !s.Renamed()) }); i >= 0 {
 		newIDs = successions[i].NewIDs()

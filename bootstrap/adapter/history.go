@@ -89,16 +89,20 @@ func (a *Adapter) Resend(ctx context.Context, workflow, original string, payload
 	if entry.Payload, err = r.copyOf(payload, entry.MessageID, original); err != nil {
 		return "", fmt.Errorf("the payload of message %s cannot be read: %w", original, err)
 	}
+	copied := flow.Record{Entry: entry}
+	if err := r.ticketCopy(l.Workflow, &copied); err != nil {
+		return "", fmt.Errorf("message %s cannot be sent again: %w", original, err)
+	}
 	claim, _ := r.Table.TryClaim(entry.MessageID) // nobody else knows the id
 	// Only a stop interrupts the commit. If the caller could, the mirror might keep an entry that no worker processes.
-	if _, err := r.writer().Insert(r.Receiving, entry, false); err != nil { //nolint:contextcheck // see above
+	if _, err := r.writer().Insert(r.Receiving, copied.Entry, false); err != nil { //nolint:contextcheck // see above
 		claim.Release()
 		if errors.Is(err, ports.ErrRefused) {
 			return "", fmt.Errorf("the mirror does not take the copy: %w", err)
 		}
 		return "", fmt.Errorf("the copy %s may or may not be sent by the next master; look for it before you try again: %w", entry.MessageID, err)
 	}
-	l.ReplayLater(worker.Replay{Claim: claim, Record: flow.Record{Entry: entry}, Original: original})
+	l.ReplayLater(worker.Replay{Claim: claim, Record: copied, Original: original})
 	return entry.MessageID, nil
 }
 

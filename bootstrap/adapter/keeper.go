@@ -108,6 +108,10 @@ func (k *keeper) isOwn(f *ports.Failed) bool {
 // enlist makes a folder wait as a failed message. The caller has its claim.
 func (k *keeper) enlist(f ports.Failed, unproven bool) {
 	w := k.Table.Get(f.MessageID)
+	ticket := w.Ticket
+	if w.Status == flow.NotWaiting {
+		ticket = k.storedTicket(f)
+	}
 	f.Payload, f.Receipt = nil, cmp.Or(w.Receipt, f.Receipt)
 	if unproven && w.Status == flow.NotWaiting {
 		record.RaiseStored(&f, ports.MaybeSent)
@@ -128,6 +132,7 @@ func (k *keeper) enlist(f ports.Failed, unproven bool) {
 		}
 		w.Merge(stored.Writes())
 	}
+	w.Ticket = ticket
 	k.Table.Put(w)
 }
 

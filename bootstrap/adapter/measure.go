@@ -43,16 +43,18 @@ func (a *Adapter) measureAll() []health.Workflow {
 	}
 	now, units := time.Now(), a.units()
 	all, byID := make([]health.Workflow, len(units)), map[string]*health.Workflow{}
+	blocked := map[string]bool{}
 	for i, u := range units {
 		all[i] = a.measure(u, now)
+		a.measureBlocks(&all[i], blocked)
 		byID[all[i].ID] = &all[i]
 	}
-	r.Table.Each(func(_ string, w *inflight.Waiting, owner inflight.Owner) {
+	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
 		var p inflight.Progress
 		switch {
 		case owner != nil:
 			p = owner.Progress()
-		case w != nil && w.Status != flow.OnHold && w.Status != flow.InStore:
+		case w != nil && w.Status != flow.OnHold && w.Status != flow.InStore && !blocked[id]:
 			p = inflight.Progress{Workflow: w.WorkflowID, Received: w.Received}
 		}
 		if workflow := byID[p.Workflow]; workflow != nil {

@@ -59,10 +59,15 @@ type order struct {
 	*worker.Retry
 	loop    *worker.Loop
 	warning string
+	// inLine is set for a release that only waits for its turn. It has a warning, and nothing else.
+	inLine bool
 }
 
 // await returns the end of the message as its operator sees it. refused may be nil.
 func (o *order) await(ctx context.Context, refused <-chan error) (Outcome, error) {
+	if o.inLine {
+		return Outcome{RetryUnderWay, o.warning}, nil
+	}
 	var end flow.Outcome
 	select {
 	case end = <-o.Outcome:
@@ -95,7 +100,7 @@ func (r *run) startRetry(ctx context.Context, id string) (*order, error) {
 		return nil, err
 	}
 	retry, err := r.prepareRetry(ctx, held)
-	if err == nil {
+	if err == nil && !retry.inLine {
 		err = retry.loop.Inject(ctx, retry.Retry)
 	}
 	if err != nil {
@@ -208,7 +213,7 @@ func (r *run) putBack(m reserved) {
 	m.claim.Release()
 }
 
-// prepareRetry returns the order to retry or release a message.
+// prepareRetry returns the order to retry or release a message. It has released the claim if order.inLine is set.
 func (r *run) prepareRetry(ctx context.Context, m reserved) (*order, error) {
 	l := r.loopOf(m.WorkflowID)
 	switch {
@@ -216,6 +221,9 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*order, error) {
 		return nil, fmt.Errorf("workflow %s does not run: start it, then try again", m.WorkflowID)
 	case l == nil:
 		return nil, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", m.WorkflowID)
+	}
+	if waits, err := r.releaseIntoLine(m); waits != nil || err != nil {
+		return waits, err
 	}
 	retry := &worker.Retry{
 		Replay: worker.Replay{Claim: m.claim}, Order: flow.Order{From: m.Status}, Was: m.Waiting, Outcome: make(chan flow.Outcome, 1),
@@ -239,7 +247,24 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*order, error) {
 		return nil, fmt.Errorf("the message cannot continue in workflow %s: %w; change the adapter file back or give the services "+
 			"the ids that the message knows, and try again, or drop the message", m.WorkflowID, err)
 	}
-	return &order{Retry: retry, loop: l, warning: warningOf(&l.Workflow.Policy, at)}, nil
+	unordered, err := r.checkValue(l.Workflow, &m, record)
+	if err != nil {
+		return nil, err
+	}
+	return &order{Retry: retry, loop: l, warning: WithWarning(warningOf(&l.Workflow.Policy, at), unordered)}, nil
+}
+
+// WithWarning adds a warning, which may be empty, to an Outcome.Error.
+func WithWarning(text, warning string) string {
+	switch {
+	case warning == "":
+		return text
+	case text == "":
+		return "warning: " + warning
+	case strings.Contains(text, "warning: "):
+		return text + "; " + warning
+	}
+	return text + "; warning: " + warning
 }
 
 // warningOf returns what a deployment has changed about the services of a message, or "".
@@ -297,6 +322,9 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 		r.putBack(held)
 		return Outcome{}, err
 	}
+	if retry.inLine {
+		return retry.await(ctx, nil)
+	}
 	retry.Order.Release, retry.Who = true, who
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -312,6 +340,8 @@ func (a *Adapter) notHeld(id string) error {
 	switch f.Activity {
 	case ActivityStopped:
 		return fmt.Errorf("message %s is not on hold: it continues when workflow %s is started", id, f.Workflow)
+	case ActivityInLine:
+		return fmt.Errorf("message %s is not on hold: it continues after message %s, which has the same value of order-by", id, f.Behind)
 	case ActivityQueued:
 		return fmt.Errorf("message %s is not on hold: it continues when a worker is free", id)
 	}

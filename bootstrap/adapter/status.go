@@ -25,6 +25,8 @@ type WorkflowStatus struct {
 	stats.Counts
 	// Held is how many of its messages wait for an operator to release them, Stored how many the failed-message store has.
 	Held, Stored uint64
+	// Waiting is how many of its messages wait for their turn, and BlockedKeys how many values of order-by wait for an operator.
+	Waiting, BlockedKeys uint64
 	// Ended is since when it is in StateEnded; zero in any other.
 	Ended time.Time
 	// Position is nil unless the consumer has one.
@@ -52,6 +54,8 @@ func (a *Adapter) statusOf(u *unit) WorkflowStatus {
 		Held: uint64(a.table.Count(id, flow.OnHold)), Stored: uint64(a.table.Count(id, flow.InStore)),
 	}
 	s.Position = a.positionOf(w)
+	load, blocks := a.lines(id)
+	s.Waiting, s.BlockedKeys = uint64(load.Waiting), uint64(len(blocks))
 	if l := u.loop.Load(); l != nil && s.State == StateStarted && !l.Ended().IsZero() {
 		s.State, s.Ended = StateEnded, l.Ended()
 	}

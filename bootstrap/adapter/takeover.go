@@ -138,6 +138,7 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 	if err := t.holdOnTrial(ctx); err != nil {
 		return err
 	}
+	t.findUnbegun()
 	t.suspectAll()
 	slices.SortStableFunc(t.records, func(a, b flow.Record) int { return flow.ByArrival(&a, &b) })
 	faults, replays := make([]error, len(t.records)), map[*worker.Loop][]worker.Replay{}
@@ -199,6 +200,7 @@ func (t *takeover) readMarks(ctx context.Context, entries []ports.Entry, byID ma
 // admit completes a record. It releases one that a crash has left incomplete, and puts a failed message straight into the table.
 func (t *takeover) admit(ctx context.Context, r flow.Record, byID map[string]*ports.Entry) error {
 	id := r.MessageID
+	r.Ticket = record.TicketOf(t.Codec, r.Payload)
 	r.Correct(t.keeper.get(id).Correction)
 	part, isPart := record.ParsePartID(id)
 	parent := byID[part.Parent]
@@ -303,6 +305,6 @@ func (t *takeover) suspectAll() {
 		return l != nil && record.State != cluster.EntryHeld && l.Workflow.Policy.IsSuspect(&record)
 	})
 	for i := range t.records {
-		t.records[i].Suspect = suspected && t.records[i].State != cluster.EntryHeld
+		t.records[i].Suspect = suspected && t.records[i].State != cluster.EntryHeld && !t.records[i].Unbegun
 	}
 }

@@ -97,6 +97,7 @@ func (u *unit) open(r *run) *opening {
 		close(o.done)
 		cause := o.err
 		if cause == nil && r.awaitStart() {
+			r.awaitLines(l)
 			cause = l.Run(replays, u.limiter, r.checkEnd)
 		}
 		if cause != nil {
@@ -157,6 +158,9 @@ func (u *unit) concludeOpening(ctx context.Context, r *run, failure error) (repl
 	}
 	defer u.lockLeftovers()()
 	for _, id := range r.Table.Pending(u.cfg.ID, flow.Leftover) {
+		if u.workflow.Policy.IsKeyed() && r.Table.Standing(id).Workflow != "" { // it waits for its turn
+			continue
+		}
 		if claim, _ := r.Table.TryClaim(id); claim != nil { // else an operator is dropping it
 			w, _ := claim.Take(flow.Leftover)
 			replays = append(replays, worker.Replay{Claim: claim, Record: w.Record})

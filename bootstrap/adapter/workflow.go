@@ -66,6 +66,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		w.Credentials, w.Policy.Public = worker.Inspect(b.factory, cfg, onErrors, &w.Policy)
 	}
 	w.Tracker, w.Tracer = b.tracker(cfg), b.options.Tracer
+	b.addOrder(w)
 	b.addTables(w, onErrors)
 	labelSteps(w)
 	return &workflow{Workflow: w, node: n, stateKeeper: cfg.KeepsState(b.traits, configsOf(handlers)...)}

@@ -130,6 +130,9 @@ func printFailedMessage(w io.Writer, r *controlv1.ShowFailedResponse) error {
 	if err != nil {
 		return err
 	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
 	return printParts(w, r.Parts, r.Truncated, "the folder has it", "the folder has it whole")
 }
 

@@ -179,7 +179,7 @@ func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
 func printFailed(w io.Writer, list *controlv1.ListFailedResponse) error {
 	t := table{titles: []string{"MESSAGE", "WORKFLOW", "STATE", "SINCE", "TRIES", "KEPT IN", "FROM", "WHY"}, heads: 1}
 	for _, m := range list.Messages {
-		t.add(m.MessageId, m.Workflow, failedState(m), since(m.FailedUnixNano), m.Attempts, keptIn(m), filepath.Base(cmp.Or(m.Source, "-")), short(why(m)))
+		t.add(m.MessageId, m.Workflow, failedState(m), since(m.FailedUnixNano), m.Attempts, keptIn(m), filepath.Base(cmp.Or(m.Source, "-")), blocks(m)+short(why(m)))
 	}
 	var note string
 	switch {
@@ -189,6 +189,14 @@ func printFailed(w io.Writer, list *controlv1.ListFailedResponse) error {
 		note = fmt.Sprintf("%d older messages are not listed; --limit 0 lists all", list.LeftOut)
 	}
 	return printFailedTable(w, list, &t, note)
+}
+
+// blocks begins the reason of a message behind which others wait.
+func blocks(m *controlv1.FailedMessage) string {
+	if m.WaitingBehind == 0 {
+		return ""
+	}
+	return fmt.Sprintf("(%d waiting behind it) ", m.WaitingBehind)
 }
 
 func printCauses(w io.Writer, list *controlv1.ListFailedResponse) error {

@@ -166,7 +166,7 @@ func eventHeadline(m *historyv1.Summary, e *historyv1.Event) string {
 	case kind == ports.EventNote:
 		return e.Detail
 	case kind == ports.EventEnd && e.Outcome == string(ports.OutcomeInFlight):
-		return "left unfinished"
+		return cmp.Or(e.Detail, "left unfinished")
 	case kind == ports.EventEnd:
 		return e.Outcome
 	}

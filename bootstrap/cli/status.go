@@ -403,6 +403,9 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 		if f.Position != nil {
 			fmt.Fprintf(w, "%s/%s %s\n", f.Channel, f.Id, positionText(f.Position))
 		}
+		if f.WaitingForTurn+f.BlockedKeys > 0 {
+			fmt.Fprintf(w, "%s/%s in order: %d waiting for their turn; values blocked by a failed or held message: %d\n", f.Channel, f.Id, f.WaitingForTurn, f.BlockedKeys)
+		}
 		if u := f.Unconnected; u != nil {
 			fmt.Fprintf(w, "%s/%s WAITS: its %s has been unable to work since %s: %s\n", f.Channel, f.Id, u.Step, since(u.SinceUnixNano), u.Error)
 		}

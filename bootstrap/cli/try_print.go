@@ -48,6 +48,9 @@ func (p tryPrinter) report(report *tryReport) {
 			p.line("message %s, as stored after %s", m.Input.ID, m.Input.After)
 		}
 		p.under("  ").parts(slices.Concat(m.Input.Batches...), nil)
+		if m.OrderBy != "" {
+			p.line("order-by: %s", m.OrderBy)
+		}
 		for _, e := range m.Steps {
 			p.event(e)
 		}

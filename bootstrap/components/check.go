@@ -20,7 +20,7 @@ import (
 func (f *Factory) Check(spec ports.Spec) []error {
 	t := f.analyzer.tree(spec)
 	faults := slices.Concat(t.faults, document.Without(f.analyzer.check(t.Step, len(t.faults) == 0), t.faults))
-	if spec.Track != nil {
+	if spec.Track != nil || spec.OrderBy != nil {
 		_, wrong := track.New(f.analyzer.source(spec.File), spec, nil, f.secrets.Hide)
 		faults = append(faults, wrong...)
 	}

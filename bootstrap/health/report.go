@@ -117,6 +117,8 @@ type Workflow struct {
 	Load Load `json:"-"`
 	// Failed messages are in the failed-message store, and Held ones wait for an operator.
 	Failed, Held int64
+	// Blocked are the messages that wait behind those. InFlight excludes them.
+	Blocked Blocked `json:",omitzero"`
 	// DivertedTotal counts the messages that went to an on-error producer or back to their source, and Diverted those of them within
 	// FailureWindow.
 	DivertedTotal uint64

@@ -15,6 +15,9 @@ const disconnectedAfter = 10 * time.Second
 // out, so that one fault is one reason.
 func (o *Observations) workflow(t *Total) []Reason {
 	limits := o.limits(t.ID)
+	if t.Blocked.Full && t.State == Running && t.Failed+t.Held > 0 {
+		limits = Limits{} // the source waits, and the reason about the failed messages says so
+	}
 	stalled := o.stalled(t, limits)
 	reasons := slices.Concat(failures(t), stopped(t), stalled)
 	if t.State == Running && len(stalled) == 0 {
@@ -34,6 +37,7 @@ func failures(t *Total) (reasons []Reason) {
 			Text:   fmt.Sprintf("has %s waiting for an operator (%d failed, %d held)", messages(n), t.Failed, t.Held),
 			Remedy: "`bootstrap failed list` shows why. Correct the cause, then retry, release or drop each message.",
 		})
+		t.Blocked.explain(&reasons[0])
 	}
 	if t.RemovedUnread {
 		reasons = append(reasons, Reason{

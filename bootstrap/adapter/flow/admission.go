@@ -116,6 +116,10 @@ func (a admission) recognize(parts int, known *Known) {
 		return
 	}
 	a.count(PartReceived, parts)
+	if known.Status == Leftover && !known.Elsewhere && a.policy.WaitsInMirror() {
+		a.repeatInLine(record.Receipt(known.Record.Receipt))
+		return
+	}
 	if !known.Status.ForOperator() {
 		a.count(PartReturned, parts)
 		a.note(NoteOtherWorkflow, nil)
@@ -169,7 +173,7 @@ func (a admission) accept() {
 		a.expose(a.children.check(a.at.route, a.policy))
 		p := a.policy
 		a.entry.unmarkedRepeat = a.writes.Whole == ports.MaybeSent && !p.AllNodes // with all nodes, every retry is marked
-		ahead := p.Windowed() || len(p.Services) == 0 && !p.Agents
+		ahead := p.Windowed() || len(p.Services) == 0 && !p.Agents && !p.WaitsInMirror()
 		a.awaitAny(Receive{Producing: ahead && !a.facts.Idempotent}, a.received)
 	})
 }
@@ -182,6 +186,9 @@ func (a admission) received(e Event) {
 		a.answerRepeat()
 	case e.Result == Refused:
 		a.rejectUnmirrorable(e.Err)
+	case e.Result == OK && a.policy.WaitsInMirror():
+		a.become(stageReceived)
+		a.joinLine()
 	case e.Result == OK && e.Producing:
 		a.become(stageProducing)
 		a.acknowledgeEarly(e.Ahead)

@@ -41,6 +41,9 @@ type Conditions struct {
 
 // Pace returns the pace at this moment.
 func (p *Policy) Pace(c Conditions) Pace {
+	if p.IsKeyed() { // only the receptions are shared
+		return Pace{ReadsAhead: p.WaitsInMirror(), Obstacle: "it has order-by"}
+	}
 	grouping, idempotent, unmirrored := c.Grouping, c.Idempotent, c.Unmirrored
 	recognises, pace := ports.RecognisesGroups(grouping, idempotent), Pace{Obstacle: p.obstacle()}
 	if c.SomeRecognise && p.ReadsAhead && !recognises && !p.Windowed() {

@@ -28,6 +28,8 @@ type Policy struct {
 	ReadsAhead      bool
 	// RetriesOriginals is set if a retry may begin before services that another master has run, or that have failed a part and passed it on.
 	RetriesOriginals bool
+	// OrderBy is the digest of the expression of order-by, or 0.
+	OrderBy ports.Digest
 	// Responds says that a step or an on-error may make a response, and Throttled that the workflow has a throttle.
 	Responds, Throttled bool
 	// AllNodes is set for a workflow with nodes: all, also on the master, which retries its failed messages. Such a message fails as a

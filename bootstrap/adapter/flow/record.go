@@ -19,8 +19,13 @@ type Record struct {
 	Suspect, Retrial bool
 	// Correction is not 0 if the payload is that of an operator's correction, which the mirror has as a mark. It identifies the edit.
 	Correction int64
-	mirrored   mirroredPayload
-	diverted   []string
+	// Ticket is that of the Envelope in the payload. Unbegun is set if the message has only waited for its turn so far.
+	Ticket  record.Ticket
+	Unbegun bool
+	// exact is the Loaded.Exact of its reception.
+	exact    bool
+	mirrored mirroredPayload
+	diverted []string
 	// writes is what this term knows beyond the entry. complete says that a worker has left it, so that nothing has to be assumed.
 	writes   ports.Writes
 	complete bool
@@ -78,7 +83,7 @@ const (
 	OnHold
 	// InStore: it has failed, and is in the failed-message store, or in the mirror on its way there.
 	InStore
-	// Leftover: its workflow was stopped in this term, and replays it at its next start.
+	// Leftover: its workflow was stopped in this term, and replays it at its next start. With order-by it also waits for its turn.
 	Leftover
 	// Undecided: it is from an earlier term, and its workflow is stopped. The next start applies on-takeover to it.
 	Undecided
@@ -94,6 +99,7 @@ func (m *Message) record(state cluster.EntryState, reason string) Record {
 	r := Record{Parts: m.parts, Suspect: m.failures.suspect, Correction: m.entry.correction, mirrored: m.entry.payload}
 	r.MessageID, r.State, r.Step, r.Reason = m.id, state, m.at.step, reason
 	r.Receipt, r.writes, r.complete = string(m.entry.receipt), m.lastingWrites(state == cluster.EntryHeld), true
+	r.Ticket = m.payload.Envelope.Ticket
 	if r.writes.Whole == ports.MaybeSent {
 		r.Merge(r.writes)
 	}

@@ -96,13 +96,15 @@ func (m *Message) reinserted(e Event, r *Record) {
 
 // resume continues after the last service of a record.
 func (m *Message) resume(r *Record) {
-	m.note(NoteResumed, nil)
+	if !r.Unbegun {
+		m.note(NoteResumed, nil)
+	}
 	m.merge(r.Writes())
 	if m.policy.AllNodes { // another node may have delivered it, whatever the mirror has recorded
 		m.merge(ports.SentElsewhere())
 	}
 	m.entry, m.parts = entryOf(r), r.Parts
-	m.at.step, m.at.resumed, m.children.diverted = r.Step, true, r.diverted
+	m.at.step, m.at.resumed, m.children.diverted = r.Step, !r.Unbegun, r.diverted
 	m.multipart, m.failures.suspect = r.Step != "", m.policy.IsSuspect(r)
 	m.await(Load{FromRecord: true}, func(e Event) { m.resumeLoaded(r, e) })
 }
@@ -113,7 +115,11 @@ func (m *Message) resumeLoaded(r *Record, e Event) {
 	if e.Result == Failed { // nothing in the payload can be trusted
 		envelope, format = &record.Envelope{}, component.FormatInitial
 	}
+	e.Loaded.Exact = e.Loaded.Exact || r.exact
 	m.loaded(&e.Loaded, envelope, format)
+	if envelope.Ticket.Redelivered {
+		m.merge(ports.SentElsewhere())
+	}
 	m.failures.earlier = envelope.Revision.Attempts
 	m.resumeDoubt(r, envelope)
 	m.resumeReply(r)
@@ -142,7 +148,9 @@ func (m *Message) resumeLoaded(r *Record, e Event) {
 	if m.failures.suspect {
 		m.emit(AwaitStandby{})
 	}
-	m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.writes.Whole.Marks(true)})
+	if !r.Unbegun {
+		m.emit(Note{Kind: NoteTakenUp, Step: r.Step, Duplicate: m.writes.Whole.Marks(true)})
+	}
 	m.work()
 }
 
@@ -155,6 +163,10 @@ func (m *Message) isResumedByOperator(r *Record) bool {
 func (m *Message) locate(r *Record, envelope *record.Envelope, l *Loaded) (err error) {
 	p, failed := m.policy, m.origin.order != nil && m.origin.order.From == InStore
 	b := Bookmark{Route: envelope.Route, Step: r.Step, Failed: failed, Released: m.isResumedByOperator(r), Positional: record.IsPositional(m.keys.format)}
+	if r.Unbegun {
+		m.locateUnbegun(envelope)
+		return nil
+	}
 	b.Skipped = l.Skipped
 	if m.at.route, m.at.next, err = p.Locate(b); err != nil {
 		return err

@@ -48,6 +48,10 @@ func TakeOver(r *Record, p *Policy, exists bool) (v Verdict, reason string) {
 		return PutOnHold, fmt.Sprintf("this adapter has no workflow %q", r.WorkflowID)
 	case p == nil:
 		return AwaitStart, ""
+	case r.Ticket.By != p.OrderBy && !r.Released:
+		return PutOnHold, ReasonOtherOrder
+	case r.Unbegun:
+		return Replay, ""
 	case p.DropOnTakeover:
 		return Discard, ""
 	case p.HoldOnTakeover && (!r.Released || r.State == cluster.EntryProducing): // an operator has released it, but not allowed a repeat

@@ -84,6 +84,11 @@ func (t *Table) lockFor(id string) {
 func (t *Table) merge(loaded *Table) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if len(loaded.lines) > 0 {
+		for id, r := range loaded.rows {
+			t.updateLineLocked(id, r)
+		}
+	}
 	maps.Copy(loaded.rows, t.rows)
 	for workflow, counts := range t.counts {
 		if more := loaded.counts[workflow]; more != nil {

@@ -17,6 +17,8 @@ type Claim struct {
 	released  chan struct{}
 	owner     Owner
 	interrupt func()
+	// hasTurn is set if the message may run in its line. It is guarded likewise.
+	hasTurn bool
 
 	drop          atomic.Pointer[Drop]
 	fail          atomic.Pointer[FailOrder]

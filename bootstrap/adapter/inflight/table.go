@@ -23,6 +23,8 @@ type Table struct {
 	rows map[string]*row
 	// counts has the number of waiting messages by workflow and status.
 	counts map[string]*[flow.Statuses]int
+	// lines has those of order-by, by workflow.
+	lines map[string]*lines
 	// puts numbers the waiting messages.
 	puts int
 	// backlog is nil if the table is complete. It may be read without the lock.
@@ -33,6 +35,8 @@ type Table struct {
 type row struct {
 	claim   *Claim
 	waiting *Waiting
+	// standing is nil unless the message is in a line.
+	standing *standing
 	// deliveries are open until an operator decides about the message, or their workflow stops.
 	deliveries []delivery
 	// splits are its split-off parts, and splitMarks the ids of those that have a mark in the mirror.
@@ -50,6 +54,8 @@ type Waiting struct {
 	StoreOnly bool
 	// Interrupted says that its last retry or release did not finish, so its entry may no longer be held as failed.
 	Interrupted bool
+	// Original is set for a copy from the history that waits for its turn.
+	Original string
 	// arrived says that its source has delivered it, and the delivery is on its way to a worker.
 	arrived bool
 	number  int
@@ -82,6 +88,7 @@ func (t *Table) editKnown(id string, change func(*row)) {
 }
 
 func (t *Table) pruneLocked(id string, r *row) {
+	t.updateLineLocked(id, r)
 	if r.claim == nil && r.waiting == nil && len(r.deliveries) == 0 && len(r.splits) == 0 && !r.undelivered {
 		delete(t.rows, id)
 	}
@@ -109,6 +116,7 @@ func (t *Table) Put(w Waiting) {
 		if r.claim != nil && r.claim.SentElsewhere() { // MarkSent may have come after the last step of its worker
 			w.Merge(ports.SentElsewhere())
 		}
+		r.keepPlace(&w)
 		t.setWaitingLocked(r, &w)
 	})
 }

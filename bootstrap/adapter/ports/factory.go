@@ -27,6 +27,8 @@ type Spec struct {
 	NeedsID bool
 	// Track maps the names of the business keys of a consumer's workflow to their expressions. It is nil if there are none.
 	Track *yaml.Node
+	// OrderBy is the order-by expression of a consumer's workflow, or nil.
+	OrderBy *yaml.Node
 	// Marked is set for a service or a producer that can receive parts with errors, because no on-error removes the parts that failed in an
 	// earlier service.
 	Marked bool

@@ -80,6 +80,9 @@ var ErrStopping = errors.New("the adapter is stopping")
 // ErrWorkflowStopping is the failure of a message that was not finished because its workflow stops while the adapter continues.
 var ErrWorkflowStopping = errors.New("the workflow is stopping")
 
+// ErrKeyBlocked is the failure for a sender that waits for the result, if a failed or held message has the same value of order-by.
+var ErrKeyBlocked = fmt.Errorf("an earlier message with the same value of order-by waits for an operator: %w; send it again later", component.ErrNotStarted)
+
 // ErrNotTaken is the failure that a source receives for a message that it delivered but no workflow received.
 var ErrNotTaken = fmt.Errorf("this workflow is closing here: %w; send it again", component.ErrNotStarted)
 

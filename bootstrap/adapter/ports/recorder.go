@@ -153,3 +153,9 @@ type Tracker interface {
 	// Hide removes the secrets of the adapter file from a text.
 	Hide(text string) string
 }
+
+// Orderer is the Tracker of a consumer with Spec.OrderBy.
+type Orderer interface {
+	// OrderValue returns a digest of the value that all parts of a message have. It is never 0. The error is a content error.
+	OrderValue(batches []Batch) (Digest, error)
+}

@@ -46,6 +46,8 @@ type Envelope struct {
 	Part ports.Digest `json:"part,omitempty"`
 	// Lacks has the numbers of the steps whose split-off parts are not in the payload, although it is from before those steps.
 	Lacks []int `json:"lacks,omitempty"`
+	// Ticket is the place of the message in a workflow with order-by.
+	Ticket Ticket `json:"ticket,omitzero"`
 	Past
 }
 

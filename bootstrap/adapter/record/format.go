@@ -5,6 +5,7 @@
 //	the failure, and the doubt          the reason and the flag of the entry     entry.go
 //	the basis of the keys               the envelope, appended to the payload    envelope.go
 //	the services that a message knows   the envelope                             route.go
+//	the place in the order of a key     the envelope                             ticket.go
 //	the result for a repeat             the receipt of the entry                 receipt.go
 //	the place of a split-off part       its id and its metadata                  id.go
 //	trials, corrections, ended parts    marks, which are entries of their own    marks.go

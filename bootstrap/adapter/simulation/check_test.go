@@ -34,7 +34,9 @@ func (c checker) checkEnd() {
 	for _, order := range names(c.Messages...) {
 		c.checkLoss(order)
 	}
-	if c.number("pool") <= 1 && c.Source != broker {
+	if c.Keys != nil {
+		c.checkKeys()
+	} else if c.number("pool") <= 1 && c.Source != broker {
 		c.checkOrder()
 	}
 }

@@ -24,7 +24,10 @@ func (f factory) Inspect(s ports.Spec) ports.Inspection {
 	}
 }
 
-func (factory) Tracker(ports.Spec) (ports.Tracker, error) {
+func (f factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
+	if consumer.OrderBy != nil {
+		return keyTracker{master: f.master}, nil
+	}
 	if *traceFolder == "" {
 		return nil, nil
 	}

@@ -7,6 +7,8 @@
 //	go test ./bootstrap/adapter/simulation -run Simulation -v -seed=7 -log
 //	go test ./bootstrap/adapter/simulation -run Simulation -log -traces=/tmp/before
 //
+// TestSimulationOfKeys gives the same plans order-by; keys_test.go has its invariant.
+//
 // The seed decides the plan, the faults, the latencies and the order of the calls. Add a plan that has shown a fault to testdata/plans.yaml.
 //
 // To show that a change keeps the behaviour, write the traces before and after it, and compare the folders. On a busy machine Go may preempt

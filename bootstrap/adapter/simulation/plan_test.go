@@ -66,7 +66,8 @@ type plan struct {
 	// Memory is the memory budget.
 	Memory int64 `yaml:",omitempty"`
 	// Queue replaces the workflow by two writers and the reader of a queue; see queues_test.go.
-	Queue *queuePlan `yaml:",omitempty"`
+	Queue   *queuePlan `yaml:",omitempty"`
+	keyPlan `yaml:",inline"`
 	// Mutation is a fault that the model puts back in.
 	Mutation string `yaml:",omitempty"`
 }

@@ -14,7 +14,7 @@ func (r *reader) checkAllNodes(w *WorkflowConfig, v values, path string) {
 			r.fault(n, path+"."+key, "%s; remove this setting", why)
 		}
 	}
-	if w.Acknowledge == AcknowledgeEarly {
+	if w.Acknowledge == AcknowledgeEarly && v["acknowledge"] != nil { // order-by implies it
 		r.fault(v["acknowledge"], path+".acknowledge", "%s; remove this setting", why)
 	}
 	if i := slices.IndexFunc(w.Services, func(s ServiceConfig) bool { return s.Checkpoint }); i >= 0 {

@@ -213,7 +213,8 @@ func Check(cfg *Config, factory ports.Factory) error {
 	if errors.Join(faults...) != nil {
 		return errors.Join(faults...)
 	}
-	faults = slices.Concat(checkStreams(cfg, factory), checkResponses(cfg, factory), checkState(cfg, factory), checkQueues(cfg, factory))
+	faults = slices.Concat(checkStreams(cfg, factory), checkResponses(cfg, factory), checkState(cfg, factory), checkQueues(cfg, factory),
+		checkOrderBy(cfg, factory))
 	if whole, is := factory.(interface {
 		CheckTogether(iter.Seq[ports.Spec]) []error
 	}); is {

@@ -149,7 +149,7 @@ func (c *Config) nodesOf(w *WorkflowConfig) []*yaml.Node {
 	nodes := []*yaml.Node{c.Resources}
 	for s := range c.Specs {
 		if strings.HasPrefix(w.Consumer.Path, strings.TrimSuffix(s.Path, s.ID)) {
-			nodes = append(nodes, s.Node, s.MessageID, s.Track)
+			nodes = append(nodes, s.Node, s.MessageID, s.Track, s.OrderBy)
 		}
 	}
 	return slices.DeleteFunc(nodes, func(node *yaml.Node) bool { return node == nil })

@@ -84,7 +84,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
 	defaults := r.compatibility.Level.Apply(compatibility.Workflow, n)
-	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "repeats", "without-id", "remember", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
+	v := r.mapping(n, path, "id", "nodes", "pool", "order-by", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "repeats", "without-id", "remember", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error", "accept")
 	ids.count++
 	accepted, asBenthos := r.accepted(v, path), v["benthos"] != nil && v["on-error"] == nil
 	restoreFile := r.pipeline(v, n, path)
@@ -109,6 +109,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 		w.Consumer.Errors = ports.ErrorsAsBenthos
 	}
 	r.history(&w, v, path)
+	r.orderBy(&w, v, path)
 	for i, s := range r.optionalItems(v, path, "services") {
 		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
 	}

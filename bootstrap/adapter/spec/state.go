@@ -11,6 +11,8 @@ import (
 // none. handlers are the on-errors that apply to the workflow, and may contain nil.
 func (c *WorkflowConfig) KeepsState(traits func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) string {
 	switch {
+	case c.Consumer.OrderBy != nil:
+		return "order-by"
 	case c.Remember > 0:
 		return "remember"
 	case c.Consumer.MessageID != nil && c.Consumer.Node != nil && traits(c.Consumer).Aliases:

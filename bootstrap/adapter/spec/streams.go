@@ -25,7 +25,7 @@ func checkStreams(cfg *Config, factory ports.Factory) (faults []error) {
 		if w.Consumer.MessageID != nil {
 			fault(w.Consumer, "there can be no message-id, because a repeat is recognised by its content; remove one of the two")
 		}
-		if !w.LeavesInSource() {
+		if !w.LeavesInSource() && w.Consumer.OrderBy == nil { // checkOrderBy reports that
 			fault(w.Consumer, "a file has to stay in its folder until it is written; remove acknowledge: early and on-takeover")
 		}
 	}

@@ -40,14 +40,14 @@ func (f *feeder) run(replays []Replay) (endOfInput bool) {
 
 func (f *feeder) feed() (endOfInput bool) {
 	l, w := f.loop, f.loop.Workflow
-	ahead := ports.WithCall(l.receiving, func(c *ports.Call) { c.Ahead, c.InOrder = l.queue.largest, l.order.isKept() })
+	ahead := ports.WithCall(l.receiving, func(c *ports.Call) { c.Ahead, c.InOrder = l.queue.largest, l.order.isKept() || l.turns != nil })
 	w.Stats.SetPace(l.pace())
 	for failed := 0; ; {
 		if err := l.halted(); err != nil {
 			w.Log.Info("receiving has ended", "reason", err)
 			return false
 		}
-		if f.limiter != nil && f.limiter.Wait(l.receiving) != nil {
+		if !l.turns.awaitRoom() || f.limiter != nil && f.limiter.Wait(l.receiving) != nil {
 			return false
 		}
 		ctx := l.receiving
@@ -140,7 +140,7 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 	}
 	anonymous := d.MessageID == ""
 	d.MessageID = f.messageID(d.MessageID)
-	t := l.deliveryTask(d)
+	t := l.deliveryTask(d, l.turns.newTicket(d))
 	f.arrival, t.anonymous = now, anonymous
 	t.progress.setReceived(now)
 	if t.rejectIfReused() { // without waiting for a worker
@@ -168,6 +168,9 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 // handOut waits until the task has a place in the window, or a worker. It returns false if ctx ends first.
 func (f *feeder) handOut(ctx context.Context, t *task) bool {
 	l, w := f.loop, f.loop.Workflow
+	if l.turns != nil {
+		return l.turns.handOut(ctx, t)
+	}
 	pace := w.Policy.Admit(l.pace(), t.anonymous, t.delivery != nil && t.delivery.Ungrouped)
 	resumes := l.order.beginResumption(t)
 	w.Stats.SetPace(pace)

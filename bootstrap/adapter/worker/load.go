@@ -59,6 +59,7 @@ func (t *task) loadDelivery() (loaded flow.Loaded, err error) {
 	if component.IsContent(d.Fault) && !w.Policy.Source.Redelivers && d.Batch.Unreadable() == nil {
 		envelope.Fault = redact.ErrorText(d.Fault)
 	}
+	recordTicket(t, envelope)
 	envelope.Trace = receivedTrace(d)
 	if t.trail != nil {
 		envelope.Tracked = withKeys(nil, t.trail.keys)

@@ -34,10 +34,14 @@ type Loop struct {
 	slots *gatherSlots
 	queue *queue
 	order *order
+	turns *turns
 	// receptions and ends take the first and the last commit of a message that is read ahead off the workers.
 	receptions, ends stage
 	// injected has the tasks that do not come from the feeder: retries and releases of operators, and late replays.
 	injected chan *task
+	// due has the tasks whose turn has come; see turns. A worker that waits with its own task serves injected meanwhile, but not these: they
+	// could wait for its memory, or for a receiver.
+	due chan *task
 	// givingUp is full during giveUpWaiting.
 	givingUp chan struct{}
 	// lastOffered keeps released messages in order: it is closed when a worker has the latest one; nil if none was released.
@@ -88,6 +92,7 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 	l.queue, l.injected = newQueue(smallest, max(smallest, cmp.Or(w.Config.Window, maxAutomatic))), make(chan *task)
 	l.order = newOrder(l)
 	l.receptions.perform, l.ends.perform = l.admit, l.finish
+	l.turns = newTurns(l)
 	l.givingUp = make(chan struct{}, 1)
 	return l
 }
@@ -96,6 +101,8 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 // continues to serve operators. limiter may be nil. An error means that the workflow has failed too often, and has to be rebuilt.
 func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error {
 	defer close(l.finished)
+	limiter, stopTurns := l.turns.start(limiter)
+	defer stopTurns()
 	var workers, helpers sync.WaitGroup
 	for range l.Workflow.Config.Pool + l.Workflow.Policy.Gathers {
 		workers.Go(func() { l.withWorker((*worker).serve) })
@@ -117,10 +124,11 @@ func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error 
 			for _, r := range l.giveUpWaiting("the source came to its end without it") {
 				w.handle(l.replayTask(r))
 			}
+			l.turns.drain()
 			l.ended.Store(new(time.Now()))
 			ended()
 		}
-		w.serveOperators()
+		w.serveInjected(l.receiving)
 	})
 	if err := l.broken.Load(); err != nil {
 		return *err

@@ -167,7 +167,7 @@ func (t *task) endNotes(outcome flow.Outcome) {
 		return
 	}
 	forGood := (t.parent != nil || t.anonymous) && (kind == flow.Returned || kind == flow.Repeated)
-	forGood = forGood || kind == flow.Repeated && t.loop.term.Table.Get(t.id).Status == flow.NotWaiting // its id is finished
+	forGood = forGood || kind == flow.Repeated && t.claim != nil && t.loop.term.Table.Get(t.id).Status == flow.NotWaiting // its id is finished
 	if forGood || kind == flow.Done || kind == flow.OnError || kind == flow.Dropped || t.loop.Workflow.Policy.AllNodes {
 		t.deferred = append(t.deferred, t.loop.term.notes.forget(t.id)...)
 	}

@@ -24,7 +24,7 @@ import (
 //	the retry of a message that was queued behind it                      enqueued, takenOut, awaitPredecessors
 //	the replay of an awaited message, while it blocks their source        beginResumption, parked, sourceIdle, mayBlockSource
 //
-// Messages that operators release keep their order in any workflow; see Loop.Offer.
+// Messages that operators release keep their order in any workflow; see Loop.Offer. A workflow with order-by has turns instead.
 type order struct {
 	loop *Loop
 	// kept is set for a pool of one.
@@ -42,7 +42,9 @@ type order struct {
 	resuming   resumptions
 }
 
-func newOrder(l *Loop) *order { return &order{loop: l, kept: l.Workflow.Config.Pool == 1} }
+func newOrder(l *Loop) *order {
+	return &order{loop: l, kept: l.Workflow.Config.Pool == 1 && !l.Workflow.Policy.IsKeyed()}
+}
 
 // isKept reports whether messages reach the producer in the order in which they were received.
 func (o *order) isKept() bool { return o.kept }

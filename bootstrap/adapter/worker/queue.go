@@ -104,6 +104,13 @@ func (q *queue) handOver(ctx context.Context, t *task, pool int) (taken bool) {
 	return taken
 }
 
+// inWindow returns how many tasks have a place, and their size.
+func (q *queue) inWindow() (tasks int, bytes int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.used, q.bytes
+}
+
 // awaitEmptyWindow waits until no task has a place. It returns false if ctx ends first.
 func (q *queue) awaitEmptyWindow(ctx context.Context) bool {
 	return q.await(ctx, func() bool { return q.used == 0 })

@@ -50,7 +50,7 @@ func (l *Loop) replay(replays []Replay, handOut func(context.Context, *task) boo
 
 // ReplayLater hands messages to the workers of a running loop, in the background.
 func (l *Loop) ReplayLater(replays ...Replay) {
-	if len(replays) > 0 {
+	if replays = l.turns.enlist(replays); len(replays) > 0 {
 		inject := func(ctx context.Context, t *task) bool { return send(ctx, l.injected, t) }
 		l.term.Background.Go(func() { l.replay(replays, inject) })
 	}
@@ -60,6 +60,9 @@ func (l *Loop) ReplayLater(replays ...Replay) {
 func (l *Loop) Inject(ctx context.Context, r *Retry) error {
 	t := l.replayTask(r.Replay)
 	t.retry = r
+	if err := l.turns.awaitRetry(ctx, r.Claim); err != nil {
+		return err
+	}
 	injected := l.injected
 	inTurn := r.Order.Release || l.order.awaitPredecessors(ctx, t.id)
 	if !inTurn || l.receiving.Err() != nil { // a worker may still be free

@@ -141,7 +141,7 @@ func (t *task) rejectIfReused() bool {
 
 // failingAmendments returns the Settle for a delivery with Amendable. If its id is taken, it fails as a message of its own, which then
 // settles the delivery. The new id contains the digest, so the repeats of an amendment are recognised too.
-func (l *Loop) failingAmendments(d *ports.Delivery) func(context.Context, error) error {
+func (l *Loop) failingAmendments(d *ports.Delivery, ticket record.Ticket) func(context.Context, error) error {
 	return func(ctx context.Context, failure error) error {
 		settle := (&source{settle: d.Settle}).takeSettle()
 		if !errors.Is(failure, component.ErrIDReused) {
@@ -152,7 +152,7 @@ func (l *Loop) failingAmendments(d *ports.Delivery) func(context.Context, error)
 		amendment.Fault = &component.ExplainedError{Reason: component.ErrIDReused.Error(), Err: component.Content(fmt.Errorf(
 			"an earlier message with the id %s had other content; a retry delivers this one too. If amendments are usual, add their version "+
 				"to message-id; if only a timestamp or the like changes, set repeats: may-differ", d.MessageID))}
-		t := l.deliveryTask(&amendment)
+		t := l.deliveryTask(&amendment, ticket)
 		if claimed, _ := t.tryClaim(); !claimed { // the holder of the claim may wait for this goroutine
 			return settle(ctx, flow.NotTaken(errors.New("the same amendment is under way")))
 		}

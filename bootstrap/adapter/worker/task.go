@@ -27,6 +27,8 @@ type task struct {
 	retry    *Retry
 	digest   string
 	sender   sender
+	// ticket is that of a delivery to a workflow with order-by.
+	ticket record.Ticket
 	// retryID is ports.Call.RetryID.
 	retryID string
 
@@ -90,12 +92,12 @@ func (l *Loop) newTask(id string, content *payload.Payload) *task {
 	}
 }
 
-func (l *Loop) deliveryTask(d *ports.Delivery) *task {
+func (l *Loop) deliveryTask(d *ports.Delivery, ticket record.Ticket) *task {
 	t := l.newTask(d.MessageID, payload.New(&l.payloads))
 	t.delivery, t.digest, t.source.settle = d, d.Digest, d.Settle
-	t.memory, t.sender = d.Memory, l.senderOf(d)
+	t.memory, t.sender, t.ticket = d.Memory, l.senderOf(d), ticket
 	if d.Amendable {
-		t.source.settle = l.failingAmendments(d)
+		t.source.settle = l.failingAmendments(d, ticket)
 	}
 	if l.Workflow.Policy.Responds || d.Digest != "" {
 		t.source.response = newResponse(d.Batch)

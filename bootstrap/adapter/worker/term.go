@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/keyorder"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
@@ -31,6 +32,8 @@ type Options struct {
 	Queues ports.Queues
 	// Recorder is nil if this node keeps no history.
 	Recorder ports.Recorder
+	// WaitingLimit bounds the messages of a workflow that wait for their turn.
+	WaitingLimit keyorder.Limit
 	// Memory, MaxMirrored, RedeliveryWait and Grace are those of adapter.Options.
 	Memory                *budget.Budget
 	MaxMirrored           int64

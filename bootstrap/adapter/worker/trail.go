@@ -283,7 +283,11 @@ func (r *trail) keepPayload(p *payload.Payload, codec ports.Codec) {
 
 func (r *trail) recordEnd(t *task, o flow.Outcome) {
 	outcome := r.outcome(t, o)
-	r.Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Err: o.Err, Fates: r.fates[:]})
+	end := ports.Event{Kind: ports.EventEnd, Outcome: outcome, Err: o.Err, Fates: r.fates[:]}
+	if o.JoinedLine() {
+		end.Detail = "waits for its turn"
+	}
+	r.Add(end)
 	if t.parent != nil && t.parent.trail != nil && (o.Kind == flow.Stored || o.Kind == flow.OnError || o.Kind == flow.Held) {
 		t.parent.trail.split = true
 		t.parent.trail.recordSplit(t, outcome)

@@ -83,13 +83,15 @@ func (w *worker) serve() {
 	}
 }
 
-// serveOperators handles the messages that operators send after the input has ended.
-func (w *worker) serveOperators() {
+// serveInjected handles the messages that do not come from the feeder, after the input has ended and until ctx ends.
+func (w *worker) serveInjected(ctx context.Context) {
 	for {
 		select {
 		case t := <-w.loop.injected:
-			w.handle(t)
-		case <-w.loop.receiving.Done():
+			w.handle(t) //nolint:contextcheck // a worker has the context of its loop
+		case t := <-w.loop.due:
+			w.handle(t) //nolint:contextcheck // likewise
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -115,6 +117,7 @@ func (w *worker) take() *task {
 	for t == nil && !closed {
 		select {
 		case t = <-l.injected:
+		case t = <-l.due:
 		case <-l.queue.filled:
 			t, closed = l.queue.pop(false)
 		}

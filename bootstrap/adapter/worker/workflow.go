@@ -39,6 +39,8 @@ type Workflow struct {
 	// Tracer and Tracker may be nil.
 	Tracer  *profiler.Tracer
 	Tracker ports.Tracker
+	// Orderer is nil without order-by.
+	Orderer ports.Orderer
 }
 
 // Step is what agents have attached to a component.

@@ -12,6 +12,7 @@ func (t *Trial) Hide(text string) string { return t.factory.Hide(text) }
 // Redact removes the values of private files from a result, including those that a mapping has put into a message.
 func (t *Trial) Redact(result *Result) {
 	t.redactEvents(result.Steps)
+	result.OrderBy = t.private.HideDeeply(result.OrderBy)
 	for i := range result.Failures {
 		result.Failures[i].Error = t.private.HideDeeply(result.Failures[i].Error)
 	}

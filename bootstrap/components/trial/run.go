@@ -17,8 +17,10 @@ import (
 
 // Result is what became of a message.
 type Result struct {
-	Input Input    `json:"input"`
-	Steps []*Event `json:"steps"`
+	Input Input `json:"input"`
+	// OrderBy is the value of order-by, if the workflow has that setting.
+	OrderBy string   `json:"orderBy,omitempty"`
+	Steps   []*Event `json:"steps"`
 	// Failures has an element for each part, or whole batch, that would go to an on-error.
 	Failures []Failure `json:"failures"`
 }
@@ -49,12 +51,17 @@ func (t *Trial) Run(ctx context.Context, in Input) (Result, error) {
 	}
 	r, root := &run{Trial: t, recorder: &recorder{trial: t}, id: in.ID, failures: []Failure{}}, &Event{Steps: []*Event{}}
 	ctx = context.WithValue(ports.WithObserver(ctx, r.recorder), eventKey{}, root)
-	if in.Error == "" {
+	fault := in.Error
+	value, err := t.orderValue(&in)
+	if err != nil && fault == "" {
+		fault = err.Error()
+	}
+	if fault == "" {
 		r.deliver(ctx, steps[passed+1:], t.workflow.Producer, in.batches())
 	} else {
 		for _, batch := range in.batches() {
 			consumer := t.workflow.Consumer.ID
-			r.failures = append(r.failures, Failure{Step: consumer, Error: in.Error, stepID: consumer, batch: batch})
+			r.failures = append(r.failures, Failure{Step: consumer, Error: fault, stepID: consumer, batch: batch})
 		}
 	}
 	if t.handler.HasProducer() {
@@ -62,7 +69,7 @@ func (t *Trial) Run(ctx context.Context, in Input) (Result, error) {
 			r.handle(ctx, failure, &in)
 		}
 	}
-	return Result{Input: in, Steps: root.Steps, Failures: r.failures}, ctx.Err()
+	return Result{Input: in, OrderBy: value, Steps: root.Steps, Failures: r.failures}, ctx.Err()
 }
 
 func (r *run) handle(ctx context.Context, failure Failure, in *Input) {

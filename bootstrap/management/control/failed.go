@@ -40,7 +40,7 @@ func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
 		Error:    Text(redact.Shorten(m.Cause(), maxShownError)),
 		Attempts: uint32(m.Attempts), Term: m.Term, Step: Text(m.Step), PossibleDuplicate: m.MayHaveArrived(), Bytes: m.Bytes,
 		Held: m.Held, Mirrored: m.Mirrored, ReceivedUnixNano: unixNano(m.Received), FailedUnixNano: unixNano(m.Failed.Failed),
-		Source: Text(redact.Shorten(m.Source, redact.MaxName)),
+		Source: Text(redact.Shorten(m.Source, redact.MaxName)), WaitingBehind: uint64(m.Behind),
 	}
 }
 
@@ -82,6 +82,9 @@ func (s *failedHandler) showFailed(ctx context.Context, request *controlv1.ShowF
 	if folder, found := store.Folder(m.MessageID); found {
 		out.Message.Folder = folder
 	}
+	if warning := s.records.overtaken(ctx, m.MessageID)[m.MessageID]; warning != "" {
+		out.Warnings = []string{warning}
+	}
 	out.Parts, out.Truncated = shownParts(parts, maxShown)
 	return out, nil
 }
@@ -99,6 +102,7 @@ func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.Retr
 	}
 	s.logCommand(request.Who, "failed retry "+ShellWord(request.MessageId))
 	defer s.audit(ctx, s.records.messageChange(ctx, request.Who, "failed retry", request.MessageId, ""))(&err)
+	overtaken := s.records.overtaken(ctx, request.MessageId)[request.MessageId]
 	if request.TimeoutNanos > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(request.TimeoutNanos))
@@ -110,7 +114,8 @@ func (s *failedHandler) retryFailed(ctx context.Context, request *controlv1.Retr
 		return nil, failedError(err)
 	}
 	s.records.recordAction(began, request.Who, timeline.ActionRetry, request.MessageId)
-	return &controlv1.RetryFailedResponse{Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
+	text := adapter.WithWarning(outcome.Error, overtaken)
+	return &controlv1.RetryFailedResponse{Outcome: string(outcome.State), Error: Text(text)}, nil
 }
 
 // MaxRetryBatch is how many messages one call of RetryFailedBatch may name.
@@ -164,11 +169,13 @@ func (s *failedHandler) retryFailedBatch(ctx context.Context, request *controlv1
 		defer s.audit(ctx, change(request.Who, "failed retry --all", some...))(&err)
 	}
 	out, began := &controlv1.RetryFailedBatchResponse{}, time.Now()
-	for i, r := range a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos)) {
+	outcomes := a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos))
+	overtaken := s.records.overtaken(ctx, ids[:len(outcomes)]...) // afterwards, because messages of the batch may overtake each other
+	for i, r := range outcomes {
 		if errors.Is(r.Refused, adapter.ErrNotRunning) {
 			return nil, failedError(r.Refused)
 		}
-		result := &controlv1.RetryFailedResult{MessageId: ids[i], Outcome: string(r.State), Error: r.Error}
+		result := &controlv1.RetryFailedResult{MessageId: ids[i], Outcome: string(r.State), Error: adapter.WithWarning(r.Error, overtaken[ids[i]])}
 		if r.Refused != nil {
 			result.Error = r.Refused.Error()
 		} else {

@@ -185,6 +185,9 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 		m.Step = Text(f.Step)
 	case adapter.ActivityQueued:
 		m.Activity, m.Reason = activityWaiting, "waits for a free worker"
+	case adapter.ActivityInLine:
+		m.Activity, m.Behind = activityWaiting, Text(f.Behind)
+		m.Reason = "waits behind message " + m.Behind + ", which has the same value of order-by"
 	case adapter.ActivityAwaited:
 		m.Activity, m.Reason = activityWaiting, "waits for its source to deliver it again"
 	case adapter.ActivityStopped:

@@ -5,6 +5,7 @@ import { retryMatching } from './bulk.js';
 import { editMessage, showMessage } from './content.js';
 import { closeDialog, confirm, messageLine as message, outcomeLine as outcome } from './dialog.js';
 import { element, name, paragraph } from './elements.js';
+import { retryWarnings } from './order.js';
 import { link } from './route.js';
 import { duration, messageID, millis } from './text.js';
 
@@ -33,7 +34,7 @@ const orders = {
   }),
   start: ({ id }) => ({ title: 'Start this workflow?', detail: paragraph('', name(id)), label: 'Start', run: () => post('workflow/start', { id }), said: states }),
   retry: ({ id }) => ({
-    title: 'Send this message through its workflow again?', detail: message(id), label: 'Retry', run: () => post('failed/retry', { messageId: id }), said: outcome,
+    title: 'Send this message through its workflow again?', detail: [message(id), retryWarnings(id)], label: 'Retry', run: () => post('failed/retry', { messageId: id }), said: outcome,
   }),
   resend: ({ id }) => ({
     title: 'Send a copy of this message?', detail: [message(id), paragraph('', 'The copy is a new message, so the receiver does not recognize it as a repeat.')], label: 'Send',

@@ -50,4 +50,4 @@ export function confirm(order, refresh) {
 
 export const messageLine = (id) => paragraph('', element('code', null, messageID(id)));
 export const isDone = (outcome) => outcome === 'done' || outcome === 'done before';
-export const outcomeLine = (r) => paragraph(isDone(r.outcome) ? 'good' : r.outcome === 'under way' ? 'warn' : 'bad', r.outcome, r.error && `: ${r.error}`);
+export const outcomeLine = (r) => paragraph(isDone(r.outcome) && !r.error ? 'good' : isDone(r.outcome) || r.outcome === 'under way' ? 'warn' : 'bad', r.outcome, r.error && `: ${r.error}`);

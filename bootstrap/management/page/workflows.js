@@ -3,6 +3,7 @@ import { get } from './api.js';
 import { activitySection } from './chart.js';
 import { waitingCount } from './cluster.js';
 import { action, badge, clipped, element, empty, facts, heading, name, names, paragraph, row, section, styled, table } from './elements.js';
+import { turnTotals } from './order.js';
 import { link } from './route.js';
 import { stepTree } from './steps.js';
 import { count, duration, millis, momentOf, number, plural, rate, short, stepTime, withoutPath } from './text.js';
@@ -49,6 +50,7 @@ function totals({ w, load, counts, perSecond }) {
     parts.push(`in 12 hours about ${recent.map((key) => `${number(counts[key])} ${key}`).join(', ')}`);
   }
   if (count(w.held) > 0) parts.push(`${number(w.held)} held`);
+  parts.push(...turnTotals(w));
   if (count(w.restarts) > 0) parts.push(plural(w.restarts, 'restart'));
   if (load && count(load.oldestAgeNanos) >= 1e9) parts.push(`the oldest has waited ${duration(millis(load.oldestAgeNanos))}`);
   return parts.join(' · ');

@@ -138,6 +138,8 @@ var (
 	messagesInFlight = desc("messages_in_flight", "Messages that are under way.", workflowLabels...)
 	messagesHeld     = desc("messages_held", "Messages that wait for an operator.", workflowLabels...)
 	messagesStored   = desc("messages_stored", "Failed messages that the node keeps.", workflowLabels...)
+	messagesWaiting  = desc("messages_waiting_for_turn", "Messages of a workflow with order-by that wait for their turn.", workflowLabels...)
+	keysBlocked      = desc("keys_blocked", "Values of order-by that a failed or held message blocks.", workflowLabels...)
 	partsEnded       = desc("parts_total", "Parts of messages in this term, by what has become of them; received and added are those that came.", "workflow", "channel", "account")
 	partsInFlight    = desc("parts_in_flight", "Parts of messages that are under way or held.", workflowLabels...)
 	workflowRestarts = desc("workflow_restarts_total", "How often a workflow was restarted because its consumer or producer failed.", workflowLabels...)
@@ -242,6 +244,7 @@ func workflowMetrics(s *controlv1.StatusResponse) []prometheus.Metric {
 			counter(messagesFailed, w.GetFailed(), labels...), counter(messagesTwice, w.GetDuplicates(), labels...),
 			gauge(messagesInFlight, float64(w.GetInFlight()), labels...), gauge(messagesHeld, float64(w.GetHeld()), labels...),
 			gauge(messagesStored, float64(w.GetStored()), labels...), counter(workflowRestarts, w.GetRestarts(), labels...))
+		out = append(out, gauge(messagesWaiting, float64(w.GetWaitingForTurn()), labels...), gauge(keysBlocked, float64(w.GetBlockedKeys()), labels...))
 		out = append(out, accountMetrics(w.GetAccount(), labels)...)
 		out = append(out, positionMetrics(w.GetPosition(), labels)...)
 	}

@@ -33,6 +33,7 @@ func TestRecipes(t *testing.T) {
 		"soap":     trySOAP,
 		"workbook": tryWorkbook,
 		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,
+		"ordered-calls": tryOrderedCalls,
 	}
 	if pages, err := os.ReadDir(recipePages); err != nil || len(pages) != len(trials)+1 {
 		t.Fatalf("want an index and %d recipes, got %v, %v", len(trials), pages, err)

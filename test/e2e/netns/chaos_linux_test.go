@@ -46,7 +46,7 @@ func chaosKinds() map[string]chaosKind {
 	}
 }
 
-// TestChaos: seven flows of messages through three nodes, and every few seconds a fault, one at a time: the next one comes
+// TestChaos: several flows of messages through three nodes, and every few seconds a fault, one at a time: the next one comes
 // when there is one master, both others follow it and are in sync, and it works. Afterwards everything has come to rest, and
 // the messages are counted: README.md says what is asserted.
 func TestChaos(t *testing.T) {
@@ -114,6 +114,8 @@ type chaos struct {
 	grouped groupedFlows
 	// pairs is the flow through a queue.
 	pairs *cluster.Pairs
+	// keyed is the flow with order-by.
+	keyed keyedFlow
 
 	// held are the other messages that wait for an operator at the end.
 	held     []*controlv1.FailedMessage
@@ -151,6 +153,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		parts:   &cluster.Lines{In: filepath.Join(dir, "parts"), Out: filepath.Join(dir, "taken"), Journal: "taken.log"},
 		grouped: newGroupedFlows(dir),
 		pairs:   cluster.NewPairs(dir, pairsTimeout),
+		keyed:   newKeyedFlow(dir),
 	}
 	properties := map[string]string{
 		"failover.delay": "300", "failover.retries": "5", "cachesync.store": store, "cachesync.interface": "eth0", "stop.timeout": "20s",
@@ -159,7 +162,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		properties["failover.members"] = strconv.Itoa(members)
 		properties["failover.fitness"] = "true"
 	}
-	adapter := chaosAdapter(dir, c.parts) + c.grouped.workflows() + c.pairs.Workflows()
+	adapter := chaosAdapter(dir, c.parts) + c.grouped.workflows() + c.pairs.Workflows() + c.keyed.workflow()
 	s := layOutWith(t, cluster.Options{Dir: dir, Nodes: 3, Properties: properties, Adapter: adapter, Journal: "journal.log"})
 	if kind.fromInit {
 		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", strconv.Itoa(members)} })
@@ -175,6 +178,7 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 	for _, out := range []string{s.Out, c.posted, c.appended, c.parts.Out, c.pairs.Out} {
 		c.outs = append(c.outs, newDisk(t, out, outSize))
 	}
+	c.outs = append(c.outs, newDisk(t, c.keyed.out, outSize))
 	for _, flow := range c.grouped {
 		c.outs = append(c.outs, newDisk(t, flow.out, outSize))
 	}
@@ -230,6 +234,7 @@ func (c *chaos) suffer() {
 	master := c.settled()
 	<-time.After(calm) // Faults come at any moment.
 	c.feedPairs()
+	c.feedKeyed()
 	c.burst()
 	o := ordeal{name: b.name, master: master.ID, torn: c.members == 0 && b.apart, struck: time.Now()}
 	before, reopened := c.promoted(), c.reopened()
@@ -280,6 +285,7 @@ func (c *chaos) finish() {
 	if err := errors.Join(c.faults[:]...); err != nil {
 		c.t.Fatal(err)
 	}
+	c.freeKey()
 	if c.drain() {
 		c.gates.stop()
 		if err := c.Stop(c.within()); err != nil {
@@ -317,7 +323,7 @@ func (c *chaos) drain() bool {
 
 // inputs returns all input folders.
 func (c *chaos) inputs() []string {
-	folders := []string{c.In, c.sunk, c.lined, c.parts.In, c.pairs.Orders, c.pairs.Payments}
+	folders := []string{c.In, c.sunk, c.lined, c.parts.In, c.pairs.Orders, c.pairs.Payments, c.keyed.in}
 	for _, flow := range c.grouped {
 		folders = append(folders, flow.in)
 	}
@@ -416,6 +422,7 @@ func (c *chaos) count() {
 	c.countParts()
 	c.countGrouped()
 	c.countPairs()
+	c.countKeyed()
 
 	c.read()
 	o := orderOf(c.writes)

@@ -42,6 +42,7 @@ var workflowSettings = []component.Option{
 	{Name: "benthos", Type: component.TypeString, Doc: "A Benthos file in place of consumer, services and producer."},
 	{Name: "nodes", Type: component.TypeString, Default: "master", Choices: []string{"master", "all"}, Doc: "Which nodes run the workflow."},
 	{Name: "pool", Type: component.TypeInt, Min: "1", Doc: "How many messages are processed at a time. 1 keeps the order."},
+	{Name: "order-by", Type: component.TypeString, Doc: "A Bloblang expression. Messages with equal values are processed one at a time, in order."},
 	{Name: "window", Type: component.TypeInt, Min: "1", Doc: "How many messages one round of commits to the mirror may cover."},
 	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},
 	{Name: "repeats", Type: component.TypeString, Choices: []string{"identical", "may-differ"}, Doc: "Whether a repeat of a message-id may have other content."},

@@ -1,4 +1,4 @@
-// Package track reads from a message what the history finds it by: where it came from, and its business keys.
+// Package track reads from a message what the history finds it by: where it came from, and its business keys. It also evaluates order-by.
 package track
 
 import (
@@ -10,6 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
@@ -34,7 +35,9 @@ const (
 type Tracker struct {
 	origin component.Origin
 	keys   []key
-	hide   func(string) string
+	// orderBy is nil without that setting.
+	orderBy *bloblang.Executor
+	hide    func(string) string
 }
 
 type key struct {
@@ -44,25 +47,33 @@ type key struct {
 
 var _ ports.Tracker = (*Tracker)(nil)
 
-// New parses the business keys of a consumer's workflow. hide removes secrets from a text.
+// New parses the business keys and the order-by of a consumer's workflow. hide removes secrets from a text.
 func New(source document.Source, consumer ports.Spec, origin component.Origin, hide func(string) string) (*Tracker, []error) {
 	t := &Tracker{origin: origin, hide: hide}
-	if consumer.Track == nil {
-		return t, nil
-	}
 	var faults []error
-	for name, node := range document.Pairs(consumer.Track) {
+	parse := func(setting string, node *yaml.Node) *bloblang.Executor {
 		if strings.Contains(node.Value, "${!") {
-			faults = append(faults, source.Fault(node.Line, "track.%s: %q: want an expression of Bloblang without ${! }, such as this.order.id", name.Value, node.Value))
-			continue
+			faults = append(faults, source.Fault(node.Line, "%s: %q: want an expression of Bloblang without ${! }, such as this.order.id", setting, node.Value))
+			return nil
 		}
 		query, err := exact.Parse("root.value = " + node.Value)
 		if err != nil {
 			reason, _, _ := strings.Cut(err.Error(), "\n")
-			faults = append(faults, source.Fault(node.Line, "track.%s: %q: %s", name.Value, node.Value, strings.TrimRight(reason, ": ")))
-			continue
+			faults = append(faults, source.Fault(node.Line, "%s: %q: %s", setting, node.Value, strings.TrimRight(reason, ": ")))
+			return nil
 		}
-		t.keys = append(t.keys, key{name.Value, query})
+		return query
+	}
+	if consumer.OrderBy != nil {
+		t.orderBy = parse("order-by", consumer.OrderBy)
+	}
+	if consumer.Track == nil {
+		return t, faults
+	}
+	for name, node := range document.Pairs(consumer.Track) {
+		if query := parse("track."+name.Value, node); query != nil {
+			t.keys = append(t.keys, key{name.Value, query})
+		}
 	}
 	return t, faults
 }

@@ -15,6 +15,7 @@ import (
 const (
 	sayClosing  = "this workflow is closing here: nothing was done with the message; send it again"
 	sayBusy     = "no worker was free in time: nothing was done with the message; send it again"
+	sayBlocked  = "an earlier message with the same key has failed: nothing was done with this one; send it again later"
 	sayNoMemory = "the server has no room for the message now: nothing was done with it; send it again"
 	sayUnknown  = "the message is in work, and its end is not known yet: it may still come to its end; if you send it again, then under the same id"
 	sayBroken   = "the message did not arrive whole: nothing was done with it"
@@ -48,6 +49,9 @@ func (e *Endpoint) fail(w http.ResponseWriter, request identity, failure error) 
 		if explained, is := errors.AsType[*component.ExplainedError](failure); is {
 			text += ": " + explained.Reason
 		}
+	case errors.Is(failure, ports.ErrKeyBlocked):
+		comeAgain(w, sayBlocked)
+		return
 	case errors.Is(failure, component.ErrNotStarted):
 		comeAgain(w, sayClosing)
 		return

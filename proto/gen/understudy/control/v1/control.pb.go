@@ -1110,7 +1110,9 @@ type FailedMessage struct {
 	// The file that it came from; empty if it was none.
 	Source string `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
 	// Its business keys in the history, if the request asks for them.
-	Keys          []*v1.Key `protobuf:"bytes,17,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []*v1.Key `protobuf:"bytes,17,rep,name=keys,proto3" json:"keys,omitempty"`
+	// In a list of the master: how many messages with the same value of order-by wait behind it.
+	WaitingBehind uint64 `protobuf:"varint,70,opt,name=waiting_behind,json=waitingBehind,proto3" json:"waiting_behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1262,6 +1264,13 @@ func (x *FailedMessage) GetKeys() []*v1.Key {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *FailedMessage) GetWaitingBehind() uint64 {
+	if x != nil {
+		return x.WaitingBehind
+	}
+	return 0
 }
 
 type ListFailedRequest struct {
@@ -1735,7 +1744,9 @@ type ShowFailedResponse struct {
 	// The node that has it so.
 	NodeId string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// Identifies the contents and metadata, for EditFailedRequest.
-	Revision      string `protobuf:"bytes,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision string `protobuf:"bytes,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	// What an operator should know before a retry: a later message with the same business key has been delivered.
+	Warnings      []string `protobuf:"bytes,70,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1803,6 +1814,13 @@ func (x *ShowFailedResponse) GetRevision() string {
 		return x.Revision
 	}
 	return ""
+}
+
+func (x *ShowFailedResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type RetryFailedRequest struct {
@@ -2736,7 +2754,9 @@ type InflightMessage struct {
 	// A receiver may have it.
 	PossibleDuplicate bool `protobuf:"varint,14,opt,name=possible_duplicate,json=possibleDuplicate,proto3" json:"possible_duplicate,omitempty"`
 	// The mirror of this node has it.
-	Mirrored      bool `protobuf:"varint,15,opt,name=mirrored,proto3" json:"mirrored,omitempty"`
+	Mirrored bool `protobuf:"varint,15,opt,name=mirrored,proto3" json:"mirrored,omitempty"`
+	// The earlier message with the same value of order-by that it waits for.
+	Behind        string `protobuf:"bytes,70,opt,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2874,6 +2894,13 @@ func (x *InflightMessage) GetMirrored() bool {
 		return x.Mirrored
 	}
 	return false
+}
+
+func (x *InflightMessage) GetBehind() string {
+	if x != nil {
+		return x.Behind
+	}
+	return ""
 }
 
 type ListInflightRequest struct {
@@ -6001,9 +6028,12 @@ type WorkflowStatus struct {
 	// for less.
 	LastHour []uint32 `protobuf:"varint,17,rep,packed,name=last_hour,json=lastHour,proto3" json:"last_hour,omitempty"`
 	// Missing unless its consumer has a position.
-	Position      *ReadPosition `protobuf:"bytes,60,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Position *ReadPosition `protobuf:"bytes,60,opt,name=position,proto3" json:"position,omitempty"`
+	// With order-by: the messages that wait for their turn, and the values that a failed or held message blocks.
+	WaitingForTurn uint64 `protobuf:"varint,70,opt,name=waiting_for_turn,json=waitingForTurn,proto3" json:"waiting_for_turn,omitempty"`
+	BlockedKeys    uint64 `protobuf:"varint,71,opt,name=blocked_keys,json=blockedKeys,proto3" json:"blocked_keys,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WorkflowStatus) Reset() {
@@ -6160,6 +6190,20 @@ func (x *WorkflowStatus) GetPosition() *ReadPosition {
 		return x.Position
 	}
 	return nil
+}
+
+func (x *WorkflowStatus) GetWaitingForTurn() uint64 {
+	if x != nil {
+		return x.WaitingForTurn
+	}
+	return 0
+}
+
+func (x *WorkflowStatus) GetBlockedKeys() uint64 {
+	if x != nil {
+		return x.BlockedKeys
+	}
+	return 0
 }
 
 // Account follows the parts of a workflow's messages through one mastership: received + added is the sum of all others.
@@ -7964,7 +8008,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistory\x12S\n" +
 	"\x0eexchange_audit\x187 \x01(\v2*.understudy.audit.v1.ExchangeAuditResponseH\x00R\rexchangeAuditB\n" +
 	"\n" +
-	"\bresponse\"\x8a\x04\n" +
+	"\bresponse\"\xb1\x04\n" +
 	"\rFailedMessage\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
@@ -7985,7 +8029,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bmirrored\x18\x0e \x01(\bR\bmirrored\x12\x16\n" +
 	"\x06folder\x18\x0f \x01(\tR\x06folder\x12\x16\n" +
 	"\x06source\x18\x10 \x01(\tR\x06source\x12.\n" +
-	"\x04keys\x18\x11 \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\"\x8d\x02\n" +
+	"\x04keys\x18\x11 \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\x12%\n" +
+	"\x0ewaiting_behind\x18F \x01(\x04R\rwaitingBehind\"\x8d\x02\n" +
 	"\x11ListFailedRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x12\n" +
@@ -8030,13 +8075,14 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bmetadata\x18\x02 \x03(\v20.understudy.control.v1.MessagePart.MetadataEntryR\bmetadata\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfd\x01\n" +
 	"\x12ShowFailedResponse\x12>\n" +
 	"\amessage\x18\x01 \x01(\v2$.understudy.control.v1.FailedMessageR\amessage\x128\n" +
 	"\x05parts\x18\x02 \x03(\v2\".understudy.control.v1.MessagePartR\x05parts\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x17\n" +
 	"\anode_id\x18\x04 \x01(\tR\x06nodeId\x12\x1a\n" +
-	"\brevision\x18\x05 \x01(\tR\brevision\"j\n" +
+	"\brevision\x18\x05 \x01(\tR\brevision\x12\x1a\n" +
+	"\bwarnings\x18F \x03(\tR\bwarnings\"j\n" +
 	"\x12RetryFailedRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12#\n" +
@@ -8100,7 +8146,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0eformat_version\x18\v \x01(\rR\rformatVersion\x12\x1f\n" +
 	"\vfile_digest\x18\x14 \x01(\tR\n" +
 	"fileDigest\"\x15\n" +
-	"\x13AdoptFailedResponse\"\xbc\x03\n" +
+	"\x13AdoptFailedResponse\"\xd4\x03\n" +
 	"\x0fInflightMessage\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
@@ -8118,7 +8164,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x04term\x18\f \x01(\tR\x04term\x12\x17\n" +
 	"\anode_id\x18\r \x01(\tR\x06nodeId\x12-\n" +
 	"\x12possible_duplicate\x18\x0e \x01(\bR\x11possibleDuplicate\x12\x1a\n" +
-	"\bmirrored\x18\x0f \x01(\bR\bmirrored\"^\n" +
+	"\bmirrored\x18\x0f \x01(\bR\bmirrored\x12\x16\n" +
+	"\x06behind\x18F \x01(\tR\x06behind\"^\n" +
 	"\x13ListInflightRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
@@ -8355,7 +8402,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"of_cluster\x18\x02 \x01(\bR\tofCluster\"-\n" +
 	"\x11TakeoversResponse\x12\x18\n" +
-	"\areports\x18\x01 \x03(\fR\areports\"\x88\x05\n" +
+	"\areports\x18\x01 \x03(\fR\areports\"\xd5\x05\n" +
 	"\x0eWorkflowStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
@@ -8378,7 +8425,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0fended_unix_nano\x18\x0f \x01(\x03R\rendedUnixNano\x128\n" +
 	"\aaccount\x18\x10 \x01(\v2\x1e.understudy.control.v1.AccountR\aaccount\x12\x1b\n" +
 	"\tlast_hour\x18\x11 \x03(\rR\blastHour\x12?\n" +
-	"\bposition\x18< \x01(\v2#.understudy.control.v1.ReadPositionR\bposition\"\xad\x02\n" +
+	"\bposition\x18< \x01(\v2#.understudy.control.v1.ReadPositionR\bposition\x12(\n" +
+	"\x10waiting_for_turn\x18F \x01(\x04R\x0ewaitingForTurn\x12!\n" +
+	"\fblocked_keys\x18G \x01(\x04R\vblockedKeys\"\xad\x02\n" +
 	"\aAccount\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x14\n" +
 	"\x05added\x18\x02 \x01(\x04R\x05added\x12\x16\n" +

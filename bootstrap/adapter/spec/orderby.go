@@ -1,0 +1,55 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// orderBy reads the setting order-by of a workflow whose consumer has been read.
+func (r *reader) orderBy(w *WorkflowConfig, v values, path string) {
+	if w.Consumer.OrderBy = r.expression(v, path, "order-by"); w.Consumer.OrderBy == nil {
+		return
+	}
+	if n, set := v["window"]; set {
+		r.fault(n, path+".window", "with order-by each message is written alone, in its turn; remove this setting")
+	}
+	if w.OnTakeover == TakeoverDrop {
+		r.fault(v["on-takeover"], path+".on-takeover", "with order-by, drop would discard acknowledged messages that wait for a worker; want replay or hold")
+	}
+	if w.Acknowledge == AcknowledgeByKind {
+		w.Acknowledge = AcknowledgeEarly
+	}
+}
+
+// checkOrderBy reports the workflows with order-by whose messages could not wait in the mirror.
+func checkOrderBy(cfg *Config, factory ports.Factory) (faults []error) {
+	traits := func(s ports.Spec) ports.Traits { return traitsOf(factory, s) }
+	for _, channel := range cfg.Channels {
+		for i := range channel.Workflows {
+			w := &channel.Workflows[i]
+			if at := w.Consumer.OrderBy; at != nil && w.Consumer.Type != "" && !w.AllNodes { // checkState reports nodes: all
+				if conflict := w.orderConflict(traits, w.OnError, channel.OnError, cfg.OnError); conflict != "" {
+					faults = append(faults, fmt.Errorf("%s:%d: workflow %s: with order-by %s", w.Consumer.File, at.Line, w.ID, conflict))
+				}
+			}
+		}
+	}
+	return faults
+}
+
+func (c *WorkflowConfig) orderConflict(traits func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) string {
+	consumer, nearest := traits(c.Consumer), cmp.Or(handlers...)
+	switch {
+	case consumer.Streams:
+		return "the mirror keeps each message until its turn, which it cannot do for a streamed file; remove stream: true"
+	case nearest != nil && nearest.Source:
+		return "a failed message cannot return to its source, where later ones would overtake it; remove on-error: source, or set on-error: store"
+	case c.Acknowledgement(traits, handlers...).Answered:
+		return "a message may wait for a long time, so no step can reply to its sender; remove the reply, or order-by"
+	case c.Acknowledge == AcknowledgeLate && (!consumer.Forgets || consumer.Transient):
+		return "the source is acknowledged as soon as the mirror has the message; remove acknowledge: late, which needs a sender that waits, as with http"
+	}
+	return ""
+}

@@ -1,0 +1,29 @@
+package health
+
+import "fmt"
+
+// Blocked are the messages of a workflow with order-by that wait behind a failed or held one.
+type Blocked struct {
+	// Keys is the number of values that have such Messages.
+	Keys, Messages int64
+	// By is the id of the message that blocks the most, and Behind is how many those are.
+	By     string
+	Behind int64
+	// Full is set if they have reached their limit, so that the source waits.
+	Full bool
+}
+
+// explain adds the waiting messages to the reason about the failed ones. They are a consequence of those, and no reason of their own.
+func (b Blocked) explain(r *Reason) {
+	if b.Keys == 0 {
+		return
+	}
+	r.Text += fmt.Sprintf("; message %s blocks %s with the same value of order-by", b.By, messages(b.Behind))
+	if b.Keys > 1 {
+		r.Text += fmt.Sprintf(", and %d wait for %d values in all", b.Messages, b.Keys)
+	}
+	r.Remedy += " The messages behind it then continue."
+	if b.Full {
+		r.Level, r.Text = Failing, r.Text+"; that is the limit, so no more messages are received"
+	}
+}
