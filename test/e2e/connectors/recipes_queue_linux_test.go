@@ -12,9 +12,12 @@ import (
 )
 
 func tryMatching(r *recipe) {
-	r.readme = strings.ReplaceAll(r.readme, "timeout: 48h", "timeout: 5s")
 	r.launch(fmt.Sprint("LISTEN=127.0.0.1:", freeport.For(r.t)))
 	r.await(r.edited("payment", "A-17", "B-2", "P-1", "P-2"), "")
+	binaries, err := built()
+	must(r.t, err)
+	const release = `%[1]s inflight release $(%[1]s inflight list | grep -o 'understudy//queue/paid/[0-9a-f]*') | grep -o 'group closed'`
+	r.await(fmt.Sprintf(release, binaries.Bootstrap), "group closed") // in place of the timeout
 	r.await("cat unmatched/*", `[{"amount":19.90,"payment":"P-2","reference":"B-2"}]`)
 	r.deliver("19.90", "5")
 	r.deliver()
