@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -34,7 +35,7 @@ func newConsumer(options *component.Config, env component.Env) (*consumer, error
 		options.Errorf("archive", "contradicts after: delete")
 	case deletes:
 		c.archive = ""
-	case c.archive == "" || c.archive == c.selection.folder:
+	case c.archive == "" || strings.EqualFold(c.archive, c.selection.folder): // Exchange and Gmail ignore the letter case
 		options.Errorf("archive", "want another folder than directory, or its mails would be read again and again")
 	}
 	return c, nil

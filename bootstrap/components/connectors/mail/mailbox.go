@@ -104,8 +104,8 @@ func (s *session) close() {
 func (s *session) enter(folder string, readOnly bool) error {
 	selected, err := s.client.Select(folder, &imap.SelectOptions{ReadOnly: readOnly}).Wait()
 	switch {
-	case isAnswer(err):
-		return fmt.Errorf("open the folder %q: %w; check directory", folder, err)
+	case isAnswer(err): // Microsoft 365 accepts the login of an application without access to the mailbox
+		return fmt.Errorf("open the folder %q: %w; check directory, and that the login has access to this mailbox", folder, err)
 	case err != nil:
 		return err
 	case selected.ReadOnly && !readOnly:

@@ -89,6 +89,7 @@ func TestInvalidOptions(t *testing.T) {
 		imap + "token-file: f":                                     "exactly one",
 		imap + "scopes: s":                                         "apply only",
 		imap + "archive: inbox":                                    "again and again",
+		imap + "directory: processed":                              "again and again",
 		imap + "after: delete, archive: Done":                      "contradicts",
 		imap + "filter: '*.csv, *.xml'":                            "or a list",
 		imap + "filter: '*.csv', deliver: mail":                    "only to attachments",
