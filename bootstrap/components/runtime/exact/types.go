@@ -30,6 +30,8 @@ func isText(value any) bool {
 	return is
 }
 
+func isTextOrNumber(value any) bool { return isText(value) || isNumber(value) }
+
 func isTextAndNumber(a, b any) bool { return isText(a) && isNumber(b) || isNumber(a) && isText(b) }
 
 // isEquality reports whether o is == or !=.
@@ -51,7 +53,7 @@ func (o *operator) byTypes(a, b operand) (any, error) {
 		o.reportTextOrder(a, b, s, t)
 		return o.former(a, b)
 	case o.holds != nil:
-		if order, isTime, err := compareTimes(a, b); isTime && (err == nil || o.orders()) {
+		if order, isTime, err := compareTimes(a, b); isTime && (err == nil || o.orders() || isTextOrNumber(a.value) || isTextOrNumber(b.value)) {
 			return slices.Contains(o.holds, order), err
 		}
 	}

@@ -42,7 +42,9 @@ func TestLevel06(t *testing.T) {
 		{noon + ` > "2026-06-01T13:00:00+02:00"`, "false", "true"},
 		{noon + ` < "2026-06-01T12:00:00.5Z".ts_tz("UTC")`, "false", "true"},
 		{noon + ` == "2026-06-01T14:00:00+02:00"`, "false", "true"},
-		{noon + ` == ""`, "false", "false"},
+		{noon + ` == "2026-06-01"`, "false", "!compared with a timestamp"},
+		{noon + ` != 1780315200`, "true", "!compared with a timestamp"},
+		{`[` + noon + ` == null, ` + noon + ` == false]`, "[false,false]", "[false,false]"},
 		{noon + ` > "soon"`, "false", "!compared with a timestamp"},
 	} {
 		for level, want := range map[compatibility.Level]string{compatibility.V05: c.before, compatibility.V06: c.want} {
@@ -55,6 +57,23 @@ func TestLevel06(t *testing.T) {
 		atLevel(t, compatibility.V06)
 		if got := run(exact.Benthos.Mapping(c.expression), typed); c.before[0] != '!' && got != c.before {
 			t.Errorf("%s in a Benthos file: got %s, want %s", c.expression, got, c.before)
+		}
+	}
+}
+
+func TestAYearHasFourDigits(t *testing.T) {
+	for _, c := range []struct {
+		level      compatibility.Level
+		date, want string
+	}{
+		{compatibility.V05, "28.03.26", "0026"},
+		{compatibility.V06, "28.03.26", "less than four digits"},
+		{compatibility.V06, "01.01.0001", "0001"},
+		{compatibility.V06, "1.1.2026", "2026"},
+	} {
+		atLevel(t, c.level)
+		if got := run(exact.Own.Mapping(`this.ts_strptime("%d.%m.%Y").ts_format("2006")`), `"`+c.date+`"`); !strings.Contains(got, c.want) {
+			t.Errorf("%s at %s: got %s, want %s", c.date, c.level, got, c.want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 )
@@ -26,7 +27,11 @@ func FindRoundings(input []byte, scope NumberScope) (found Roundings) {
 		if scope.SkipsIntegers && !bytes.ContainsAny(number, ".eE") {
 			continue
 		}
-		if value, exact := ExactFloat(string(number)); !exact && !isSpelledOut(string(number), value) {
+		value, exact := ExactFloat(string(number))
+		if scope.InStrings && value == 0 { // no number, such as a date, or a piece of a UUID such as 912e-456
+			continue
+		}
+		if !exact && !isSpelledOut(string(number), value) {
 			if found == nil {
 				found = Roundings{}
 			}
@@ -88,12 +93,28 @@ func numbersIn(text []byte, inStrings bool) iter.Seq[[]byte] {
 				for at+1 < len(text) && (isDigit(text[at+1]) || bytes.IndexByte([]byte(".eE+-"), text[at+1]) >= 0) {
 					at++
 				}
-				if isDigit(text[at]) && !yield(text[start:at+1]) {
+				if run := text[start : at+1]; isDigit(text[at]) && !yield(run) || inStrings && !yieldJoined(run, yield) {
 					return
 				}
 			}
 		}
 	}
+}
+
+var signedNumber = regexp.MustCompile(`-?(\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)`)
+
+// yieldJoined yields the long numbers that touch a dot or a hyphen, as in order-9007199254740993.json, from level 0.6 on. A hyphen may or
+// may not be a sign. It returns false if yield has.
+func yieldJoined(run []byte, yield func([]byte) bool) bool {
+	if len(run) <= floatDigits || Legacy().RoundsUnnoticed {
+		return true
+	}
+	for _, number := range signedNumber.FindAllSubmatch(run, -1) {
+		if len(number[1]) > floatDigits && (!yield(number[0]) || !yield(number[1])) {
+			return false
+		}
+	}
+	return true
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }

@@ -10,7 +10,10 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 )
 
-var offsetDirective = regexp.MustCompile(`%:*z`)
+var (
+	offsetDirective   = regexp.MustCompile(`%:*z`)
+	fullYearDirective = regexp.MustCompile(`%[YFG]`)
+)
 
 // newStrptime returns the constructor of ts_strptime, or with asText that of its older form, which returns RFC 3339.
 func newStrptime(asText bool) bloblang.MethodConstructorV2 {
@@ -26,6 +29,8 @@ func newStrptime(asText bool) bloblang.MethodConstructorV2 {
 			switch {
 			case err != nil:
 				return nil, err
+			case hasShortYear(text, format, parsed.Year()) && !Legacy().DatesOverflow:
+				return nil, fmt.Errorf("failed to parse %q with %q: the year has less than four digits; use %%y for two", text, format)
 			case day <= 3 && overflowsMonth(text, format):
 				return nil, fmt.Errorf("failed to parse %q with %q: the month has no such day", text, format)
 			case asText:
@@ -62,6 +67,11 @@ func strptime(text, format string) (time.Time, error) {
 		return parsed, fmt.Errorf("failed to parse %q with %q: the hour contradicts AM; use %%I for hours from 1 to 12", text, format)
 	}
 	return parsed, nil
+}
+
+// hasShortYear reports whether timefmt has read a year such as 26 for a directive that stands for four digits.
+func hasShortYear(text, format string, year int) bool {
+	return year < 1000 && fullYearDirective.MatchString(format) && !strings.Contains(text, fmt.Sprintf("%04d", year))
 }
 
 // overflowsMonth reports whether timefmt has moved a day that its month lacks into the next month. It does not return the day that it has
