@@ -69,6 +69,12 @@ func (a *aliases) refuses(op *cluster.Op, limits Limits) bool {
 	return false
 }
 
+// disownsAmendment reports whether a reception would make an original of an amendment in flight. A writer offers that if it has missed
+// the result of the second reception, and the source delivers the message again.
+func disownsAmendment(op *cluster.Op, e *cluster.Entry) bool {
+	return op.Step == idtag.Claim && idtag.Of(op.Receipt).Kind == idtag.Original && idtag.Of(e.Receipt).Kind == idtag.Amendment
+}
+
 // remembering returns the limits with the idtag.Tag.Remember of a message.
 func (l Limits) remembering(remember time.Duration) Limits {
 	if remember > 0 {

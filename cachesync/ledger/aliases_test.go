@@ -69,6 +69,14 @@ func amended(tag idtag.Tag) idtag.Tag {
 	return tag
 }
 
+func TestARedeliveredAmendmentStaysOne(t *testing.T) {
+	a, other := newAliasTable(t, 10), order("1", "y", 0)
+	a.claim("file-1", order("1", "x", 0), ledger.Accept)
+	a.claim("file-2", amended(other), ledger.Accept)
+	a.claim("file-2", other, ledger.DoneBefore)
+	a.claim("file-2", amended(other), ledger.InFlight)
+}
+
 func TestAnAliasFollowsItsMessage(t *testing.T) {
 	a, first, other := newAliasTable(t, 10), order("1", "x", 0), order("1", "y", 0)
 	a.claim("file-1", first, ledger.Accept)

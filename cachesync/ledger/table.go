@@ -122,7 +122,9 @@ func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 		return Invalid, err
 	}
 	if op.Kind == cluster.OpReceived || op.Kind == cluster.OpElsewhere {
-		if e := t.entries.get(op.MessageID); e != nil && (op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere || replacesReceipt(op, e)) {
+		if e := t.entries.get(op.MessageID); e != nil && disownsAmendment(op, e) {
+			return DoneBefore, nil
+		} else if e != nil && (op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere || replacesReceipt(op, e)) {
 			return Accept, nil
 		} else if e != nil {
 			return InFlight, nil

@@ -18,7 +18,7 @@ func tagOf(workflow *Workflow, d *ports.Delivery) idtag.Tag {
 	case d.Alias == "" || d.Batch == nil:
 		return idtag.Tag{}
 	}
-	name := fmt.Appendf(nil, "%q%q", w.Consumer.Path, d.Alias)
+	name := fmt.Appendf(nil, "%q%q", w.ID, d.Alias)
 	tag := idtag.Tag{Kind: idtag.Original, Remember: w.Remember, Value: aliasOf(name)}
 	if w.Consumer.Repeats != ports.RepeatsMayDiffer {
 		for i := range d.Batch.Parts() {
