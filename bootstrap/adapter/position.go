@@ -9,6 +9,9 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
+// Position describes how far a consumer has read.
+type Position = component.Position
+
 // ErrNoPosition is returned for a workflow whose consumer keeps no position.
 var ErrNoPosition = errors.New("its consumer has no position; http_poll has one, and sql with the option position")
 

@@ -59,6 +59,9 @@ func anonymous(answer proto.Message) proto.Message {
 func summarizeStatus(s *controlv1.StatusResponse) {
 	for _, w := range s.GetWorkflows() {
 		w.LastError = stepSummary(w.LastError)
+		if w.Position != nil && w.Unconnected != nil { // the error of a poll can quote an item
+			w.Unconnected.Error = summary(w.Unconnected.Error)
+		}
 	}
 	for _, other := range s.GetOthers() {
 		summarizeStatus(other.GetStatus())

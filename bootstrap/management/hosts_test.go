@@ -24,7 +24,9 @@ func (quoting) Probe() Probe { return Probe{Active: true} }
 
 func (quoting) Status(context.Context, *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
 	workflows := func() []*controlv1.WorkflowStatus {
-		return []*controlv1.WorkflowStatus{{LastError: "producer: " + quotingError}}
+		return []*controlv1.WorkflowStatus{{
+			LastError: "producer: " + quotingError, Position: &controlv1.ReadPosition{}, Unconnected: &controlv1.Unconnected{Error: quotingError},
+		}}
 	}
 	return &controlv1.StatusResponse{Workflows: workflows(), Others: []*controlv1.NodeStatus{{}, {Status: &controlv1.StatusResponse{Workflows: workflows()}}}}, nil
 }

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/plugins/component"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -67,7 +66,7 @@ func positionCommand(request *controlv1.WorkflowPositionRequest) string {
 }
 
 // positionProto returns nil for nil.
-func positionProto(p *component.Position) *controlv1.ReadPosition {
+func positionProto(p *adapter.Position) *controlv1.ReadPosition {
 	if p == nil {
 		return nil
 	}
