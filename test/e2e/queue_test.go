@@ -23,7 +23,11 @@ const queueHead = "adapter:\n  id: e2e\n  channels:\n    - workflows:\n"
 func awaitQueue(tb testing.TB, c *cluster.Cluster, what string, holds func(*controlv1.QueueStatus) bool) {
 	tb.Helper()
 	eventually(tb, what, func() error {
-		status, err := settled(tb, c).Status(within(tb))
+		master, err := c.Master(within(tb))
+		if err != nil {
+			return err
+		}
+		status, err := master.Status(within(tb))
 		if queues := status.GetQueues(); err == nil && (len(queues) != 1 || !holds(queues[0])) {
 			err = fmt.Errorf("the queues are %v", queues)
 		}
@@ -35,15 +39,17 @@ func awaitQueue(tb testing.TB, c *cluster.Cluster, what string, holds func(*cont
 // load them at first. Each member has to be in exactly one group.
 func TestQueue(t *testing.T) {
 	t.Parallel()
-	joinThroughKills(t, cluster.Options{}.Recommended())
+	joinThroughKills(t, cluster.Options{}.Recommended(), func(c *cluster.Cluster) *cluster.Node { return settled(t, c) })
 }
 
-func joinThroughKills(t *testing.T, options cluster.Options) {
+// joinThroughKills calls ready to wait for a master that may be killed.
+func joinThroughKills(t *testing.T, options cluster.Options, ready func(*cluster.Cluster) *cluster.Node) {
 	dir := shortDir(t)
 	pairs := cluster.NewPairs(dir, 4*time.Second)
 	options.Dir, options.Adapter = dir, cluster.AtNewestLevel(queueHead+pairs.Workflows())
 	c := newCluster(t, options)
-	master := up(t, c)
+	check(t, c.Start())
+	master := ready(c)
 	check(t, errors.Join(os.MkdirAll(pairs.Orders, 0o755), os.MkdirAll(pairs.Payments, 0o755)))
 	flowing := func() {
 		before := pairs.Delivered()
@@ -59,7 +65,7 @@ func joinThroughKills(t *testing.T, options cluster.Options) {
 		flowing()
 		master.Kill()
 		check(t, master.Start())
-		master = settled(t, c)
+		master = ready(c)
 	}
 	_, err := master.Command(within(t), "workflow", "stop", "pairs")
 	check(t, errors.Join(err, pairs.Feed(c, 700)))
@@ -70,7 +76,7 @@ func joinThroughKills(t *testing.T, options cluster.Options) {
 	for _, node := range c.Nodes {
 		node.Kill()
 	}
-	up(t, c)
+	check(t, c.Start())
 	eventually(t, "every member is delivered", func() error {
 		r, err := pairs.Count()
 		if err == nil && len(r.Lost) > 0 {

@@ -18,5 +18,5 @@ func TestQueueOnNATS(t *testing.T) {
 	joinThroughKills(t, cluster.Options{
 		Nodes: 3, Binaries: nats, Election: "nats",
 		Properties: map[string]string{"nats.url": b.url, "nats.replicas": "1", "nats.mirror": "true", "failover.delay": "500"},
-	})
+	}, func(c *cluster.Cluster) *cluster.Node { return atWork(t, c) })
 }

@@ -195,8 +195,8 @@ func (c queueChecker) checkOrder() (arrived map[string]bool) {
 				c.violate("group: %s is twice in %s", p.Name, a.id)
 			case p.Name > latest[line]:
 				latest[line] = p.Name
-			case c.excuses(orderByHold, c.since(0, written, held) || c.since(0, a.id, held)):
-			case !c.excuses(orderByFailure, c.since(0, a.id, failed)):
+			case c.excuses(orderByFailure, c.since(0, a.id, failed)):
+			case !c.excuses(orderByHold, c.since(0, written, held) || c.since(0, a.id, held)):
 				c.violate("order: %s has overtaken %s", latest[line], p.Name)
 			}
 			arrived[p.Name] = true
