@@ -256,6 +256,7 @@ soak-saturated: ## as root: what bootstrap init writes causes no takeover in 30 
 
 soak-servers: servers $(KAFKA) ## counted runs through a PostgreSQL failover, and with one of three Kafka, NATS or etcd servers silent
 	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=30m -run=TestServerClusters -v ./test/e2e/connectors -silence=20s
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=30m -run=TestPositionUsesTheIndex -v ./bootstrap/components/connectors/sql -rows=1000000
 	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=30m -run=TestUnreplicatedWriteIsNoProof -v ./bootstrap/components/connectors/kafka -replicas
 
 soak-takeovers: ## the master is killed 40 times while files flow, and 20 times while messages of JetStream do
@@ -291,10 +292,11 @@ figures: dist servers $(KAFKA) ## as root on an idle machine: measure for about 
 N ?= 1000000
 SEED ?= 0
 .PHONY: sim
-sim: ## the simulations: N=1000000 schedules of the election, a 200th of the mirror's, a 20th of the engine's; or one with its trace: SEED=7
+sim: ## the simulations: N=1000000 schedules of the election, a 200th of the mirror's, a 20th of the engine's, a 500th of the poller's; or one with its trace: SEED=7
 	go test -count=1 -timeout=0 -run='TestSimulation$$' -v ./failover/election -sim.schedules=$(N) -sim.seed=$(SEED) | grep -v '^===' 
 	go test -count=1 -timeout=0 -run='Simulate|History' ./cachesync -seeds=$$(( ($(N) + 199) / 200 )) -seed=$(SEED)
 	go test -count=1 -timeout=0 -v ./bootstrap/adapter/simulation -run=Simulation -schedules=$$(( ($(N) + 19) / 20 )) -seed=$(SEED)
+	go test -count=1 -timeout=0 ./bootstrap/components/runtime/poll -run='TestSimulation$$' -seeds=$$(( ($(N) + 499) / 500 ))
 
 TIME ?= 20m
 .PHONY: chaos

@@ -477,7 +477,7 @@ var importRules = []importRule{
 			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5", "github.com/twmb/franz-go/...",
 			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
-			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
+			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go", "github.com/rickb777/period",
 			"github.com/pkg/sftp", "golang.org/x/crypto/ssh/...", "github.com/jlaffaye/ftp", "github.com/minio/minio-go/v7/...",
 			"golang.org/x/net/proxy", "github.com/ProtonMail/go-crypto/...",
 			"github.com/Azure/go-amqp", "github.com/dop251/goja/...", "github.com/cockroachdb/apd/v3",
