@@ -12,6 +12,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -46,10 +47,17 @@ func readVerdict(options *component.Config) *bloblang.Executor {
 	return mapping
 }
 
+// bodyAsText returns the body of a response in UTF-8 if its Content-Type has a charset that fits, and otherwise as it is.
+func bodyAsText(got *answer) []byte {
+	declared, _ := httpbody.NewCharset(httpbody.CharsetDeclared) // only the name of an encoding can be wrong
+	text, _, _ := declared.Convert(httpbody.Part{Content: got.body}, http.Header{"Content-Type": got.header["Content-Type"]})
+	return text
+}
+
 // evaluate runs the mapping on the body of a response, with the status and the headers as metadata.
 func evaluate(mapping *bloblang.Executor, got *answer) (verdict, error) {
 	// The result is a second message, or a mapping without one would yield the body.
-	response, result := service.NewMessage(got.body), service.NewMessage(nil)
+	response, result := service.NewMessage(bodyAsText(got)), service.NewMessage(nil)
 	for _, m := range []*service.Message{response, result} {
 		for name, values := range got.header {
 			m.MetaSetMut(strings.ToLower(name), strings.Join(values, ", "))
@@ -121,7 +129,7 @@ func (c *Client) judge(address *url.URL, request *http.Request, response *http.R
 	if v.kind == verdictNone {
 		return isDefinite, byStatus
 	}
-	reason := withoutCredentials([]byte(cmp.Or(v.reason, string(got.body))), request.Header)
+	reason := withoutCredentials([]byte(cmp.Or(v.reason, string(bodyAsText(got)))), request.Header)
 	judged := &statusError{status: got.status, text: fmt.Sprintf("the receiver answers %s, and the verdict is %s: %s", response.Status, v.kind, beginning([]byte(reason)))}
 	if v.kind == verdictRefused {
 		// An application reports its errors with 2xx or, as SOAP does, with 500. Any other status keeps its meaning.

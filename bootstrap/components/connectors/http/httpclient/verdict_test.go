@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	_ "github.com/understudy-ha/understudy/bootstrap/components/formats/xml" // adds the method xpath
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -63,6 +64,25 @@ func TestVerdict(t *testing.T) {
 				t.Errorf("state %d, permanent %t: %.400v", ports.StateAfter(err), component.IsContent(err), err)
 			}
 		})
+	}
+}
+
+func TestVerdictReadsTheDeclaredCharset(t *testing.T) {
+	for _, body := range []string{
+		"<fault>Gr\xf6\xdfe</fault>",
+		`<?xml version="1.0" encoding="ISO-8859-1"?>` + "<fault>Gr\xf6\xdfe</fault>",
+		"<fault>Größe</fault>", // the header is wrong
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/xml; charset=ISO-8859-1")
+			w.WriteHeader(http.StatusInternalServerError)
+			fmt.Fprint(w, body)
+		}))
+		t.Cleanup(server.Close)
+		options := fmt.Sprintf("url: %s\nretries: 0\nverdict: %q", server.URL, `"refused: " + content().xpath("string(/fault)")`)
+		if err := newTestSender(t, options).deliver(t, "m1", "order"); !component.IsContent(err) || !strings.Contains(err.Error(), `refused: "Größe"`) {
+			t.Errorf("%q: %v", body, err)
+		}
 	}
 }
 
