@@ -132,6 +132,27 @@ func TestLostCommitWithoutOwnTables(t *testing.T) {
 	})
 }
 
+func TestConnectionTestChecksSequences(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		if !s.isPostgres() {
+			t.Skip("only PostgreSQL needs a privilege for generated ids")
+		}
+		clerk := "url: " + insertOnly(t, s, query)
+		test := func(statement string) error {
+			return testConnection(t, producerType, clerk, "own-tables: false", "statement: "+statement)
+		}
+		query("alter table inbox add made int generated always as identity")
+		must(t, test("insert into inbox (n) values (1)"))
+		query("alter table inbox add id serial")
+		must(t, test("insert into inbox (n, id) values (1, 1)"))
+		if err := test("insert into inbox (n) values (1)"); err == nil || !strings.Contains(err.Error(), "denied for sequence inbox_id_seq") {
+			t.Errorf("without the privilege: %v", err)
+		}
+		query("grant usage on inbox_id_seq to clerk")
+		must(t, test("insert into inbox (n) values (1)"))
+	})
+}
+
 func TestConnectionTestFailsWhereWritesWould(t *testing.T) {
 	eachOfThree(t, func(t *testing.T, s *server, query func(string) string) {
 		clerk, owner, insert := "url: "+insertOnly(t, s, query), "url: "+s.url, "statement: insert into inbox values (1)"

@@ -67,11 +67,33 @@ func (s *postgresSession) verify(ctx context.Context, text string) error {
 	if err != nil {
 		return postgresError(err)
 	}
-	err = postgresError(s.conn.ExecParams(ctx, "explain "+text, make([][]byte, len(description.ParamOIDs)), nil, nil, nil).Read().Err)
+	plan := s.conn.ExecParams(ctx, "explain verbose "+text, make([][]byte, len(description.ParamOIDs)), nil, nil, nil).Read()
+	if err = postgresError(plan.Err); err == nil {
+		err = s.verifySequences(ctx, plan.Rows)
+	}
 	if _, reported := errors.AsType[*serverError](err); reported && sqlState(err) != "42501" {
 		return nil
 	}
 	return err
+}
+
+// nextValue captures a sequence in a plan, such as that of a serial column. That of an identity column has no cast, and needs no privilege.
+var nextValue = regexp.MustCompile(`\bnextval\('([^']+)'::regclass\)`)
+
+// verifySequences checks the privilege on the sequences in a plan, which PostgreSQL does only when it takes a value.
+func (s *postgresSession) verifySequences(ctx context.Context, plan [][][]byte) error {
+	for _, line := range plan {
+		for _, match := range nextValue.FindAllSubmatch(line[0], -1) {
+			denied := s.conn.ExecParams(ctx, "select 1 where not has_sequence_privilege($1::text, 'usage, update')", match[1:], nil, nil, nil).Read()
+			if denied.Err != nil {
+				return postgresError(denied.Err)
+			}
+			if len(denied.Rows) > 0 {
+				return fmt.Errorf("permission denied for sequence %s; have an administrator grant usage on it", match[1])
+			}
+		}
+	}
+	return nil
 }
 
 func (s *mysqlSession) verify(ctx context.Context, text string) error {
