@@ -42,6 +42,9 @@ type List struct {
 // Parse compiles the expressions of an option.
 func Parse(option string, sources []string) (*List, error) { return ParseEach(option, "", sources) }
 
+// elementMap begins the mapping of a list with elements. One assignment for each value follows.
+const elementMap = "map element {\nroot = {}\n"
+
 // ParseEach compiles expressions in which "this" is an element of the list that each yields. If each is "", it is the content.
 func ParseEach(option, each string, sources []string) (*List, error) {
 	var fields strings.Builder
@@ -57,7 +60,7 @@ func ParseEach(option, each string, sources []string) (*List, error) {
 	}
 	text := fields.String()
 	if each != "" {
-		text = "map element {\nroot = {}\n" + text + "}\nroot = {}\nroot.list = " + each + "\n" +
+		text = elementMap + text + "}\nroot = {}\nroot.list = " + each + "\n" +
 			`root.rows = if root.list.type() == "array" { root.list.map_each(this.apply("element")) }`
 	} else if text == "" {
 		text = "root = {}"
@@ -145,7 +148,7 @@ func kindOf(value any) string {
 func (l *List) query(m *service.Message) (object map[string]any, _ error) {
 	result, err := message.Query(m, l.mapping)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", l.option, err)
+		return nil, l.locate(err)
 	}
 	if result != nil {
 		if root, err := result.AsStructured(); err == nil {
@@ -153,6 +156,26 @@ func (l *List) query(m *service.Message) (object map[string]any, _ error) {
 		}
 	}
 	return object, nil
+}
+
+// failureInEach captures the index of the element and the line of its value, if the list itself has not failed, and the reason.
+var failureInEach = regexp.MustCompile(`(?s)^failed assignment \(line \d+\): (?:.*?failed to process element (\d+): .*?failed assignment \(line (\d+)\): )?(.*)`)
+
+// locate says which expression has failed. With elements, the lines in the error are those of the mapping that ParseEach has made.
+func (l *List) locate(err error) error {
+	found := failureInEach.FindStringSubmatch(err.Error())
+	if l.each == "" || found == nil {
+		return fmt.Errorf("%s: %w", l.option, err)
+	}
+	element, _ := strconv.Atoi(found[1])
+	line, _ := strconv.Atoi(found[2]) // 0 without an element
+	line -= strings.Count(elementMap, "\n")
+	for i := 0; line > 0 && i < len(l.sources); i++ {
+		if line -= 1 + strings.Count(l.sources[i], "\n"); line <= 0 {
+			return fmt.Errorf("element %d: value %d: %s", element+1, i+1, found[3])
+		}
+	}
+	return fmt.Errorf("for-each: %s", found[3])
 }
 
 func (l *List) valuesIn(fields map[string]any) (values []any, err error) {
