@@ -36,6 +36,8 @@ func TestCheck(t *testing.T) {
 		"good fs consumer":   {consumer, "fs: {directory: in, filter: '*.json', poll: 1s, max-size: 1MiB, order: time}", nil},
 		"good fs producer":   {producer, "fs: {directory: out, name: '${! meta(\"message-id\") }.json'}", nil},
 		"fs is no service":   {service, "fs: {directory: in}", []string{`adapter.yaml:1: service it: unknown type "fs"`}},
+		"option of ours":     {producer, "http: {url: 'http://there', verdikt: x}", []string{`adapter.yaml:1: |did you mean "verdict"?`}},
+		"HTTP input":         {consumer, "http: {address: '127.0.0.1:1', signatur: {}}", []string{`adapter.yaml:1: |did you mean "signature"?`}},
 		"unknown input":      {consumer, "\nfil: {}", []string{`adapter.yaml:2: consumer: unknown type "fil"; did you mean "file"? allowed here: file, `}},
 		"our plugin":         {consumer, "understudy: {components: {}}", []string{`adapter.yaml:1: consumer: unknown type "understudy"`}},
 		"unknown options":    {consumer, "generate:\n  mapping: root = 1\n  # a comment\n  cuont: 3\n  intervall: 1s", []string{"adapter.yaml:4: |cuont|did you mean \"count\"?|batch_size", "adapter.yaml:5: |intervall"}},

@@ -58,22 +58,15 @@ func walkEnvironment(environment *service.Environment, kind Kind, visit func(nam
 	}
 }
 
-// view returns the description of a type, deprecated ones included.
+// view returns the description of a type, deprecated ones included. GetOutputConfig and the like know none that was added to an
+// environment, and describe Benthos's own in place of one that replaces it (v4.60.0).
 func (r *Runtime) view(kind Kind, name string) (view *service.ConfigView, known bool) {
-	switch kind {
-	case KindInput:
-		return r.plain.GetInputConfig(name)
-	case KindProcessor: // GetProcessorConfig knows none that was added to an environment (v4.60.0)
-		r.plain.WalkProcessors(func(each string, found *service.ConfigView) {
-			if each == name {
-				view, known = found, true
-			}
-		})
-		return view, known
-	case KindOutput:
-		return r.plain.GetOutputConfig(name)
-	}
-	return nil, false
+	walkEnvironment(r.plain, kind, func(each string, found *service.ConfigView) {
+		if each == name {
+			view, known = found, true
+		}
+	})
+	return view, known
 }
 
 // fieldNames returns the names of all fields of a type, those of inner objects included.
