@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbenthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/signature"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -108,6 +109,12 @@ func (v *survey) inputRisks(s *steptree.Step) {
 	v.risk(s, ports.RiskDuplicates, !v.namesByKey(s) && slices.ContainsFunc(v.optionsOf("http_server", s.Node), ignoresKey),
 		"the Idempotency-Key is ignored, so a request that its sender repeats is delivered twice; set idempotency_key: true, "+
 			"without batching or processors in the input")
+	v.risk(s, ports.RiskDuplicates, slices.ContainsFunc(v.optionsOf("http_server", s.Node), isFromStripe),
+		"Stripe sends no id in a header, so an event that it repeats is delivered twice; set message-id: this.id")
+}
+
+func isFromStripe(server *yaml.Node) bool {
+	return hasValue(document.Value(server, signature.OptionName), "scheme", "stripe")
 }
 
 func pages(options *yaml.Node) bool {

@@ -37,6 +37,7 @@ func TestWarningsEndWithAChoice(t *testing.T) {
 		{"", from + to + "services: [" + validate + ", <{processors: [>{try: [" + post + "]}, {catch: []}<]}>]", "also catches the validation"},
 		{"", "consumer: {http: {address: '127.0.0.1:1'}}, producer: {http: {url: 'http://127.0.0.1:1', metadata: {include_patterns: [.*]}, <forward_credentials: false>}}", "are left out"},
 		{"0.6", "consumer: {http: {address: '127.0.0.1:1', <charset: keep>}}, " + to + "services: [{charset: {from: latin1}}]", "already converted"},
+		{"0.6", "consumer: {http: {address: '127.0.0.1:1', signature: {scheme: stripe, secret: key}}}, " + to + "<message-id: this.id>", "Stripe sends no id"},
 		{"", "benthos: mapping.yaml, <on-error: pass>", "delivered all the same"},
 		{"", "benthos: server.yaml, <accept: [duplicates]>", "Idempotency-Key is ignored"},
 		{"0.4", from + to + "services: [{catch: []}, " + validate + "], <on-error: pass>", "delivered all the same"},

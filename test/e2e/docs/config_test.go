@@ -142,7 +142,7 @@ func complete(content any) (whole map[string]any, ours bool) {
 var (
 	folder = regexp.MustCompile(`directory: *"?([^\s,"}]+)`)
 	// password matches a variable that the reader is meant to set.
-	password = regexp.MustCompile(`\$\{(\w+_PASSWORD)\}`)
+	password = regexp.MustCompile(`\$\{(\w+_(?:PASSWORD|SECRET))\}`)
 	unknown  = regexp.MustCompile(`(?m)^.*(not a key|did you mean).*$`)
 )
 
