@@ -133,10 +133,7 @@ func TestLostCommitWithoutOwnTables(t *testing.T) {
 }
 
 func TestConnectionTestChecksSequences(t *testing.T) {
-	each(t, func(t *testing.T, s *server, query func(string) string) {
-		if !s.isPostgres() {
-			t.Skip("only PostgreSQL needs a privilege for generated ids")
-		}
+	onServers(t, map[string]*server{"PostgreSQL": servers["PostgreSQL"]}, func(t *testing.T, s *server, query func(string) string) {
 		clerk := "url: " + insertOnly(t, s, query)
 		test := func(statement string) error {
 			return testConnection(t, producerType, clerk, "own-tables: false", "statement: "+statement)
