@@ -7,3 +7,8 @@ CONNECTOR_TESTS   += ./bootstrap/components/connectors/sql ./test/e2e/connectors
 
 $(MYSQL):
 	$(call conda,mysql,$(MYSQL_VERSION),mysql-server=$(MYSQL_VERSION) mysql-client=$(MYSQL_VERSION))
+
+.PHONY: soak-sql
+soak: soak-sql
+soak-sql: $(MYSQL) ## many values of each column type are read and written back, with each form of statement and in each time zone
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off -timeout=30m -run='TestRoundTrip$$' ./bootstrap/components/connectors/sql -roundtrip.full -roundtrip.rows=200

@@ -113,7 +113,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [fuzz, sim, compat, soak-builds, soak-generated, soak-netns, soak-saturated, soak-servers, soak-takeovers, soak-workers, soak-deployments, soak-files, soak-alarms]
+        part: [fuzz, sim, compat, soak-builds, soak-generated, soak-netns, soak-saturated, soak-servers, soak-takeovers, soak-workers, soak-deployments, soak-files, soak-sql, soak-alarms]
     container:
       image: golang:1.26-bookworm
       options: --privileged --init
@@ -124,9 +124,9 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get update -q && apt-get install -qy iproute2 nftables libxml2-utils xsltproc
-      - if: matrix.part == 'soak-servers' || matrix.part == 'soak-alarms'
+      - if: matrix.part == 'soak-servers' || matrix.part == 'soak-alarms' || matrix.part == 'soak-sql'
         run: apt-get install -qy postgresql mariadb-server default-jdk-headless maven $(make -s debs)
-      - if: matrix.part == 'soak-servers' || matrix.part == 'soak-alarms'
+      - if: matrix.part == 'soak-servers' || matrix.part == 'soak-alarms' || matrix.part == 'soak-sql'
         uses: mamba-org/setup-micromamba@v2.0.4
         with:
           micromamba-version: 2.9.0-0

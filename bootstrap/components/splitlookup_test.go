@@ -14,18 +14,21 @@ func TestLookupThatMissesEarlierRowsIsWarnedOf(t *testing.T) {
 		return "{sql: {url: 'postgres://127.0.0.1:1/shop', statement: '" + statement + "'}}"
 	}
 	balance, price := step("select sum(n) from shop.Booked"), step("select booked from prices")
+	const several = "{sql: {url: 'postgres://127.0.0.1:1/shop', statements: [{statement: delete from drafts}, {statement: insert into booked values (1)}]}}"
 	for services, want := range map[string]bool{
 		"{split: {}}, " + balance:               true,
 		"{split: {}}, {try: [" + balance + "]}": true,
 		"{split: {}}, " + price:                 false,
 		balance + ", {split: {}}":               false,
 	} {
-		text := workflow("consumer: {generate: {mapping: root = 1}}", "services: ["+services+"]", "producer: "+step("insert into booked values (1)"))
-		text = strings.Replace(text, "adapter:\n", "adapter:\n  compatibility: '0.5'\n", 1)
-		cfg, made, err := configure(t, t.TempDir(), text, components.Options{Level: compatibility.V05})
-		must(t, err)
-		if _, warnings := made.Survey(cfg.Specs); strings.Contains(fmt.Sprint(warnings), "a lookup behind split") != want {
-			t.Errorf("%s: %v", services, warnings)
+		for _, producer := range []string{step("insert into booked values (1)"), several} {
+			text := workflow("consumer: {generate: {mapping: root = 1}}", "services: ["+services+"]", "producer: "+producer)
+			text = strings.Replace(text, "adapter:\n", "adapter:\n  compatibility: '0.5'\n", 1)
+			cfg, made, err := configure(t, t.TempDir(), text, components.Options{Level: compatibility.V05})
+			must(t, err)
+			if _, warnings := made.Survey(cfg.Specs); strings.Contains(fmt.Sprint(warnings), "a lookup behind split") != want {
+				t.Errorf("%s, %s: %v", services, producer, warnings)
+			}
 		}
 	}
 }

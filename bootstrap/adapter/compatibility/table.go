@@ -136,9 +136,10 @@ var later = []Default{
 	{V06, Consumer | InAdapterFile, "http http_server", "charset", "declared", lacksRawMetadata},
 	{V06, Producer, "s3", "if-internal-error", "repeat", nil},
 	{V06, Service | Producer, "http http_client", "get_body", "false", mayGetWithContent},
-	{V06, Service | Producer, "sql", "if-ambiguous", "fail", nil},
 	{V06, Consumer, "fs sftp ftp s3", "numbers-in-names", "value", nil},
 	{V06, Consumer, "fs", "quiet-on-share", "45s", both(is("quiet", ""), both(is("marker", ""), is("temporary", "")))},
+	{V06, Consumer | Service | Producer, "sql", "if-ambiguous", "fail", nil},
+	{V06, Consumer | Service | Producer, "sql", "collation", "server", nil},
 }
 
 // respelling replaces a value that had another meaning at a level. Value is the template for what old matches.

@@ -174,6 +174,7 @@ func TestSchemaFindsMistakes(t *testing.T) {
 		"consumer: {fss: {}}":                                     "fss is not allowed",
 		"producer: {fs: {directory: out, if-exists: keep}}":       "if-exists",
 		"producer: {all: [{drop: {}}, {sql: {statement: s}}]}":    "url is required",
+		"producer: {all: [{drop: {}}, {sql: {url: u}}]}":          "statement is required",
 		"producer: {broker: {outputs: [{fs: {directory: out}}]}}": "fs is not allowed",
 		"producer: {http: {url: u, timeot: 1s}}":                  "timeot is not allowed",
 		"services: [{try: [{xml: {cast: 3}}]}]":                   "xml.cast",

@@ -114,7 +114,11 @@ func optionsSchema(options []component.Option, strict bool) object {
 			required = append(required, option.Name)
 		}
 	}
-	return mapping(properties, required...)
+	schema := mapping(properties, required...)
+	if properties["statement"] != nil && properties["statements"] != nil { // of sql
+		schema["anyOf"] = []any{object{"required": []string{"statement"}}, object{"required": []string{"statements"}}}
+	}
+	return schema
 }
 
 func typedDefault(option component.Option) any {

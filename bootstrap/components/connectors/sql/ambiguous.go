@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"bytes"
+	"errors"
 	"regexp"
 	"time"
 )
@@ -11,6 +13,9 @@ import (
 // binary one, or as the string in a JSON one.
 type fieldText string
 
+// fieldNumber is a json.Number or a float64 that an expression has taken from the message unchanged, so nobody has chosen to round it.
+type fieldNumber struct{ value any }
+
 var (
 	errAmbiguousBinary = contentFault(`text for a binary column may be Base64, as it is read, or the data itself: ` +
 		`end the expression with .decode("base64") or .bytes()`)
@@ -18,13 +23,15 @@ var (
 		"end the expression with .format_json() or .string()")
 	errAmbiguousDay = contentFault("the time is midnight in its zone but another day in UTC, and the statement does not show whether its column is a date: " +
 		`end the expression with .ts_format("2006-01-02") or .ts_tz("UTC")`)
+	errJSONNull = errors.New("it holds the JSON value null, which would be read like NULL: " +
+		"select it as text to keep the two apart, or set if-ambiguous: guess")
 )
 
 // plainField matches an expression that selects a field or a metadata value, perhaps with a fallback.
 var plainField = regexp.MustCompile(`^\s*(?:@?[A-Za-z_]\w*|(?:json|metadata)\("[^"]*"\))` +
 	`(?:\.(?:\w+|"[^"]*"|(?:or|catch|get|index|not_null|not_empty)\([^()]*\)))*\s*(?:\|[^|]*)?$`)
 
-// fieldsAmong reports for each expression whether its strings are of type fieldText. It returns nil if none are.
+// fieldsAmong reports for each expression whether it yields a fieldText or a fieldNumber. It returns nil if none are.
 func (c *connectionConfig) fieldsAmong(expressions []string) (fields []bool) {
 	if !c.refusesAmbiguous {
 		return nil
@@ -35,12 +42,23 @@ func (c *connectionConfig) fieldsAmong(expressions []string) (fields []bool) {
 	return fields
 }
 
-// withoutMark returns a fieldText as a string, and any other value as it is.
+// withoutMark returns the value in a fieldText or a fieldNumber, and any other value as it is.
 func withoutMark(value any) (unmarked any, isField bool) {
-	if text, is := value.(fieldText); is {
-		return string(text), true
+	switch value := value.(type) {
+	case fieldText:
+		return string(value), true
+	case fieldNumber:
+		return value.value, true
 	}
 	return value, false
+}
+
+// distinctJSONForm is jsonForm, but refuses the one value that would be written back as NULL.
+func distinctJSONForm(cell []byte) (any, error) {
+	if string(bytes.TrimSpace(cell)) == "null" {
+		return nil, errJSONNull
+	}
+	return jsonForm(cell)
 }
 
 // checkField refuses a fieldText for a binary or a JSON column.

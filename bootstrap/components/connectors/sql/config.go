@@ -38,7 +38,9 @@ type connectionConfig struct {
 	timesStated bool
 	// refusesAmbiguous is set by if-ambiguous: fail.
 	refusesAmbiguous bool
-	problems         problem.Reporter
+	// serverCollation is set by collation: server.
+	serverCollation bool
+	problems        problem.Reporter
 }
 
 // WriterConfig says how what is written is protected.
@@ -98,6 +100,7 @@ func readConnection(options *component.Config, env component.Env) connectionConf
 		connections: options.Int("connections"),
 		timeout:     options.Duration("timeout"),
 		strict:      options.Bool("strict"), timesStated: options.Has("times"), problems: problem.For(env),
+		refusesAmbiguous: options.String("if-ambiguous") == "fail", serverCollation: options.String("collation") == "server",
 		style: style{
 			binaryAsText: options.String("binary") == "text", localTimes: options.String("times") == "local",
 			goSpecials: options.String("special-values") == "go",
@@ -136,7 +139,7 @@ func readWriter(options *component.Config, env component.Env) WriterConfig {
 
 func readProducerConfig(options *component.Config, env component.Env) (c ProducerConfig, err error) {
 	c = ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env), groups: options.Bool("groups")}
-	c.byPosition, c.refusesAmbiguous = options.String("key-form") == "position", options.String("if-ambiguous") == "fail"
+	c.byPosition = options.String("key-form") == "position"
 	if !options.Bool("own-tables") {
 		c.untracked, c.fenced, c.groups = true, false, false
 		for option, needsTables := range map[string]bool{"fence": options.Bool("fence"), "create-tables": c.create, "remember": true} {
@@ -161,7 +164,7 @@ func readServiceConfig(options *component.Config, env component.Env) (c ServiceC
 			c.keeps = keepOnlyRow
 		}
 	}
-	c.inOrder, c.refusesAmbiguous = options.String("key-order") == "statement", options.String("if-ambiguous") == "fail"
+	c.inOrder = options.String("key-order") == "statement"
 	c.work, err = readWork(options, &c.connectionConfig, true, exampleQuery)
 	return c, err
 }

@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,11 +30,11 @@ func storingForms(t *testing.T, s *server, typ string) []string {
 }
 
 // store writes a message with a statement, and returns what the table then has.
-func store(t *testing.T, s *server, query func(string) string, statement, value, content string) (string, error) {
+func store(t *testing.T, s *server, query func(string) string, statement, value, content string, options ...string) (string, error) {
 	t.Helper()
 	query("delete from kept")
 	query("insert into kept values (0, null)")
-	p := producer(t, "url: "+s.url, "own-tables: false", s.statement(statement), fmt.Sprintf("values: [%q]", value))
+	p := producer(t, append(options, "url: "+s.url, "own-tables: false", s.statement(statement), fmt.Sprintf("values: [%q]", value))...)
 	err := p.Produce(t.Context(), batch("m", "", content))
 	must(t, p.Close(t.Context()))
 	if s.isPostgres() {
@@ -67,6 +68,10 @@ func TestDayOfTime(t *testing.T) {
 			}
 		}
 		if !s.isPostgres() {
+			before := lookup(t, "url: "+s.url, "statement: select count(*) as n from kept where v < ?", values)
+			if got := process(t, before, `{"at":"2026-03-01T11:00:00Z","zone":"Europe/Berlin"}`)[0]; got != `[{"n":1}]` {
+				t.Errorf("a day is not before its noon: %s", got)
+			}
 			unknown := lookup(t, "url: "+s.url, "statement: select date(?) as day", values, "if-ambiguous: fail")
 			if got := process(t, unknown, midnight)[0]; !strings.Contains(got, "(content: true)") || !strings.Contains(got, "ts_format") {
 				t.Errorf("a midnight for an unknown type: %s", got)
@@ -116,6 +121,61 @@ func TestAmbiguousText(t *testing.T) {
 					fmt.Sprintf("values: [%q]", test.value))
 				if err := p.Produce(t.Context(), batch(fmt.Sprint(typ, i), "", `{"v":"1234"}`)); component.IsContent(err) != test.refused || !test.refused && err != nil {
 					t.Errorf("%s, %+v: %v", typ, test, err)
+				}
+			}
+		}
+	})
+}
+
+// At if-ambiguous: fail, a column does not round a field, wherever the statement has the placeholder.
+func TestFieldThatWouldBeRounded(t *testing.T) {
+	const fail = "if-ambiguous: fail"
+	eachOfThree(t, func(t *testing.T, s *server, query func(string) string) {
+		forms := append(storingForms(t, s, "decimal(10,2)"), "update kept set v = coalesce(v, 0) + $1")
+		if s.isPostgres() {
+			forms = append(slices.DeleteFunc(forms, func(form string) bool { return strings.HasPrefix(form, "call") }), // a parameter has no scale
+				`insert into public."kept" (id, "v") values ((array[1, 2])[1], $1::numeric)`,
+				"insert into kept values (0, null) on conflict (id) do update set v = $1")
+		}
+		for _, statement := range forms {
+			if got, err := store(t, s, query, statement, "this.n", `{"n":2.555}`, fail); !component.IsContent(err) || got != "" {
+				t.Errorf("%s: %q, %v", statement, got, err)
+			}
+		}
+		for _, test := range []struct{ statement, value, n, option, want string }{
+			{forms[0], "this.n", `"2.555"`, fail, ""},
+			{forms[0], "this.n", "2.550", fail, "2.55"},
+			{forms[0], "this.n", "0.30000000000000004", fail, "0.30"},
+			{forms[0], "this.n.number()", "2.556", fail, "2.56"},
+			{forms[0], "this.n * 1.19", "9.99", fail, "11.89"},
+			{forms[0], "this.n", "2.555", "if-ambiguous: guess", "2.56"},
+			{"update kept set v = 1 where coalesce(v, 0) < $1 or v = 0.5", "this.n", "2.555", fail, "1.00"},
+		} {
+			if got, err := store(t, s, query, test.statement, test.value, `{"n":`+test.n+"}", test.option); got != test.want || component.IsContent(err) != (got == "") {
+				t.Errorf("%+v: %q, %v", test, got, err)
+			}
+		}
+
+		p := producer(t, "url: "+s.url, "connections: 1", "groups: true", fail, s.statement("insert into kept values (7, $1)"), "values: [this.n]")
+		if err := p.Produce(t.Context(), batch("m", "", `{"n":2.555}`)); !component.IsContent(err) {
+			t.Errorf("with our tables: %v", err)
+		}
+		query(map[bool]string{true: "alter table kept alter v type decimal(10,3)", false: "alter table kept modify v decimal(10,3)"}[s.isPostgres()])
+		must(t, p.Produce(t.Context(), batch("m", "", `{"n":2.555}`)))
+	})
+}
+
+// A JSON null would be written back as NULL. The JSON of MariaDB is text, which keeps the two apart.
+func TestJSONNull(t *testing.T) {
+	eachOfThree(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists kept")
+		query("create table kept (id int primary key, v json)")
+		query("insert into kept values (1, 'null'), (2, null), (3, '[null]')")
+		for _, choice := range []string{"guess", "fail"} {
+			read := lookup(t, "url: "+s.url, "if-ambiguous: "+choice, s.statement("select v from kept where id = $1"), "values: [this]")
+			for i, got := range process(t, read, "1", "2", "3") {
+				if strings.Contains(got, "(content: true)") != (i == 0 && choice == "fail" && s != servers["MariaDB"]) {
+					t.Errorf("%s, row %d: %s", choice, i+1, got)
 				}
 			}
 		}

@@ -15,9 +15,14 @@ import (
 func TestComputedTextOfView(t *testing.T) {
 	eachOfThree(t, func(t *testing.T, s *server, _ func(string) string) {
 		s.ask(t, "create or replace view states as select n, case when n > 0 then 'open' else 'blocked' end as state from (select 1 as n) t")
-		open := lookup(t, "url: "+s.url, s.statement("select n from states where state = 'open' and state = $1"), "values: [this]")
+		open := lookup(t, "url: "+s.url, s.statement("select n from states where state = 'open' and state = $1"), "values: [this]", "collation: server")
 		if got := process(t, open, `"open"`); !slices.Equal(got, []string{`[{"n":1}]`}) {
 			t.Errorf("got %q", got)
+		}
+		if !s.isPostgres() { // utf8mb4_general_ci ignores trailing spaces, and the default of MySQL 8 does not
+			if got := process(t, lookup(t, "url: "+s.url, "statement: select 1 as n from dual where 'a ' = 'a'"), "{}")[0]; got != `[{"n":1}]` {
+				t.Errorf("in the collation of earlier releases: %s", got)
+			}
 		}
 	})
 }
@@ -27,7 +32,8 @@ func TestCatalogInDefaultCollation(t *testing.T) {
 	eachOfThree(t, func(t *testing.T, s *server, query func(string) string) {
 		query("create table if not exists collated (n int)")
 		for kind, options := range map[*component.Definition][]string{
-			&producerType: {"statement: insert into collated values (1)"}, &serviceType: {"statement: select n from collated"},
+			&producerType: {"statement: insert into collated values (1)", "collation: server"},
+			&serviceType:  {"statement: select n from collated", "collation: server"},
 		} {
 			if names, err := tablesOf(t, s, *kind, options...)[0](t.Context()); err != nil || !slices.Contains(names, "collated") {
 				t.Errorf("%s uses %q: %v", options, names, err)
@@ -170,6 +176,10 @@ func TestConnectionTestFailsWhereWritesWould(t *testing.T) {
 			if err := testConnection(t, test.kind, test.options...); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 				t.Errorf("%q: %v, want %q", test.options, err, test.want)
 			}
+		}
+		if s.isPostgres() { // the first statement decides what the names of the second mean
+			must(t, testConnection(t, producerType, owner,
+				`statements: [{statement: "select set_config('search_path', 'tenant', true)"}, {statement: insert into of_tenant values (1)}]`))
 		}
 		if got := query("select count(*), (" + s.countOwnTables() + ") from inbox"); got != "0|0" {
 			t.Errorf("the tests have left %s", got)

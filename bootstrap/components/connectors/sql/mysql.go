@@ -23,6 +23,9 @@ func mysqlDialer(c connectionConfig) (dialFunc, error) {
 	if err != nil {
 		return nil, withoutPassword(c.url, err)
 	}
+	if !c.serverCollation {
+		config.Params["collation_connection"] = "'utf8mb4_general_ci'"
+	}
 	current := func() *mysql.Config {
 		own := config.Clone()
 		if c.tls != nil {

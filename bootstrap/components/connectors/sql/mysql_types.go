@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,13 +12,16 @@ import (
 // typeOther is a type that is known, but for which a value is passed as if it were not.
 const typeOther = "other"
 
+// typeComparedDate is a date that a value is only compared with. A time keeps its clock, because a day begins before its noon.
+const typeComparedDate = "compared date"
+
 // typedValue is a value with the type that the server will convert it to.
 type typedValue struct {
 	value any
-	// typ is without a length, and "" if it is not known. evident says that it is that of a target, and not found by a clue.
+	// typ has no length unless it has a scale, and is "" if it is not known. evident says that it is that of a target, and not found by a clue.
 	typ     string
 	evident bool
-	// isField says that the value was a fieldText.
+	// isField says that the value was a fieldText or a fieldNumber.
 	isField bool
 }
 
@@ -41,7 +45,9 @@ func (s *mysqlSession) typed(ctx context.Context, statement *mysqlStatement, i i
 	}
 	if own := statement.targets[i]; own != (target{}) {
 		columns, err := s.columnsOf(ctx, statement, statement.table)
-		v.typ = columns[own]
+		if v.typ = columns[own]; v.typ == "date" && statement.clue(i).use == useCompared {
+			v.typ = typeComparedDate
+		}
 		v.evident = v.typ != ""
 		return v, err
 	}
@@ -65,8 +71,13 @@ func (s *mysqlSession) typed(ctx context.Context, statement *mysqlStatement, i i
 // adopt sets the type that a clue has led to, if its conversions apply to that use.
 func (v *typedValue) adopt(typ string, use valueUse) {
 	isTime := slices.Contains([]string{"date", "time", "datetime", "timestamp"}, typ)
-	if v.typ = typeOther; typ == "" || typ == "date" || use == useStored || use == useDerived && (isTime || isIntegerType(typ)) {
+	switch {
+	case typ == "date" && use == useCompared:
+		v.typ = typeComparedDate
+	case typ == "", use == useStored, use == useDerived && (isTime || isIntegerType(typ) || scaledType.MatchString(typ)):
 		v.typ = typ
+	default:
+		v.typ = typeOther
 	}
 }
 
@@ -111,7 +122,7 @@ func (s *mysqlSession) parametersOf(ctx context.Context, statement *mysqlStateme
 	if slices.Contains(statement.called, routine) {
 		kind = "PROCEDURE"
 	}
-	return s.typesBy(ctx, statement, fmt.Sprintf("select parameter_name, data_type, '' from information_schema.parameters "+
+	return s.typesBy(ctx, statement, fmt.Sprintf("select parameter_name, dtd_identifier, '' from information_schema.parameters "+
 		"where specific_schema = %s and specific_name = %s and routine_type = '%s' and ordinal_position > 0 order by ordinal_position",
 		schema, mysqlString(columnName(routine)), kind))
 }
@@ -133,6 +144,7 @@ func (s *mysqlSession) typesBy(ctx context.Context, statement *mysqlStatement, q
 	types, position := map[target]string{}, 0
 	for _, row := range rows {
 		typ, _, _ := strings.Cut(strings.ReplaceAll(row[1], "(", " "), " ")
+		typ = cmp.Or(scaledType.FindString(row[1]), typ)
 		types[target{name: strings.ToLower(row[0])}] = typ
 		if !strings.Contains(row[len(row)-1], "INVISIBLE") {
 			position++

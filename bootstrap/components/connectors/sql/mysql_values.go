@@ -48,6 +48,8 @@ func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp
 				value, _ := strconv.ParseFloat(string(cell), map[string]int{"FLOAT": 32, "DOUBLE": 64}[typ])
 				return value
 			}
+		case typ == "JSON" && s.refusesAmbiguous:
+			c.form = distinctJSONForm
 		case typ == "JSON":
 			c.form = jsonForm
 		case typ == "DATE":
@@ -104,13 +106,17 @@ func (s *mysqlSession) encode(ctx context.Context, statement *mysqlStatement, va
 		if err != nil {
 			return nil, err
 		}
-		if v.isField {
+		if _, isText := value.(fieldText); isText {
 			err = s.style.checkField(isBinaryType(v.typ), v.typ == "json")
+		}
+		if err == nil && v.isField {
+			err = checkScale(v.value, v.typ)
 		}
 		if err == nil {
 			encoded[i].Value, err = s.argument(v.value, v.typ)
 		}
 		if err != nil {
+			clear(statement.types) // the column may be changed before the retry
 			return nil, fmt.Errorf("value %d: %w", i+1, err)
 		}
 	}
@@ -157,7 +163,7 @@ func (s *mysqlSession) argument(value any, typ string) (driver.Value, error) {
 func isWholeType(typ string) bool { return isIntegerType(typ) || typ == "bit" || typ == "year" }
 
 // calendarLayouts has the types that hold a part of what a calendar and a clock show, and no instant.
-var calendarLayouts = map[string]string{"date": time.DateOnly, "time": "15:04:05.999999", "year": "2006"}
+var calendarLayouts = map[string]string{"date": time.DateOnly, "time": "15:04:05.999999", "year": "2006", typeComparedDate: mysqlTime}
 
 func (s *mysqlSession) timeArgument(at time.Time, typ string) (driver.Value, error) {
 	switch {
@@ -196,20 +202,4 @@ func (s *mysqlSession) textArgument(text, typ string) (driver.Value, error) {
 	return text, nil
 }
 
-var (
-	errFraction = contentFault("the number has a fraction, and its column or parameter is an integer")
-	decimalText = regexp.MustCompile(`^\s*[+-]?(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?\s*$`)
-)
-
-func hasFraction(text string) bool {
-	if !strings.ContainsAny(text, ".eE") {
-		return false
-	}
-	m := decimalText.FindStringSubmatch(text)
-	if m == nil {
-		return false
-	}
-	exponent, _ := strconv.ParseInt(m[3], 10, 32) // 0 if it is missing, and the nearest limit if it is too large
-	digits := strings.TrimRight(m[1]+m[2], "0")
-	return digits != "" && int64(len(digits)) > int64(len(m[1]))+exponent
-}
+var errFraction = contentFault("the number has a fraction, and its column or parameter is an integer")

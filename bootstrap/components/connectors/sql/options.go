@@ -38,6 +38,10 @@ var connectionOptions = []component.Option{
 			"It writes a large float to a text column of PostgreSQL as `1e+06`."},
 	{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Fail where a result would be a guess, as for several rows with " +
 		"`result: row`. `true` at compatibility level 0.5."},
+	{Name: "collation", Type: component.TypeString, Default: "general", Choices: []string{"general", "server"},
+		Doc: "The [collation](#poolers-and-hosted-databases) of a session of MySQL or MariaDB: `utf8mb4_general_ci`, or the server's default. `server` at compatibility level 0.6."},
+	{Name: "if-ambiguous", Type: component.TypeString, Default: "guess", Choices: []string{"guess", "fail"},
+		Doc: "`fail` refuses a value that has [two meanings](#ambiguous-values) for its column. `fail` at compatibility level 0.6."},
 }
 
 // The examples of the option statement.
@@ -54,8 +58,6 @@ var writerOptions = []component.Option{
 			{Name: "for-each", Type: component.TypeString, Doc: "An expression that yields a list. The statement runs for each element, which is `this` in `values`."},
 			{Name: "as", Type: component.TypeString, Doc: "A name for the result. Later expressions read it as `@name`."},
 		}},
-	{Name: "if-ambiguous", Type: component.TypeString, Default: "guess", Choices: []string{"guess", "fail"},
-		Doc: "`fail` refuses a value that has [two meanings](#ambiguous-values) for its column. `fail` at compatibility level 0.6."},
 	{Name: "remember", Type: component.TypeDuration, Default: "168h", Min: "1m", Doc: "How long the id of a written message is kept. A later repeat writes again."},
 	{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "Refuse writes of older terms."},
 	{Name: "atomic", Type: component.TypeBool, Default: "true", Doc: "Report in health if the statement ends its transaction, or writes to a table that cannot roll back."},

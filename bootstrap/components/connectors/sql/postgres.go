@@ -57,7 +57,10 @@ func postgresDialer(c connectionConfig) (dialFunc, error) {
 		if writes && several && own.ValidateConnect == nil {
 			own.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 		}
-		s := &postgresSession{style: c.style, types: map[uint32]*postgresType{}, fieldTypes: map[string][]uint32{}}
+		s := &postgresSession{
+			style: c.style, refusesAmbiguous: c.refusesAmbiguous,
+			types: map[uint32]*postgresType{}, fieldTypes: map[string][]uint32{}, storedIn: map[string]map[int][]string{},
+		}
 		own.OnNotice = s.notice
 		conn, err := connect(ctx, own)
 		if err != nil {
@@ -104,6 +107,9 @@ type postgresSession struct {
 	types      map[uint32]*postgresType
 	// fieldTypes has the parameter types of each statement that has had a fieldText. They are kept for the lifetime of the session.
 	fieldTypes map[string][]uint32
+	// storedIn has the result of storingTypes for each statement that has had a field with a fraction.
+	storedIn         map[string]map[int][]string
+	refusesAmbiguous bool
 }
 
 // postgresSettings formats the name and value of each setting of a transaction. They fix the text format of values, whatever the server's

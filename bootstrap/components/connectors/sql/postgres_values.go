@@ -23,6 +23,9 @@ func (s *postgresSession) columns(fields []pgconn.FieldDescription) []column {
 		if field.DataTypeOID == pgtype.Float4OID || field.DataTypeOID == pgtype.Float8OID {
 			columns[i].special = infinity
 		}
+		if s.refusesAmbiguous && (field.DataTypeOID == pgtype.JSONOID || field.DataTypeOID == pgtype.JSONBOID) {
+			columns[i].form = distinctJSONForm
+		}
 		if field.DataTypeOID == pgtype.TimestampOID {
 			columns[i].form = columns[i].form.noting(s.assumesUTC)
 		}
@@ -139,6 +142,12 @@ func (s *postgresSession) encode(ctx context.Context, text string, values []any)
 func (s *postgresSession) unmarked(ctx context.Context, text string, i int, marked any) (any, error) {
 	value, isField := withoutMark(marked)
 	if !isField {
+		return value, nil
+	}
+	if err := s.checkScale(ctx, text, i, value); err != nil {
+		return nil, err
+	}
+	if _, isText := value.(string); !isText {
 		return value, nil
 	}
 	if s.fieldTypes[text] == nil {

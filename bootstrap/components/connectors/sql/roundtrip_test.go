@@ -19,6 +19,7 @@ import (
 var (
 	roundTripSeed = flag.Uint64("roundtrip.seed", 1, "the seed of the values in TestRoundTrip")
 	roundTripRows = flag.Int("roundtrip.rows", 24, "how many values of each type TestRoundTrip copies")
+	roundTripFull = flag.Bool("roundtrip.full", false, "TestRoundTrip copies each type in all runs")
 )
 
 // generated is a column type with values as SQL: first the edges, then random ones. explicit is the expression that states the encoding, for
@@ -131,7 +132,8 @@ var generatedInMySQL = []generated{
 type copyJob struct {
 	URL, Statement, Times string
 	Run                   int
-	Explicit              []string
+	// Explicit has an entry for each type to copy.
+	Explicit map[int]string
 }
 
 const copyJobVariable = "UNDERSTUDY_TEST_COPY"
@@ -142,6 +144,14 @@ var copyRuns = []struct{ zone, statement string }{
 	{"America/St_Johns", "insert into copies (c#, id, run, k) select $1, $2, $3, #"},
 	{"Pacific/Kiritimati", "update copies d set c# = $1 where d.id = $2 and d.run = $3"},
 	{"Africa/Monrovia", "call copy_#($1, $2, $3)"},
+}
+
+// runs returns the indexes in copyRuns for the k-th type. By default, only types that a zone may affect have all.
+func (g generated) runs(k int) []int {
+	if *roundTripFull || strings.Contains(g.name, "date") || strings.Contains(g.name, "time") {
+		return []int{0, 1, 2, 3}
+	}
+	return []int{k % len(copyRuns)}
 }
 
 // What the service reads, the producer writes back so that the server finds it equal. Only ambiguous text may fail instead, and is
@@ -158,12 +168,14 @@ func TestRoundTrip(t *testing.T) {
 		}
 		fillOriginals(t, s, types)
 		for run, form := range copyRuns {
-			job := copyJob{URL: s.url, Statement: s.marks(form.statement), Run: run, Times: "utc"}
+			job := copyJob{URL: s.url, Statement: s.marks(form.statement), Run: run, Times: "utc", Explicit: map[int]string{}}
 			if s.isPostgres() && run%3 == 0 {
 				job.Times = "local"
 			}
-			for _, typ := range types {
-				job.Explicit = append(job.Explicit, typ.explicit)
+			for k, typ := range types {
+				if slices.Contains(typ.runs(k), run) {
+					job.Explicit[k] = typ.explicit
+				}
 			}
 			text, err := json.Marshal(job)
 			must(t, err)
@@ -226,10 +238,14 @@ func compareCopies(t *testing.T, s *server, types []generated) {
 		case typ.name == "float4": // its text has six digits
 			show = "(%s.c%d + 0e0)"
 		}
+		var runs []string
+		for _, run := range typ.runs(k) {
+			runs = append(runs, fmt.Sprintf("select %d as run", run))
+		}
 		original, copied := fmt.Sprintf(show, "o", k), fmt.Sprintf(show, "d", k)
 		queries = append(queries, fmt.Sprintf("select concat_ws(' ', 'column %d row', o.id, 'run', r.run, %s, 'became', %s) from originals o "+
-			"cross join (select 0 as run union select 1 union select 2 union select 3) r "+
-			"left join copies d on d.id = o.id and d.run = r.run and d.k in (%[1]d, -1) where d.id is null or not (%[2]s%[4]s%[3]s)", k, original, copied, same))
+			"cross join (%[5]s) r left join copies d on d.id = o.id and d.run = r.run and d.k in (%[1]d, -1) where d.id is null or not (%[2]s%[4]s%[3]s)",
+			k, original, copied, same, strings.Join(runs, " union ")))
 	}
 	if differences := strings.TrimSpace(s.ask(t, strings.Join(queries, "; "))); differences != "" {
 		t.Errorf("seed %d:\n%.3000s", *roundTripSeed, differences)

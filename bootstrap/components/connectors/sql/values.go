@@ -24,10 +24,16 @@ func parameters(part *component.Message, fields []bool) ([]any, error) {
 func plainAll(values []any, fields []bool) (list []any, err error) {
 	list = make([]any, len(values))
 	for i, value := range values {
-		if text, is := value.(string); is && i < len(fields) && fields[i] {
-			list[i] = fieldText(text)
-		} else if list[i], err = plain(value); err != nil {
+		if list[i], err = plain(value); err != nil {
 			return nil, component.Content(fmt.Errorf("value %d: %w", i+1, err))
+		}
+		if i < len(fields) && fields[i] {
+			switch value := value.(type) {
+			case string:
+				list[i] = fieldText(value)
+			case json.Number, float64:
+				list[i] = fieldNumber{value}
+			}
 		}
 	}
 	return list, nil
@@ -84,6 +90,8 @@ func sizeOf(value any) int {
 		return overhead + len(value)
 	case fieldText:
 		return overhead + len(value)
+	case fieldNumber:
+		return sizeOf(value.value)
 	case literal:
 		return overhead + len(value)
 	case []byte:

@@ -12,6 +12,8 @@ var (
 	plainStatement = regexp.MustCompile(`(?i)^[\s(]*(?:select|with|insert|replace|update|delete|merge)\b`)
 	// changingStatement matches one that certainly writes.
 	changingStatement = regexp.MustCompile(`(?i)^\s*(?:insert|replace|update|delete|merge)\b`)
+	// preparingQuery matches a query that may create a table or change the search path or the role.
+	preparingQuery = regexp.MustCompile(`(?is)^\s*select\b.*\b(?:into|set_config)\b`)
 )
 
 // verifyStatements has the server check the syntax, the names and the privileges of statements. It stops at a statement that may create what
@@ -25,6 +27,9 @@ func verifyStatements(ctx context.Context, l *link, d *dialect, texts []string) 
 			return inStatement(err, i)
 		} else if err != nil {
 			return fmt.Errorf("statement: %w", err)
+		}
+		if preparingQuery.MatchString(d.mask(text)) {
+			break
 		}
 	}
 	return nil
