@@ -306,3 +306,13 @@ func TestTryRefusesAPathThatLeavesItsFolder(t *testing.T) {
 	w.expect("try,w,good.json", exitOK, "a.txt")
 	w.expect("try,w,bad.json", exitError, "trust")
 }
+
+func TestTryAWorkflowThatWritesToAQueue(t *testing.T) {
+	w := newWorkbench(t)
+	w.write("adapter.yaml", `adapter: {id: a, compatibility: "0.6", channels: [{workflows: [
+  {id: accept, consumer: {fs: {directory: in}}, producer: {queue: {name: orders}}},
+  {id: send, consumer: {queue: {name: orders}}, producer: {fs: {directory: out}}}]}]}`)
+	w.write("order.json", `{"id": 4711}`)
+	w.expect("try,accept,order.json", exitOK, "queue", "4711")
+	w.expectNoEffects()
+}

@@ -204,7 +204,12 @@ type ServiceConfig struct {
 }
 
 // Check asks the factory about every component that has a type, and joins what it finds wrong. Nothing is built.
-func Check(cfg *Config, factory ports.Factory) error {
+func Check(cfg *Config, factory ports.Factory) error { return check(cfg, factory, true) }
+
+// CheckExcerpt is Check for an adapter with only some of its workflows. The other end of a queue may be in those that are left out.
+func CheckExcerpt(cfg *Config, factory ports.Factory) error { return check(cfg, factory, false) }
+
+func check(cfg *Config, factory ports.Factory, complete bool) error {
 	var faults []error
 	for spec := range cfg.Specs {
 		found, err := checkSpec(factory, spec)
@@ -213,8 +218,10 @@ func Check(cfg *Config, factory ports.Factory) error {
 	if errors.Join(faults...) != nil {
 		return errors.Join(faults...)
 	}
-	faults = slices.Concat(checkStreams(cfg, factory), checkResponses(cfg, factory), checkState(cfg, factory), checkQueues(cfg, factory),
-		checkOrderBy(cfg, factory))
+	faults = slices.Concat(checkStreams(cfg, factory), checkResponses(cfg, factory), checkState(cfg, factory), checkOrderBy(cfg, factory))
+	if complete {
+		faults = append(faults, checkQueues(cfg, factory)...)
+	}
 	if whole, is := factory.(interface {
 		CheckTogether(iter.Seq[ports.Spec]) []error
 	}); is {

@@ -69,7 +69,7 @@ func New(ctx context.Context, cfg *spec.Config, factory *components.Factory, opt
 	specs := append(t.services(), t.workflow.Producer)
 	t.passing = specs[:spec.Passing(specs, t.handler, factory.Traits)]
 	specs = append(specs, t.handler.Steps()...)
-	if err := spec.Check(t.alone(cfg), factory); err != nil {
+	if err := spec.CheckExcerpt(t.alone(cfg), factory); err != nil {
 		return t, err
 	}
 	for _, s := range specs {
