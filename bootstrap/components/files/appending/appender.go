@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -296,21 +295,25 @@ func (a *Appender) examine(earlier *attempt, path string, current uint64) remain
 		i := slices.IndexFunc(others, func(other fs.DirEntry) bool {
 			return a.config.Identify(filepath.Join(dir, other.Name())) == earlier.file
 		})
-		if i < 0 {
-			return remains{}
+		if i < 0 { // mounts of a share may identify one file differently
+			return remains{whole: earlier.sameName && earlier.isIn(path, min(sizeOf(path), earlier.nameLimit))}
 		}
 		path = filepath.Join(dir, others[i].Name())
 	}
+	limit := min(sizeOf(path), earlier.limit)
+	if limit < earlier.offset {
+		return remains{}
+	}
+	return remains{earlier.isIn(path, limit), path}
+}
+
+// sizeOf returns -1 for a file that cannot be examined.
+func sizeOf(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {
-		return remains{}
+		return -1
 	}
-	room := min(info.Size(), earlier.limit) - earlier.offset
-	if room < 0 {
-		return remains{}
-	}
-	whole := earlier.size > 0 && earlier.size <= room && crc32.ChecksumIEEE(readAt(path, earlier.offset, earlier.size)) == earlier.sum
-	return remains{whole, path}
+	return info.Size()
 }
 
 // lacksSeparator reports whether another writer has left a file of this size without its last separator.

@@ -23,6 +23,8 @@ type target struct {
 	confirms, written, retried bool
 	failure                    error
 	seen                       []os.FileInfo
+	// mount changes the identities of all files.
+	mount uint64
 }
 
 func newTarget(t *testing.T) *target {
@@ -76,7 +78,7 @@ func (f *target) identify(path string) uint64 {
 	info, err := os.Stat(path)
 	f.must(err)
 	f.seen = append(f.seen, info)
-	return 1 + uint64(slices.IndexFunc(f.seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }))
+	return f.mount<<32 + 1 + uint64(slices.IndexFunc(f.seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }))
 }
 
 // rotate moves the file away, and begins a new one.
@@ -226,4 +228,29 @@ func TestIndexWithoutTrailers(t *testing.T) {
 	f.cut(2)
 	f.append("a=1", "b=2")
 	f.expect("1\n2\n")
+}
+
+func TestNextMasterHasAnotherMount(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(*target)
+		want      string
+		inDoubt   bool
+	}{
+		"written":             {func(*target) {}, "1\n2\n", false},
+		"others have written": {func(f *target) { f.append("c=3") }, "1\n2\n3\n", false},
+		"emptied":             {func(f *target) { f.cut(0) }, "", true},
+		"equal messages":      {func(f *target) { f.cut(0); f.append("y=1", "z=2") }, "1\n2\n", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTarget(t)
+			f.append("a=1", "b=2")
+			f.mount++
+			c.meanwhile(f)
+			f.mount++
+			f.append("a=1", "b=2")
+			if f.expect(c.want); (f.failure != nil) != c.inDoubt {
+				t.Errorf("the result is %v", f.failure)
+			}
+		})
+	}
 }

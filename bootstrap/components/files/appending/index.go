@@ -122,6 +122,14 @@ type attempt struct {
 	// The text was to be written at offset. Its size is 0 if it is unknown. The bytes from limit on belong to later writes.
 	offset, size, limit int64
 	sum                 uint32
+	// sameName is set if its file had the name of this append. nameLimit is limit for all files that have had that name.
+	sameName  bool
+	nameLimit int64
+}
+
+// isIn reports whether a file has the whole text, before a limit.
+func (a *attempt) isIn(path string, limit int64) bool {
+	return a.size > 0 && a.size <= limit-a.offset && crc32.ChecksumIEEE(readAt(path, a.offset, a.size)) == a.sum
 }
 
 // place is where a part was to be written. The bytes from limit on belong to later parts.
@@ -166,12 +174,13 @@ func (x *index) find(parts []Part, current uint64) (map[int]place, error) {
 		return math.MaxInt64
 	}
 	var write *attempt
+	nameLimit := int64(math.MaxInt64)
 	for at, first := len(records)-recordSize, len(records); at >= 0 && len(wanted) > 0; at -= recordSize {
 		key, name, offset := sum(records[at:]), sum(records[at+digestSize:]), int64(binary.BigEndian.Uint64(records[at+2*digestSize:]))
 		switch {
 		case offset < 0:
 			if write, first = readTrailer(records[:at+recordSize]); write != nil {
-				write.limit = limitOf(write.file)
+				write.limit, write.nameLimit = limitOf(write.file), nameLimit
 			}
 			continue
 		case at >= first:
@@ -179,6 +188,9 @@ func (x *index) find(parts []Part, current uint64) (map[int]place, error) {
 			write = &attempt{file: current}
 		default:
 			continue
+		}
+		if name == x.name {
+			write.sameName, nameLimit = true, min(offset, nameLimit)
 		}
 		if i, is := wanted[key]; is {
 			places[i] = place{offset, limitOf(write.file), write}
