@@ -25,6 +25,9 @@ const (
 	maxElement = 16 << 20
 )
 
+// The parser keeps the attributes of a tag, and the open elements, in many times the memory of their text.
+const maxAttributes, maxDepth = 100_000, 100
+
 // archive has the parts of a workbook by their names in lower case.
 type archive map[string]*zip.File
 
@@ -133,11 +136,48 @@ func (a archive) decode(name string, limit uint64, into any) error {
 		return damaged(part, err)
 	}
 	defer source.Close()
-	if err := xml.NewDecoder(source).Decode(into); err != nil {
+	if err := xml.NewTokenDecoder(&shallowXML{decoder: xml.NewDecoder(&boundedTags{Reader: source})}).Decode(into); err != nil {
 		return damaged(part, err)
 	}
 	_, err = io.Copy(io.Discard, source) // for the checksum
 	return damaged(part, err)
+}
+
+// shallowXML fails for elements that are nested deeper than maxDepth.
+type shallowXML struct {
+	decoder *xml.Decoder
+	depth   int
+}
+
+func (s *shallowXML) Token() (xml.Token, error) {
+	token, err := s.decoder.RawToken()
+	switch token.(type) {
+	case xml.StartElement:
+		if s.depth++; s.depth > maxDepth {
+			return nil, fmt.Errorf("elements are nested more than %d deep, which is the limit", maxDepth)
+		}
+	case xml.EndElement:
+		s.depth--
+	}
+	return token, err
+}
+
+// boundedTags fails for XML that has more than about maxAttributes equals signs before the next tag. The text of a cell is too short for that.
+type boundedTags struct {
+	io.Reader
+	signs int
+}
+
+func (b *boundedTags) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	tag := bytes.LastIndexByte(p[:n], '<')
+	if tag >= 0 {
+		b.signs = 0
+	}
+	if b.signs += bytes.Count(p[tag+1:n], []byte("=")); b.signs > maxAttributes {
+		return 0, fmt.Errorf("an element has more than %d attributes or equals signs, which is the limit", maxAttributes)
+	}
+	return n, err
 }
 
 // verify compares a part with its checksum.

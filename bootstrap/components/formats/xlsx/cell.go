@@ -58,10 +58,7 @@ func (b *workbook) figureOf(stored string, iso bool, style string) (csv.Cell, er
 		return csv.Cell{}, fmt.Errorf("is damaged: there is no style %.20q", style)
 	}
 	if iso {
-		if shown == kindDate {
-			stored = strings.TrimSuffix(stored, "T00:00:00")
-		}
-		return csv.Cell{Text: []byte(stored)}, nil
+		return csv.Cell{Text: []byte(formatISO(stored, shown))}, nil
 	}
 	number, err := strconv.ParseFloat(stored, 64)
 	if err != nil || math.IsNaN(number) || math.IsInf(number, 0) {

@@ -20,6 +20,8 @@ const (
 	kindDateTime
 	kindTime
 	kindDuration
+	// kindDateOrTime is a date in some languages, and a time in others.
+	kindDateOrTime
 )
 
 // kindOfBuiltin knows the formats that a workbook names only by their number, including those for East Asia and Thailand.
@@ -30,7 +32,9 @@ func kindOfBuiltin(id int) numberKind {
 		return kindDateTime
 	case id == 46, id == 79:
 		return kindDuration
-	case within(18, 21), within(32, 35), id == 45, id == 47, id == 55, id == 56, within(75, 80):
+	case id == 34, id == 35, id == 52, id == 53, id == 55, id == 56:
+		return kindDateOrTime
+	case within(18, 21), id == 32, id == 33, id == 45, id == 47, within(75, 80):
 		return kindTime
 	case within(14, 17), within(27, 36), within(50, 58), within(71, 81):
 		return kindDate
@@ -44,13 +48,15 @@ var (
 	elapsed  = regexp.MustCompile(`\[(h+|m+|s+)\]`)
 	// brackets hold colours, conditions, currencies and languages.
 	brackets = regexp.MustCompile(`\[[^\]]*\]`)
+	// exceptions are first sections such as [=0]""; that show a fixed text for some values. They have lost their literals.
+	exceptions = regexp.MustCompile(`^(?:(?:\[[a-z]+\d*\])?\[[<=>][^\]]*\](?:\[[a-z]+\d*\])?[ -]*;)+`)
 	// fractionOfSecond has the only zeros in the format of a time.
 	fractionOfSecond = regexp.MustCompile(`s[.,]0+`)
 )
 
-// kindOfCode classifies a format such as dd.mm.yyyy by its first section.
+// kindOfCode classifies a format such as dd.mm.yyyy by the first section that shows the value.
 func kindOfCode(code string) numberKind {
-	code, _, _ = strings.Cut(literals.ReplaceAllString(strings.ToLower(code), ""), ";")
+	code, _, _ = strings.Cut(exceptions.ReplaceAllString(literals.ReplaceAllString(strings.ToLower(code), ""), ""), ";")
 	if elapsed.MatchString(code) {
 		return kindDuration
 	}
@@ -103,7 +109,7 @@ func (c calendar) format(days float64, shown numberKind) (string, error) {
 	switch {
 	case shown == kindDuration:
 		return formatDuration(millis), nil
-	case shown == kindTime && millis >= 0 && millis < dayMillis:
+	case (shown == kindTime || shown == kindDateOrTime) && millis >= 0 && millis < dayMillis:
 		return time.UnixMilli(millis).UTC().Format(timeLayout), nil
 	case shown == kindTime && millis < march1900*dayMillis: // a difference or a sum of times
 		return formatDuration(millis), nil
@@ -116,13 +122,31 @@ func (c calendar) format(days float64, shown numberKind) (string, error) {
 		millis += dayMillis
 	}
 	at := time.UnixMilli(c.epoch().UnixMilli() + millis).UTC()
-	switch {
-	case at.Year() < 1 || at.Year() > 9999:
+	if at.Year() < 1 || at.Year() > 9999 {
 		return "", noDate(days)
-	case shown == kindDate && millis%dayMillis == 0:
-		return at.Format(dateLayout), nil
 	}
-	return at.Format(dateTimeLayout), nil
+	return formatDate(at, shown), nil
+}
+
+func formatDate(at time.Time, shown numberKind) string {
+	if shown != kindDateTime && shown != kindTime && at.UnixMilli()%dayMillis == 0 {
+		return at.Format(dateLayout)
+	}
+	return at.Format(dateTimeLayout)
+}
+
+// formatISO gives a date or a time that is stored as text the form that it would have as a number. Anything else, such as a timestamp
+// with a zone, stays as it is.
+func formatISO(stored string, shown numberKind) string {
+	for _, layout := range []string{dateLayout, dateTimeLayout} {
+		if at, err := time.Parse(layout, stored); err == nil {
+			return formatDate(at.Round(time.Millisecond), shown)
+		}
+	}
+	if at, err := time.Parse(timeLayout, strings.TrimPrefix(stored, "T")); err == nil && at.Round(time.Millisecond).Day() == at.Day() {
+		return at.Round(time.Millisecond).Format(timeLayout)
+	}
+	return stored
 }
 
 func noDate(days float64) error {

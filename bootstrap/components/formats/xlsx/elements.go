@@ -34,7 +34,7 @@ func openElements(part *zip.File, offset int64) (*elements, error) {
 		return nil, err
 	}
 	e := &elements{source: &io.LimitedReader{R: source, N: maxElement}, start: offset}
-	e.decoder = xml.NewDecoder(bufio.NewReaderSize(e.source, 32<<10))
+	e.decoder = xml.NewDecoder(bufio.NewReaderSize(&boundedTags{Reader: e.source}, 32<<10))
 	return e, nil
 }
 
@@ -133,8 +133,8 @@ type sharedTexts struct {
 	ends []uint32
 }
 
-// readSharedTexts takes "" for a workbook that has none.
-func readSharedTexts(parts archive, name string) (*sharedTexts, error) {
+// readSharedTexts takes "" for a workbook that has none. It calls reserve with the bytes by which they grow.
+func readSharedTexts(parts archive, name string, reserve func(int64) error) (*sharedTexts, error) {
 	texts := &sharedTexts{}
 	if name == "" {
 		return texts, nil
@@ -145,7 +145,7 @@ func readSharedTexts(parts archive, name string) (*sharedTexts, error) {
 	}
 	source, err := openElements(part, 0)
 	if err == nil {
-		err = texts.read(source)
+		err = texts.read(source, reserve)
 	}
 	if _, tooLarge := errors.AsType[*budget.LimitError](err); tooLarge {
 		return nil, fmt.Errorf("the texts of the workbook are too large: %w", err)
@@ -153,8 +153,10 @@ func readSharedTexts(parts archive, name string) (*sharedTexts, error) {
 	return texts, damaged(part, err)
 }
 
-func (t *sharedTexts) read(source *elements) error {
+func (t *sharedTexts) read(source *elements, reserve func(int64) error) error {
+	const step = 1 << 20
 	var item content
+	var reserved int64
 	for {
 		_, found, err := source.next("sst", "si")
 		if err != nil {
@@ -169,7 +171,11 @@ func (t *sharedTexts) read(source *elements) error {
 		}
 		t.all = append(t.all, unescape(item.text)...)
 		t.ends = append(t.ends, uint32(len(t.all))) // it is below maxPart
-		if err := budget.CheckSize(int64(len(t.all)) + 4*int64(len(t.ends))); err != nil {
+		size := int64(len(t.all)) + 4*int64(len(t.ends))
+		if err = budget.CheckSize(size); err == nil && size-reserved >= step {
+			err, reserved = reserve(size-reserved), size
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -4,13 +4,17 @@ import (
 	"archive/zip"
 	"bytes"
 	"encoding/json"
+	"log/slog"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/redpanda-data/benthos/v4/public/service"
 	"github.com/xuri/excelize/v2"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native/nativetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func oneCell(cell string) string { return table("name") + "<row>" + cell + "</row>" }
@@ -84,10 +88,50 @@ func TestPropertiesOfTheWorkbook(t *testing.T) {
 	}
 }
 
+func TestDatesThatAreStoredAsText(t *testing.T) {
+	for _, c := range []struct{ style, stored, want string }{
+		{asDate, "2026-03-31T00:00:00.000", "2026-03-31"},
+		{asDateTime, "2026-03-31", "2026-03-31T00:00:00"},
+		{asDateTime, "2026-03-31T08:29:59.99999979045242", "2026-03-31T08:30:00"},
+		{asDateTime, "2026-03-31T08:30:00+02:00", "2026-03-31T08:30:00+02:00"},
+		{asTime, "08:30:00.0000000000017100", "08:30:00"},
+	} {
+		expectValue(t, c.stored, zipOf(partsOf(oneCell(`<c t="d"`+c.style+"><v>"+c.stored+"</v></c>"))), strconv.Quote(c.want))
+	}
+}
+
+func TestFormatsThatDependOnTheLanguage(t *testing.T) {
+	for _, id := range []string{"34", "35", "52", "53", "55", "56"} {
+		for stored, want := range map[string]string{"46112": `"2026-03-31"`, "0.5": `"12:00:00"`} {
+			expectValue(t, id, edited(oneCell("<c"+asDate+"><v>"+stored+"</v></c>"), "xl/styles.xml", `"14"`, strconv.Quote(id)), want)
+		}
+	}
+}
+
+func TestSheetWithoutAPart(t *testing.T) {
+	for attributes, want := range map[string]string{`state="veryHidden" r:id=""`: `"a"`, `r:id=""`: failed + "has no part"} {
+		expectValue(t, attributes, edited(table("name", "a"), "xl/workbook.xml", "<sheets>", `<sheets><sheet name="Module1" `+attributes+"/>"), want)
+	}
+}
+
+func TestServiceReservesTheSharedTexts(t *testing.T) {
+	const size = 2 << 20
+	log := slog.New(slog.DiscardHandler)
+	memory := budget.New(1<<30, log)
+	reservation := memory.Empty()
+	defer reservation.Release()
+	file := edited(table("name", "a"), "xl/texts.xml", "<sst>", "<sst><si><t>"+strings.Repeat("x", size)+"</t></si>")
+	s := must(nativetest.Build(Components(), "xlsx", "{}", component.Env{Logger: log}))
+	must(s.Each(budget.With(t.Context(), reservation), service.NewMessage([]byte(file))))
+	if got := memory.Usage().Used; got < size {
+		t.Errorf("%d bytes are reserved for texts of %d", got, size)
+	}
+}
+
 func TestKindsOfFormats(t *testing.T) {
 	for want, codes := range map[numberKind][]string{
 		kindPlain:    {"General", "Standard", "@", "0.00E+00", `#,##0 "days"`, `0\ \m`, "[Red]0;[Blue]-0", "[$CHF-807] #,##0", "0 kg/m", `_-* #,##0_-`, `"yes";;"no"`},
-		kindDate:     {"DD.MM.YYYY", `[$-F800]dddd\,\ mmmm\ dd\,\ yyyy`, "mmm", `yyyy"年"m"月"d"日";@`},
+		kindDate:     {"DD.MM.YYYY", `[=0]"";dd.mm.yyyy`, `[$-F800]dddd\,\ mmmm\ dd\,\ yyyy`, "mmm", `yyyy"年"m"月"d"日";@`},
 		kindDateTime: {"yyyy-mm-dd h:mm:ss", "dd/mm/yy hh:mm:ss.000"},
 		kindTime:     {"h:mm AM/PM", "mm:ss.0", "[$-F400]h:mm:ss"},
 		kindDuration: {"[hh]:mm:ss", "[mm]"},
@@ -174,6 +218,9 @@ func TestRefusals(t *testing.T) {
 		{zipOf(many), "list of the workbook's parts"},
 		{withSize(3 << 30), "the limit is 2147483648"},
 		{withSize(40 << 20), "more than 200 times its size"},
+		{edited("", "xl/styles.xml", "<numFmts>", strings.Repeat("<a>", 1000)), "nested more than 100 deep"},
+		{edited("", "xl/styles.xml", "<numFmts", "<numFmts"+strings.Repeat(` a=""`, 2*maxAttributes)), "more than 100000 attributes"},
+		{zipOf(partsOf("<row" + strings.Repeat(` a=""`, 2*maxAttributes) + "/>")), "more than 100000 attributes"},
 		{withSize(10), "not a valid zip file"},
 		{zipOf(partsOf(table(strings.Repeat("x", maxElement+1<<20)))), "bytes of XML, which is the limit"},
 		{zipOf(partsOf(`<row r="1048577"/>`)), "more than 1048576 rows"},

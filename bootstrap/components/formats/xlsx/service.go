@@ -10,6 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats/csv"
@@ -36,7 +37,8 @@ func (s *readService) read(ctx context.Context, m *service.Message) (service.Mes
 	if name, found := m.MetaGet("fs_name"); found {
 		log = log.With("file", name)
 	}
-	rows, err := s.splitter.Open(interruptible{bytes.NewReader(content), ctx.Err}, int64(len(content)), csv.Position{}, log)
+	reserve := func(more int64) error { return budget.Grow(ctx, more) }
+	rows, err := s.splitter.open(interruptible{bytes.NewReader(content), ctx.Err}, int64(len(content)), csv.Position{}, log, reserve)
 	if err != nil {
 		return nil, fmt.Errorf("xlsx: %w", err)
 	}

@@ -51,7 +51,7 @@ type relation struct {
 }
 
 // openWorkbook prepares the sheet with a name, or the first visible one for "".
-func openWorkbook(file io.ReaderAt, size int64, sheet string) (*workbook, error) {
+func openWorkbook(file io.ReaderAt, size int64, sheet string, reserve func(bytes int64) error) (*workbook, error) {
 	parts, err := openArchive(file, size)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func openWorkbook(file io.ReaderAt, size int64, sheet string) (*workbook, error)
 	if book.styles, err = readStyles(parts, targetOf(relations, "styles")); err != nil {
 		return nil, err
 	}
-	book.texts, err = readSharedTexts(parts, targetOf(relations, "sharedStrings"))
+	book.texts, err = readSharedTexts(parts, targetOf(relations, "sharedStrings"), reserve)
 	return book, err
 }
 
@@ -135,14 +135,14 @@ func (b *workbook) chooseSheet(parts archive, sheets []sheetXML, relations []rel
 	target := ""
 	for _, sheet := range sheets {
 		r, found := byID[sheet.Relation]
-		if !found {
+		visible := sheet.State == "" || sheet.State == "visible"
+		if !found && (visible || sheet.Relation != "") { // Excel lists the modules of old macros as hidden sheets without a part
 			return fmt.Errorf("the workbook is damaged: the sheet %.40q has no part", sheet.Name)
 		}
 		if r.Type != "worksheet" {
 			continue
 		}
 		b.sheetNames = append(b.sheetNames, sheet.Name)
-		visible := sheet.State == "" || sheet.State == "visible"
 		if target == "" && (wanted == "" && visible || strings.EqualFold(sheet.Name, wanted)) {
 			target, b.sheetName = r.Target, sheet.Name
 		}

@@ -64,7 +64,11 @@ func NewSplitter(config *component.Config) (*Splitter, error) {
 
 // Open continues a workbook at a position. It reads the file in a few long runs, and keeps only the texts that the cells share.
 func (s *Splitter) Open(file io.ReaderAt, size int64, at csv.Position, log *slog.Logger) (*csv.Rows, error) {
-	book, err := openWorkbook(file, size, s.sheet)
+	return s.open(file, size, at, log, func(int64) error { return nil }) // a consumer reads one file at a time, and no message owns its texts
+}
+
+func (s *Splitter) open(file io.ReaderAt, size int64, at csv.Position, log *slog.Logger, reserve func(bytes int64) error) (*csv.Rows, error) {
+	book, err := openWorkbook(file, size, s.sheet, reserve)
 	if err != nil {
 		return nil, err
 	}
