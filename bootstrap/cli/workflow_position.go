@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,6 +57,19 @@ func newWorkflowPositionCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
+const futureText = "the position is in the future, so nothing that changes until then is read"
+
+// isInFuture recognises a mistyped year or offset in --set or the option start. It allows a minute between the clocks.
+func isInFuture(p *controlv1.ReadPosition) bool {
+	latest := time.Now().Add(time.Minute)
+	if at, err := time.Parse(time.RFC3339, p.GetValue()); err == nil {
+		return at.After(latest)
+	}
+	const largestOffset = 14 * time.Hour
+	at, err := time.Parse(time.DateTime, strings.Replace(p.GetValue(), "T", " ", 1))
+	return err == nil && at.After(latest.Add(largestOffset))
+}
+
 func printPosition(w io.Writer, r *controlv1.WorkflowPositionResponse) error {
 	p, t := r.GetPosition(), &rows{facts: facts{screen: screenOf(w)}}
 	t.row("position", "%s", cmp.Or(p.GetValue(), beginningOfSource))
@@ -73,6 +87,9 @@ func printPosition(w io.Writer, r *controlv1.WorkflowPositionResponse) error {
 	if p.GetWaiting() {
 		t.add(warn, "waits", "newer items are read when the overlap has passed")
 	}
+	if isInFuture(p) {
+		t.add(warn, "skips", futureText)
+	}
 	if p.GetRefusal() != "" {
 		t.add(bad, "not in use", p.Refusal)
 	}
@@ -89,6 +106,9 @@ func positionText(p *controlv1.ReadPosition) string {
 	text += fmt.Sprintf(", lag %s", time.Duration(p.LagNanos).Round(time.Second))
 	if p.Waiting {
 		text += fmt.Sprintf("; it waits at its limit of %d items within the overlap", p.Limit)
+	}
+	if isInFuture(p) {
+		text += "; " + futureText
 	}
 	return text
 }

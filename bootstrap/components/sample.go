@@ -67,15 +67,23 @@ func (f *Factory) ReadSample(ctx context.Context, consumer ports.Spec, sample Sa
 // withAliases adds the aliases of a sample to its note. A trial has no mirror, so it processes repeats too.
 func withAliases(note string, messages []ports.Delivery) string {
 	var aliases []string
+	var repeated string
 	for i := range messages {
-		if messages[i].Alias != "" {
-			aliases = append(aliases, messages[i].Alias)
+		alias := messages[i].Alias
+		if slices.Contains(aliases, alias) {
+			repeated = alias
+		}
+		if alias != "" {
+			aliases = append(aliases, alias)
 		}
 	}
 	if len(aliases) == 0 {
 		return note
 	}
 	text := "message-id gives " + strings.Join(aliases, ", ") + "; a node does not deliver a message with a value that it has received before"
+	if repeated != "" {
+		text += ". So it would deliver ONLY THE FIRST message with " + repeated + "; if they are lines of one order, add the line number to message-id"
+	}
 	return strings.TrimPrefix(note+"; "+text, "; ")
 }
 

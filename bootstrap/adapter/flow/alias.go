@@ -34,7 +34,8 @@ func (a admission) amend() bool {
 func amendmentFault(alias string) error {
 	return &component.ExplainedError{Reason: component.ErrIDReused.Error(), Err: component.Content(fmt.Errorf(
 		"an earlier message with the message-id %s had other content, or was not delivered; a retry delivers this one. If amendments are usual, "+
-			"add their version to message-id; if only a timestamp or the like changes, set repeats: may-differ", cmp.Or(alias, "of this one")))}
+			"add their version to message-id; if an order has several lines, add the line number; if only a timestamp or the like changes, "+
+			"set repeats: may-differ", cmp.Or(alias, "of this one")))}
 }
 
 // isAmendment reports whether the mirror has received the message as an amendment.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
@@ -52,7 +53,7 @@ func (s *historyHandler) ShowHistory(ctx context.Context, request *historyv1.Sho
 	if err != nil || !request.Payload {
 		return out, historyError(err)
 	}
-	parts, missing, err := keptParts(payload)
+	parts, missing, err := keptParts(payload, out.GetMessage().GetOutcome())
 	if err != nil {
 		return nil, grpcError(err)
 	}
@@ -69,7 +70,10 @@ func (s *historyHandler) ShowHistory(ctx context.Context, request *historyv1.Sho
 }
 
 // keptParts returns the parts of a payload from the history, or why the history lacks their content.
-func keptParts(payload []byte) (parts []failedstore.Part, missing string, err error) {
+func keptParts(payload []byte, outcome string) (parts []failedstore.Part, missing string, err error) {
+	if payload == nil && outcome == string(ports.OutcomeRepeat) {
+		return nil, "this message was skipped as a repeat, so the history has no payload of it; use the earlier message that it repeats", nil
+	}
 	if payload == nil {
 		return nil, "the history has no payload of this message; a workflow keeps payloads only with the setting history: payloads", nil
 	}
@@ -98,7 +102,7 @@ func (s *historyHandler) resend(ctx context.Context, request *historyv1.ResendHi
 	if err != nil {
 		return nil, historyError(err)
 	}
-	if _, missing, err := keptParts(payload); err != nil {
+	if _, missing, err := keptParts(payload, original.GetMessage().GetOutcome()); err != nil {
 		return nil, grpcError(err)
 	} else if missing != "" {
 		return nil, status.Error(codes.FailedPrecondition, missing)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -19,8 +20,17 @@ func TestStreamedFileHasNoKeptContent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, missing, err := keptParts(payload); err != nil || (missing != "") != streamed {
+		if _, missing, err := keptParts(payload, "delivered"); err != nil || (missing != "") != streamed {
 			t.Errorf("%v: missing is %q, and the error %v", kind, missing, err)
+		}
+	}
+}
+
+// A repeat has no payload even with history: payloads, so that setting is no remedy.
+func TestMissingPayloadHasItsReason(t *testing.T) {
+	for outcome, want := range map[string]string{"repeat": "skipped as a repeat", "delivered": "history: payloads"} {
+		if _, missing, err := keptParts(nil, outcome); err != nil || !strings.Contains(missing, want) {
+			t.Errorf("%s: missing is %q, and the error %v", outcome, missing, err)
 		}
 	}
 }

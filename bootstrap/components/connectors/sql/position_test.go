@@ -443,6 +443,24 @@ func TestPositionOptions(t *testing.T) {
 	}
 }
 
+func TestPositionWarnsOfSwappedColumns(t *testing.T) {
+	for columns, want := range map[string]string{
+		"[id, updated_at]":                 "write [updated_at, id]",
+		"[order_no, line, last_modified]":  "write [last_modified, order_no, line]",
+		`['"OrderId"', '"ChangedOn"']`:     `write ["ChangedOn", "OrderId"]`,
+		"[updated_at, id]":                 "",
+		"[id, created_at]":                 "",
+		"[change_id, changed_at]":          "",
+		"[version, account_id, update_no]": "",
+	} {
+		consumer := buildFollower(t, "url: postgres://127.0.0.1/shop", "table: orders", "position: "+columns)
+		surveyor, _ := consumer.positioned.(component.Surveyor)
+		if found := surveyor.Survey(); (len(found) == 0) != (want == "") || !strings.Contains(fmt.Sprint(found), want) {
+			t.Errorf("%s: got %v, want %q", columns, found, want)
+		}
+	}
+}
+
 func TestPositionSurvivesANewPassword(t *testing.T) {
 	state := &savedState{}
 	ctx := component.WithHost(t.Context(), state)

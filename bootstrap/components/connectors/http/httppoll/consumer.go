@@ -40,6 +40,7 @@ var (
 
 func newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
 	fetcher, err := httpclient.NewFetcher(options, env)
+	checkVariables(options)
 	c := &Consumer{
 		source: newSource(fetcher, newLayout(options)), start: readStart(options), rateLimit: options.String("rate_limit"),
 		timing: readTiming(options, env), moved: make(chan struct{}, 1),
