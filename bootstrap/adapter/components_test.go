@@ -240,9 +240,10 @@ type consumer struct {
 	opening func(ctx context.Context)
 	// connectsAt is the time until which it has no connection.
 	connectsAt time.Time
+	positioner component.Positioner
 }
 
-func (*consumer) Positioner() component.Positioner { return nil }
+func (c *consumer) Positioner() component.Positioner { return c.positioner }
 
 func (c *consumer) Backlog() (component.Backlog, bool) {
 	if backlog := c.backlog.Load(); backlog != nil {

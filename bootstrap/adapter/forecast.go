@@ -68,7 +68,7 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	if otherLevel { // the next term builds the unchanged workflows at this level too
 		clear(stay)
 	}
-	policies, err := b.policies(ctx, a.root, cfg, stay)
+	policies, err := b.policies(ctx, a.root, cfg, stay, func(w *workflow) { lines = append(lines, r.positionForecast(ctx, w)...) })
 	if err != nil {
 		return nil, err
 	}
@@ -104,14 +104,15 @@ func (a *Adapter) Forecast(ctx context.Context, cfg *spec.Config, factory ports.
 	return lines, err
 }
 
-// policies builds the workflows that do not stay, closes them unopened, and returns their policies by their ids.
-func (b *builder) policies(ctx context.Context, root *node, cfg *spec.Config, stay map[string]*unit) (map[string]*flow.Policy, error) {
+// policies builds the workflows that do not stay, shows them to visit, closes them unopened, and returns their policies by their ids.
+func (b *builder) policies(ctx context.Context, root *node, cfg *spec.Config, stay map[string]*unit, visit func(*workflow)) (map[string]*flow.Policy, error) {
 	policies := map[string]*flow.Policy{}
 	for _, c := range cfg.Channels {
 		parent := b.channel(root, &spec.ChannelConfig{ID: c.ID}, nil) // on-errors do not affect where a message continues
 		for i := range c.Workflows {
 			if w := &c.Workflows[i]; stay[w.ID] == nil {
 				built := b.workflow(parent, w, &stats.Workflow{})
+				visit(built)
 				policies[w.ID], b.errs = &built.Policy, append(b.errs, built.node.close(ctx))
 			}
 		}

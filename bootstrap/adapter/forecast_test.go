@@ -1,6 +1,7 @@
 package adapter_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A message without a route, as 0.3.0 records it, waits after service-2. A reload must not make it repeat or skip a service.
@@ -118,6 +120,38 @@ func (w *world) forecast(t *testing.T, a *adapter.Adapter, text string) (string,
 }
 
 func renamedWorkflow() string { return strings.Replace(workflowText(""), "id: w", "id: v", 1) }
+
+type fixedPosition component.Position
+
+func (p *fixedPosition) Position(context.Context) (component.Position, error) {
+	return component.Position(*p), nil
+}
+
+func (*fixedPosition) SetPosition(context.Context, string) error { return nil }
+
+func TestForecastOfAPosition(t *testing.T) {
+	changed, added := workflowText("services: [{do: a}]"), renamedWorkflow()
+	for _, c := range []struct {
+		position   fixedPosition
+		text, want string
+	}{
+		{fixedPosition{Value: "7"}, changed, ""},
+		{fixedPosition{Value: "7", Refusal: "changed"}, changed, "workflow w: it would read nothing until its position is set: changed"},
+		{fixedPosition{}, added, "workflow v: it has no position yet, and would read its whole source"},
+		{fixedPosition{Value: "7"}, added, "workflow v: it would begin to read at the position 7"},
+	} {
+		scenario(t, func(t *testing.T, w *world) {
+			w.source().positioner = &c.position
+			w.factory.consumers["orders/files/v/consumer"] = w.source()
+			a := w.start(t, workflowText(""))
+			got, err := w.forecast(t, a, c.text)
+			if first, _, _ := strings.Cut(got, "\n"); err != nil || first != c.want {
+				t.Errorf("got %q, %v; want %q", got, err, c.want)
+			}
+			stop(t, a)
+		})
+	}
+}
 
 func TestRenameWaitsForUnfinishedMessages(t *testing.T) {
 	for level, want := range map[string]string{"0.4": "v started", "0.5": "w started"} {

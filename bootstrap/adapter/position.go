@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -78,4 +79,28 @@ func (a *Adapter) positionOf(w *workflow) *component.Position {
 		return nil // the consumer fails for the same reason
 	}
 	return &position
+}
+
+// positionForecast describes where a workflow that is built from the next adapter file would begin to read, unless it just continues.
+func (r *run) positionForecast(ctx context.Context, w *workflow) []string {
+	if w.Consumer == nil || w.Consumer.Positioner() == nil {
+		return nil
+	}
+	position, err := w.Consumer.Positioner().Position(r.consumerContext(ctx))
+	continues := slices.ContainsFunc(r.adapter.units(), func(u *unit) bool {
+		before := u.shown.Load()
+		return before.Config.Consumer.Path == w.Config.Consumer.Path && before.Consumer.Positioner() != nil
+	})
+	prefix := "workflow " + w.Config.ID + ": "
+	switch {
+	case err != nil:
+		return []string{prefix + err.Error()}
+	case position.Refusal != "":
+		return []string{prefix + "it would read nothing until its position is set: " + position.Refusal}
+	case continues:
+		return nil
+	case position.Value == "":
+		return []string{prefix + "it has no position yet, and would read its whole source"}
+	}
+	return []string{prefix + "it would begin to read at the position " + position.Value}
 }

@@ -84,7 +84,7 @@ func printPosition(w io.Writer, r *controlv1.WorkflowPositionResponse) error {
 	}
 	t.row("lag", "%s", time.Duration(p.GetLagNanos()).Round(time.Second))
 	t.row("remembered", "%d of at most %d items", p.GetRemembered(), p.GetLimit())
-	if p.GetWaiting() {
+	if p.GetWaiting() || isAtLimit(p) {
 		t.add(warn, "waits", "newer items are read when the overlap has passed")
 	}
 	if isInFuture(p) {
@@ -104,11 +104,16 @@ func positionText(p *controlv1.ReadPosition) string {
 		text += ", has read up to " + p.Newest
 	}
 	text += fmt.Sprintf(", lag %s", time.Duration(p.LagNanos).Round(time.Second))
-	if p.Waiting {
+	if p.Waiting || isAtLimit(p) {
 		text += fmt.Sprintf("; it waits at its limit of %d items within the overlap", p.Limit)
 	}
 	if isInFuture(p) {
 		text += "; " + futureText
 	}
 	return text
+}
+
+// isAtLimit is also true in the one pause of a large load, which health does not report.
+func isAtLimit(p *controlv1.ReadPosition) bool {
+	return p.GetLimit() > 0 && p.GetRemembered() >= p.GetLimit()
 }

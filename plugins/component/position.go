@@ -33,7 +33,7 @@ type Position struct {
 	// Newest is the highest position that was read since Open, or "". Value follows it after the overlap.
 	Newest string
 	// Remembered is how many items above Value are known to have been sent. When it reaches Limit, newer items wait for the overlap to
-	// pass, and Waiting is set.
+	// pass. Waiting is set if that goes on for more than two overlaps.
 	Remembered, Limit int
 	Waiting           bool
 	// CaughtUp is when the latest poll began that has delivered everything. It is zero if there was none since Open.

@@ -391,6 +391,25 @@ func TestPositionReportsRowsThatItCannotRead(t *testing.T) {
 	})
 }
 
+func TestPositionFailsAnUnconvertibleRowAlone(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		if !s.isPostgres() {
+			t.Skip("only PostgreSQL stores JSON that it has not parsed fully")
+		}
+		query("drop table if exists documents")
+		query("create table documents (id integer, content json)")
+		query("insert into documents values (1, '1'), (2, (repeat('[', 10001) || repeat(']', 10001))::json), (3, '3')")
+		var failed []bool
+		f := follow(t, &savedState{}, "url: "+s.url, "table: documents", "position: [id]")
+		f.until(caughtUp, func(d *component.Delivery) { failed = append(failed, component.IsContent(d.Fault)) })
+		if !slices.Equal(failed, []bool{false, true, false}) {
+			t.Errorf("the rows that failed: %v", failed)
+		}
+		query("update documents set content = '2' where id = 2")
+		f.expect(caughtUp, "2")
+	})
+}
+
 func TestPositionConnectionTest(t *testing.T) {
 	eachOfThree(t, func(t *testing.T, s *server, query func(string) string) {
 		query("drop table if exists checked, hidden")

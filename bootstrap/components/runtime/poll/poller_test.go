@@ -274,10 +274,88 @@ func TestTheLimitDelaysOnlyByTheOverlap(t *testing.T) {
 			must(t, d.Settle(w.in(), nil))
 		}
 		_, err := w.receive(30 * time.Second)
-		if p := w.position(); err == nil || !p.Waiting || p.Lag != 30*time.Second || p.Remembered != 5 {
+		if p := w.position(); err == nil || p.Waiting || p.Lag != 30*time.Second || p.Remembered != 5 {
 			t.Errorf("at the limit: %v, %+v", err, p)
 		}
 		w.expect(strings.Join(positions[5:], " "))
+	})
+}
+
+func TestOnlyALastingLimitIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var positions []string
+		growing := sourceFunc(func(r Request) (Page, error) {
+			for range 10 {
+				positions = append(positions, strconv.Itoa(len(positions)))
+			}
+			return listOf(positions...).Read(t.Context(), r)
+		})
+		w := newNode().build(t, "orders", "t", growing).opened()
+		w.limits.remembered = 5
+		for _, want := range []bool{false, true} {
+			for began := time.Now(); time.Since(began) < 90*time.Second; {
+				if d, err := w.receive(time.Second); err == nil {
+					must(t, d.Settle(w.in(), nil))
+				}
+			}
+			if p := w.position(); p.Waiting != want {
+				t.Errorf("%+v, want Waiting to be %t", p, want)
+			}
+		}
+	})
+}
+
+// Number 1 commits late, and the poll that would find it gets an empty list.
+func TestAnEmptyListDoesNotMoveThePosition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		list := listOf("2")
+		source := sourceFunc(func(r Request) (Page, error) { return list.Read(t.Context(), r) })
+		w := newNode().build(t, "orders", "t", source, func(c *Config) { c.Next = Every(7 * time.Minute) }).opened()
+		w.expect("2")
+		list = listOf()
+		w.expect("")
+		list = listOf("1", "2")
+		w.expect("1")
+	})
+}
+
+// Default ids are numbers, so a workflow that is added in front takes the id of the next one.
+func TestAnotherWorkflowTakesTheFormerID(t *testing.T) {
+	for _, otherIsSetFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode()
+			n.build(t, "workflow-1", "orders", listOf("1", "2")).opened().expect("1 2")
+			n.adapter = &component.Scope{}
+			other, moved := n.build(t, "workflow-1", "invoices", nil), n.build(t, "workflow-2", "orders", listOf("1", "2", "3"))
+			value := component.PositionKeep
+			if otherIsSetFirst {
+				must(t, other.SetPosition(other.in(), component.PositionStart))
+				wantError(t, moved.SetPosition(moved.in(), value), "no saved position")
+				value = "2"
+			}
+			moved.opened().expect("")
+			wantError(t, moved.Unconnected(), "workflow-1/in has read this source before")
+			must(t, moved.SetPosition(moved.in(), value))
+			moved.expect("3")
+		})
+	}
+}
+
+func TestKeepIsRefusedAfterAnExchangeOfIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode()
+		n.build(t, "a", "orders", listOf("1")).opened().expect("1")
+		n.build(t, "b", "invoices", listOf("100")).opened().expect("100")
+		n.adapter = &component.Scope{}
+		a, b := n.build(t, "a", "invoices", nil), n.build(t, "b", "orders", listOf("1", "2"))
+		wantError(t, b.SetPosition(b.in(), component.PositionKeep), "no saved position")
+		b.opened().expect("")
+		wantError(t, b.Unconnected(), `a/in has read the new one up to "1"`)
+		must(t, b.SetPosition(b.in(), "1"))
+		b.expect("2")
+		if p := a.position(); p.Refusal == "" {
+			t.Errorf("the invoices would be read again: %+v", p)
+		}
 	})
 }
 

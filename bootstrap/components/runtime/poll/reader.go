@@ -126,7 +126,7 @@ func (r *reader) endBatch() {
 		if settles, waits := r.tracker.NextSettled(); waits && settles.Before(r.due) {
 			r.due = settles
 		}
-		if r.status.waits() {
+		if r.status.waits(r.scan.began, r.config.Overlap) {
 			r.config.Env.Logger.Info("the consumer remembers as many items as it can, and newer ones wait until the overlap has passed",
 				"component", r.config.Env.Path, "limit", r.limits.remembered, "overlap", r.config.Overlap)
 		}

@@ -18,6 +18,8 @@ type status struct {
 	replaced <-chan struct{}
 	// due is when the first poll after position.CaughtUp was to begin.
 	due time.Time
+	// limited is when the limit was first reached after position.CaughtUp, or zero.
+	limited time.Time
 	// failure is why the latest read has failed.
 	failure error
 }
@@ -26,6 +28,7 @@ func (s *status) loaded(position component.Position, replaced <-chan struct{}, d
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.position, s.newest, s.replaced, s.due, s.failure = position, Value{}, replaced, due, nil
+	s.limited = time.Time{}
 }
 
 func (s *status) saved(state *floor.State) {
@@ -46,15 +49,20 @@ func (s *status) completed(began, nextDue time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.position.CaughtUp, s.position.Waiting, s.due = began, false, nextDue
+	s.limited = time.Time{}
 }
 
-// waits records that the limit is reached, and reports whether that is new.
-func (s *status) waits() bool {
+// waits records that a poll has reached the limit, and reports whether that is new. A first load or a bulk update pauses for one overlap,
+// which needs no operator. So Waiting is set only if a poll that began well after that pause reaches the limit again.
+func (s *status) waits(began time.Time, overlap time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	began := !s.position.Waiting
-	s.position.Waiting = true
-	return began
+	if s.limited.IsZero() {
+		s.limited = time.Now()
+		return true
+	}
+	s.position.Waiting = began.Sub(s.limited) > 2*overlap+time.Second // a position in whole seconds settles a second later
+	return false
 }
 
 // current returns false if the reader has not loaded the latest state.

@@ -24,7 +24,7 @@ type store struct {
 	start  Value
 	// own is shared by the instances of this consumer, and readers by the consumers of this source.
 	own, readers *guard
-	// siblings has the paths of the pollers in the adapter file.
+	// siblings has the source of each poller in the adapter file, by its path.
 	siblings *siblings
 }
 
@@ -63,7 +63,7 @@ func newStore(config *Config) *store {
 	all := component.Shared(config.Env.Process, func() *guards { return &guards{} })
 	s.own, s.readers = all.of(s.path), all.of(s.readersPath())
 	s.siblings = component.Shared(config.Env.Adapter, func() *siblings { return &siblings{} })
-	s.siblings.paths.Store(s.path, true)
+	s.siblings.paths.Store(s.path, s.source)
 	return s
 }
 
@@ -108,22 +108,32 @@ func (s *store) find(ctx context.Context, m mirror) (found, error) {
 		return found{refusal: fmt.Errorf("the saved position cannot be read: %w; %s", err, s.remedy(""))}, nil
 	}
 	result := found{state: state, isSaved: true}
-	if state.Source != s.source {
-		result.refusal = errors.New("the source or the option position has changed since the position was saved; " + s.remedy(keepRemedy))
+	if state.Source == s.source {
+		return result, nil
 	}
+	if former := s.findFormer(m); former.isSaved { // either state may be the right one, as when workflows have exchanged their ids
+		return found{state: state, refusal: fmt.Errorf("the source has changed since the position was saved, and %s has read the new one up to %q; %s",
+			former.formerPath, former.state.Floor.Highest(), s.remedy(""))}, nil
+	}
+	result.refusal = errors.New("the source or the option position has changed since the position was saved; " + s.remedy(keepRemedy))
 	return result, nil
 }
 
-// findFormer looks for the state of a consumer of the same source that is no longer in the adapter file.
+// findFormer looks for the state of a consumer that has read this source, and is no longer in the adapter file or reads another source.
 func (s *store) findFormer(m mirror) found {
+	result := found{state: s.initial()}
 	for _, path := range s.listedReaders(m) {
 		state, err := floor.Decode(m.memory.Recall(path))
-		if _, exists := s.siblings.paths.Load(path); !exists && err == nil && state.Source == s.source {
-			refusal := fmt.Errorf("%s has read this source before, and is no longer in the adapter file; %s", path, s.remedy(keepRemedy))
+		if source, _ := s.siblings.paths.Load(path); source == s.source || err != nil {
+			continue
+		}
+		if state.Source == s.source {
+			refusal := fmt.Errorf("%s has read this source before, and is no longer in the adapter file or reads another source; %s", path, s.remedy(keepRemedy))
 			return found{state: state, isSaved: true, formerPath: path, refusal: refusal}
 		}
+		result.refusal = fmt.Errorf("%s has read this source before, and its position has been replaced; %s", path, s.remedy(""))
 	}
-	return found{state: s.initial()}
+	return result
 }
 
 func (s *store) listedReaders(m mirror) []string {

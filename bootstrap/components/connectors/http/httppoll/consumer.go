@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/http/httpclient"
@@ -22,6 +23,7 @@ const (
 // Consumer delivers each new or changed item of an API once.
 type Consumer struct {
 	*poll.Poller
+	path      string
 	source    *source
 	start     poll.Value
 	rateLimit string
@@ -29,8 +31,12 @@ type Consumer struct {
 	timing timing
 	pauses wait.Backoff
 	// moved has a value after an operator has set the position.
-	moved chan struct{}
+	moved  chan struct{}
+	tested *testedConsumers
 }
+
+// testedConsumers has the paths of the consumers in one version of the adapter file whose first page has passed a test.
+type testedConsumers struct{ paths sync.Map }
 
 var (
 	_ component.Positioner       = (*Consumer)(nil)
@@ -44,6 +50,7 @@ func newConsumer(options *component.Config, env component.Env) (*Consumer, error
 	c := &Consumer{
 		source: newSource(fetcher, newLayout(options)), start: readStart(options), rateLimit: options.String("rate_limit"),
 		timing: readTiming(options, env), moved: make(chan struct{}, 1),
+		path: env.Path, tested: component.Shared(env.Adapter, func() *testedConsumers { return &testedConsumers{} }),
 	}
 	c.pauses = wait.Backoff{First: min(firstPause, c.timing.pause), Longest: min(longestPause, max(c.timing.pause, firstPause))}
 	c.Poller = poll.New(poll.Config{
@@ -91,6 +98,7 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 			if unusable, is := errors.AsType[*unusableError](delivery.Fault); is {
 				delivery.ID = unusable.id // its position may be borrowed, and differ in the next poll
 			}
+			delivery.ID = c.path + "@" + component.ShortID(delivery.ID) // with QualifiedIDs, a message-id is an alias
 			return delivery, nil
 		}
 		if ctx.Err() != nil || c.Unconnected() == nil || component.HostFrom(ctx).Draining() {
@@ -124,8 +132,21 @@ func (c *Consumer) firstPage(ctx context.Context) (*httpclient.Page, map[string]
 	return page, variablesOf(request), err
 }
 
-// TestConnection requests the first page, and applies the expressions to it. With a refresh token it only connects.
+// TestConnection tests the first page until that succeeds. From then on it only connects: every node repeats the test, and the API may
+// have a quota.
 func (c *Consumer) TestConnection(ctx context.Context) error {
+	if _, passed := c.tested.paths.Load(c.path); passed {
+		return c.source.fetcher.TestConnection(ctx)
+	}
+	err := c.testFirstPage(ctx)
+	if err == nil {
+		c.tested.paths.Store(c.path, true)
+	}
+	return err
+}
+
+// testFirstPage requests the first page, and applies the expressions to it. With a refresh token it only connects.
+func (c *Consumer) testFirstPage(ctx context.Context) error {
 	page, variables, err := c.firstPage(ctx)
 	if errors.Is(err, component.ErrNoConnectionTest) {
 		return c.source.fetcher.TestConnection(ctx)

@@ -3,10 +3,13 @@ package httppoll
 import (
 	"context"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -325,6 +328,65 @@ func TestConnectionTestAndSample(t *testing.T) {
 		must(t, err)
 		expect(t, contents(sample), `{"id":1,"updated":7}`, `{"id":2}`)
 	}
+}
+
+func TestRepeatedConnectionTestsSpareTheQuota(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	address := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	})
+	options, err := component.ParseYAML("{item-id: this.id, position: this.id, url: " + address + "}")
+	must(t, err)
+	env := component.Env{Path: "a/c/w/consumer", Logger: slog.New(slog.DiscardHandler), Adapter: &component.Scope{}}
+	for i := range 4 {
+		built, err := Components()[0].Build(options, env)
+		must(t, err)
+		if err := component.TestConnection(t.Context(), built); (err != nil) != (i == 0) {
+			t.Errorf("test %d: %v", i+1, err)
+		}
+	}
+	if requests.Load() != 2 {
+		t.Errorf("%d requests, want one that fails and one that passes", requests.Load())
+	}
+}
+
+// The node makes a message-id an alias only if the consumer qualifies its ids.
+func TestIDsAreQualified(t *testing.T) {
+	t.Parallel()
+	got := open(t, &mirror{}, "url: "+serve(t, fixed(`[{"id": 1, "updated": 7}]`))).poll()
+	if !Components()[0].Spec.QualifiedIDs || len(got) != 1 || !strings.HasPrefix(got[0].ID, "a/c/w/consumer@1@7/") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestPollWithTLSAndOAuth2(t *testing.T) {
+	t.Parallel()
+	tickets := newAPI(1)
+	tickets.put(0, nil)
+	tickets.put(0, nil)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/token":
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = fmt.Fprint(w, `{"access_token": "granted", "token_type": "bearer", "expires_in": 3600}`)
+		case r.Header.Get("Authorization") != "Bearer granted":
+			w.WriteHeader(http.StatusUnauthorized)
+		default:
+			tickets.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	options := fmt.Sprintf("url: '%s/', oauth2: {enabled: true, client_key: shop, client_secret: of-the-shop, token_url: '%[1]s/token'}, "+
+		"tls: {enabled: true, root_cas: %q}", server.URL, authority)
+	tester, err := build(options)
+	must(t, err)
+	must(t, tester.TestConnection(t.Context()))
+	must(t, tester.TestConnection(t.Context()))
+	expect(t, contents(open(t, &mirror{}, options).poll()), `{"id":1,"updated":1,"text":null}`, `{"id":2,"updated":2,"text":null}`)
 }
 
 func FuzzResponse(f *testing.F) {

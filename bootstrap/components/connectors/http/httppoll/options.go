@@ -20,7 +20,7 @@ import (
 func Components() []component.Definition {
 	spec := component.Spec{
 		Name: "http_poll", Summary: "Reads the new and changed items of a paged JSON API. Each item is a message.",
-		RendersTemplates: true, Capabilities: poll.Capabilities(), Options: describeOptions(),
+		RendersTemplates: true, QualifiedIDs: true, Capabilities: poll.Capabilities(), Options: describeOptions(),
 	}
 	return []component.Definition{component.DefineConsumer(spec, newConsumer).Declaring(declare)}
 }

@@ -98,6 +98,8 @@ type Tracker struct {
 	// The following belong to the current scan. settled is the highest position that was settled when it began.
 	settled Value
 	cursor  Cursor
+	// found is set once it has read an item.
+	found bool
 	// listedAhead has the items that it has found with a position after the clock.
 	listedAhead map[slot]bool
 
@@ -120,6 +122,7 @@ func NewTracker(state State, overlap time.Duration, limit int) *Tracker {
 // Begin starts a scan at the floor. now is a reading of a monotonic clock from before the first request.
 func (t *Tracker) Begin(now time.Time) {
 	t.settled, t.cursor, t.listedAhead = t.horizon.settledAt(now), t.State.Floor, map[slot]bool{}
+	t.found = false
 }
 
 // Cursor returns where the next batch of the scan begins.
@@ -136,6 +139,7 @@ func (t *Tracker) Take(batch Batch, now time.Time) ([]Message, error) {
 	}
 	t.passed, t.floor, t.clock, t.progress = nil, t.State.Floor, batch.Clock, Continues
 	t.horizon.see(newestOf(batch), now)
+	t.found = t.found || len(batch.Items) > 0
 	var messages []Message
 	for i := range batch.Items {
 		item := &batch.Items[i]
@@ -218,9 +222,10 @@ func newestOf(batch Batch) (newest Value) {
 	return newest
 }
 
-// passSettled is called when the scan has read all settled items.
+// passSettled is called when the scan has read all settled items. A scan that has found nothing, although items were seen above the floor,
+// does not prove that: a source that is not ready may return an empty list.
 func (t *Tracker) passSettled() {
-	if !t.settled.IsZero() && !t.floor.covers(t.settled) {
+	if t.found && !t.settled.IsZero() && !t.floor.covers(t.settled) {
 		t.floor = Cursor{Value: t.settled}
 	}
 }
