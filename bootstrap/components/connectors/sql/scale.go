@@ -61,14 +61,19 @@ func hasFraction(text string) bool {
 }
 
 // losesDigits reports whether a number has more decimals than scale. The error of a binary float does not count: its text has 15 to 17
-// digits, and is less than a thousandth of the last decimal away from the rounded number.
+// digits, and is less than a thousandth of the last decimal away from the rounded number. By chance a difference such as 6236.2 - 6226.26
+// has a shorter text, which must be within a millionth.
 func losesDigits(text string, scale int) bool {
 	digits, whole := splitDecimal(text)
 	kept := whole + int64(scale)
 	if digits == "" || int64(len(digits)) <= kept {
 		return false
 	}
-	lost := strings.Repeat("0", int(min(max(-kept, 0), 3))) + digits[max(kept, 0):]
-	isNear := strings.HasPrefix(lost, "000") || strings.HasPrefix(lost, "999")
-	return !isNear || len(digits) < 15 || len(digits) > 17
+	run := 3
+	if len(digits) < 15 {
+		run = 6
+	}
+	lost := strings.Repeat("0", int(min(max(-kept, 0), int64(run)))) + digits[max(kept, 0):]
+	isNear := strings.HasPrefix(lost, strings.Repeat("0", run)) || strings.HasPrefix(lost, strings.Repeat("9", run))
+	return !isNear || len(digits) < 10 || len(digits) > 17
 }

@@ -88,12 +88,20 @@ func readScript(entries []*component.Config, c *connectionConfig) (steps script)
 			entries[i].Errorf("as", "an earlier statement has the name %s too", s.as)
 		default:
 			steps.connect(i, entries)
-			if c.dialect == &postgres && slices.Contains(s.read, lastInsertID) && !strings.Contains(s.text, lastInsertID) {
-				entries[i].Errorf("as", "PostgreSQL has no %s: end the statement with returning id, and use @%s.id", lastInsertID, s.as)
-			}
+			s.checkRead(entries[i], c.dialect)
 		}
 	}
 	return steps
+}
+
+// checkRead reports a field that later steps name, and that the result cannot have in a dialect.
+func (s *step) checkRead(entry *component.Config, d *dialect) {
+	if d == &postgres && slices.Contains(s.read, lastInsertID) && !strings.Contains(s.text, lastInsertID) {
+		entry.Errorf("as", "PostgreSQL has no %s: end the statement with returning id, and use @%s.id", lastInsertID, s.as)
+	}
+	if other := slices.IndexFunc(s.read, func(field string) bool { return field != lastInsertID }); other >= 0 && s.returnsID && !s.forEach {
+		entry.Errorf("as", "the statement returns no row, so there is no @%s.%s: use @%[1]s.%[3]s, or a select", s.as, s.read[other], lastInsertID)
+	}
 }
 
 // connect finds the uses of the i-th result.

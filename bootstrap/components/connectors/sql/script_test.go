@@ -194,6 +194,19 @@ func TestMistakesInStatements(t *testing.T) {
 	}
 }
 
+func TestFieldsOfAnInsertInMySQL(t *testing.T) {
+	for _, test := range []struct {
+		ending, value string
+		valid         bool
+	}{{"", "@a.id", false}, {"", "@a.last_insert_id.string()", true}, {" returning id", "@a.id", true}} {
+		_, err := bridgetest.Try(producerType, env, "url: mysql://db/shop",
+			"statements: [{statement: insert into t values (1)"+test.ending+", as: a}, {statement: 'select ?', values: ['"+test.value+"']}]")
+		if (err == nil) != test.valid || err != nil && !strings.Contains(err.Error(), "no @a.id: use @a.last_insert_id") {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
 func TestDeclarationOfStatements(t *testing.T) {
 	for second, readsOnly := range map[string]bool{
 		"select 2": true, "delete from t": false, "call p()": false, "with gone as (delete from t returning id) select id from gone": false,
