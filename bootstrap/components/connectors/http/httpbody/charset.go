@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -55,7 +56,7 @@ func (c Charset) Convert(part Part, request http.Header) (content []byte, was st
 	case c.fixed != nil && !isAttachment:
 		content, was, err = c.fixed.Decode(part.Content)
 	case c.declared && isText(media):
-		content, was, err = decodeDeclared(part.Content, strings.ToLower(parameter(contentType, "charset")))
+		content, was, err = decodeDeclared(part.Content, usualName(parameter(contentType, "charset")))
 	}
 	if err != nil || was == "" {
 		return part.Content, "", err
@@ -82,9 +83,37 @@ func isEncoded(header http.Header) bool {
 	return err != nil || len(list) > 0
 }
 
+var (
+	nameSeparators = strings.NewReplacer("-", "", "_", "", " ", "", "'", "")
+	// spellings match the names of encodings without their separators.
+	spellings = []struct {
+		pattern *regexp.Regexp
+		usual   string
+	}{
+		{regexp.MustCompile(`^utf(8|16|16[lb]e)$`), "utf-$1"},
+		{regexp.MustCompile(`^usascii$`), "us-ascii"},
+		{regexp.MustCompile(`^(?:iso)?8859(\d+)$`), "iso-8859-$1"},
+		{regexp.MustCompile(`^(?:iso)?latin([1-6])$`), "latin$1"},
+		{regexp.MustCompile(`^(?:iso)?latin9$`), "iso-8859-15"},
+		{regexp.MustCompile(`^(?:windows|win|cp)(125\d)$`), "windows-$1"},
+	}
+)
+
+// usualName returns a registered name in lower case for the spelling of a language, such as latin-1 of Python or ISO8859_1 of Java.
+func usualName(name string) string {
+	name = strings.ToLower(name)
+	compact := nameSeparators.Replace(name)
+	for _, spelling := range spellings {
+		if spelling.pattern.MatchString(compact) {
+			return spelling.pattern.ReplaceAllString(compact, spelling.usual)
+		}
+	}
+	return name
+}
+
 // decodeDeclared returns "" for was if the content needs no conversion.
 func decodeDeclared(content []byte, name string) (text []byte, was string, err error) {
-	if slices.Contains([]string{"", "utf-8", "utf8", "us-ascii", "ascii", "binary"}, name) {
+	if slices.Contains([]string{"", "utf-8", "us-ascii", "ascii", "binary"}, name) {
 		return nil, "", nil
 	}
 	if name == "utf-16" {

@@ -50,6 +50,18 @@ func TestCharset(t *testing.T) {
 	}
 }
 
+func TestSpellingsOfCharsets(t *testing.T) {
+	for name, body := range map[string]string{
+		"latin-1": "\xfc", "Latin_1": "\xfc", "ISO8859_1": "\xfc", "8859_15": "\xfc", "latin9": "\xfc", "win-1252": "\xfc", "CP-1252": "\xfc",
+		"UTF8": "ü", "utf_8": "ü", "'utf-8'": "ü", "US_ASCII": "ü", "utf_16_le": "\xfc\x00", "utf16": "\xfe\xff\x00\xfc",
+	} {
+		header := http.Header{"Content-Type": {"text/plain; charset=" + name}}
+		if got, _, err := newCharset(t, "declared").Convert(httpbody.Part{Content: []byte(body)}, header); err != nil || string(got) != "ü" {
+			t.Errorf("%s: %q: %v", name, got, err)
+		}
+	}
+}
+
 func TestCharsetDoesNotGuess(t *testing.T) {
 	for _, test := range []struct{ option, declared, body, want string }{
 		{"declared", "iso-8859-1", "Müller", "looks like UTF-8"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,8 @@ const (
 	verdictTemporary = "temporary"
 )
 
+var verdicts = []string{verdictDelivered, verdictRefused, verdictTemporary}
+
 // verdict is what the workflow's mapping has made of a response.
 type verdict struct{ kind, reason string }
 
@@ -44,8 +47,18 @@ func readVerdict(options *component.Config) *bloblang.Executor {
 	if err != nil {
 		options.Errorf("verdict", `want a mapping such as if this.error != null { "refused" }: %v`, err)
 	}
+	for _, found := range constantVerdict.FindAllStringSubmatch(source, -1) {
+		if kind := found[1] + found[2]; !slices.Contains(verdicts, kind) {
+			options.Errorf("verdict", `%q is not a verdict: want "delivered", "refused" or "temporary"`, kind)
+		}
+	}
 	return mapping
 }
+
+// constantVerdict captures a word that is the whole mapping, or one that is the result of a branch and begins like a verdict. A branch with
+// another word may be part of a reason.
+var constantVerdict = regexp.MustCompile(`^\s*(?:root\s*=\s*)?"(\w+)(?::[^"]*)?"\s*$|` +
+	`(?:^|=>|\{|\broot\s*=)\s*"((?i:deliv|refus|tempor)\w*)(?::[^"]*)?"[ \t]*(?:[},+#\r\n]|$)`)
 
 // bodyAsText returns the body of a response in UTF-8 if its Content-Type has a charset that fits, and otherwise as it is.
 func bodyAsText(got *answer) []byte {
@@ -79,7 +92,7 @@ func evaluate(mapping *bloblang.Executor, got *answer) (verdict, error) {
 	}
 	text, err := result.AsBytes()
 	kind, reason, _ := strings.Cut(string(text), ":")
-	if err == nil && len(text) > 0 && !slices.Contains([]string{verdictDelivered, verdictRefused, verdictTemporary}, kind) {
+	if err == nil && len(text) > 0 && !slices.Contains(verdicts, kind) {
 		err = fmt.Errorf(`the result is %.60q: want "delivered", "refused" or "temporary"`, text)
 	}
 	return verdict{kind, strings.TrimSpace(reason)}, err

@@ -53,7 +53,7 @@ func TestVerdict(t *testing.T) {
 		"end of a long body":         {`if content().has_suffix("no") { "refused" }`, 200, strings.Repeat(" ", 2*maxUnused) + "no", ports.NotSent, permanent, "refused"},
 		"mapping fails":              {onError, 200, "<html>", ports.InDoubt, permanent, "verdict: "},
 		"mapping fails in an outage": {onError, 502, "<html>", ports.InDoubt, temporary, "verdict: "},
-		"misspelled":                 {`"deliverd"`, 200, "", ports.InDoubt, permanent, `the result is "deliverd"`},
+		"misspelled":                 {`content()`, 200, "deliverd", ports.InDoubt, permanent, `the result is "deliverd"`},
 		"null":                       {`this.state`, 200, "{}", ports.InDoubt, permanent, `the result is "null"`},
 		"deleted":                    {`deleted()`, 200, "", ports.InDoubt, permanent, "deleted()"},
 		"incomplete":                 {`"delivered"`, 200, "cut off", ports.InDoubt, temporary, "breaks off"},
@@ -115,5 +115,26 @@ func TestVerdictOfAService(t *testing.T) {
 func TestAVerdictThatCannotBeParsed(t *testing.T) {
 	if _, err := build(t, ProducerDefinition(), &Shared{}, "url: http://there\nverdict: if {"); !strings.Contains(fmt.Sprint(err), "verdict: want a mapping") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAMisspelledVerdictIsFoundEarly(t *testing.T) {
+	for mapping, valid := range map[string]bool{
+		`"deliverd"`:                         false,
+		`root = "ok"`:                        false,
+		`if this.a { "refuse: " + this.b }`:  false,
+		`match { this.a => "Temporary" }`:    false,
+		`""`:                                 true,
+		`if this.a { "refused: " + this.b }`: true,
+
+		`match { "DELIVERED" => "delivered", "REFUSED" => "refused" }`:        true,
+		`if this.a == "Delivered" { "delivered" }`:                            true,
+		`{"Refused": "refused"}.get(this.a)`:                                  true,
+		`"refused: " + if this.a { "delivery is closed" } else { "unknown" }`: true,
+	} {
+		_, err := build(t, ProducerDefinition(), &Shared{}, fmt.Sprintf("url: http://there\nverdict: %q", mapping))
+		if (err == nil) != valid || err != nil && !strings.Contains(err.Error(), "is not a verdict") {
+			t.Errorf("%s: %v", mapping, err)
+		}
 	}
 }
