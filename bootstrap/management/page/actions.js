@@ -54,7 +54,7 @@ const orders = {
   }),
   fail: ({ id }) => ({
     title: 'Move this message to the failed messages?', detail: message(id), label: 'Move',
-    run: () => post('inflight/fail', { messageId: id }), said: () => paragraph('good', 'Moved. The messages behind it continue, and you can correct and retry it.'),
+    run: () => post('inflight/fail', { messageId: id }), said: () => paragraph('good', 'Moved. You can correct and retry it. Other messages continue, except those with the same value of order-by.'),
   }),
   abort: ({ id }) => ({
     title: 'Discard this message permanently?', detail: message(id),

@@ -2,6 +2,7 @@
 import { get, post } from './api.js';
 import { buttons, closeButton, isDone, isShown, mainButton, onSubmit, openDialog, report } from './dialog.js';
 import { element, facts, paragraph, warnings } from './elements.js';
+import { bulkRetryWarnings } from './order.js';
 import { number, plural, short, unquoted } from './text.js';
 
 const idsPerPage = 5000;
@@ -65,7 +66,7 @@ export async function retryMatching({ workflow, cause, match }, refresh) {
       return;
     }
     const form = openDialog(`Retry ${plural(ids.length, 'message')}?`, paragraph('', 'They are sent through their workflows again, the oldest first.'), warnings(notes),
-      buttons(closeButton('Cancel'), mainButton('Retry')));
+      bulkRetryWarnings(ids), buttons(closeButton('Cancel'), mainButton('Retry')));
     onSubmit(form, () => run(ids).then(refresh));
   } catch (error) {
     if (isShown(pending)) report(title, paragraph('bad', error.message));

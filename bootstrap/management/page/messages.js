@@ -11,9 +11,15 @@ export const outcomeBadge = (outcome) => badge(outcomeTones[outcome] || 'plain',
 // fileName may be wrapped after an underscore, as it is after a hyphen.
 const fileName = (file) => element('bdi', { class: 'file' }, file.split(/(?<=_)/).map((part, i) => [i > 0 && element('wbr'), part]));
 
+// clippedID keeps the number of a record visible, because the ids from one file differ only in that.
+function clippedID(id) {
+  const [, file, record] = /^(.+)(-\d{9})$/.exec(id) || [];
+  return record ? element('span', { class: 'record' }, clipped(file), name(record)) : clipped(id);
+}
+
 // messageCell links to the timeline of a message. It shows the name of its file above its id. value is that of a business key, if one was searched for.
 export function messageCell(id, file, value) {
-  const shownID = element('code', null, clipped(messageID(id)));
+  const shownID = element('code', null, clippedID(messageID(id)));
   return [link('message', { id, value }, file ? fileName(file) : shownID), file && element('div', { class: 'quiet id' }, shownID)];
 }
 
