@@ -105,10 +105,11 @@ func printVerdict(t *rows, h *controlv1.Health) {
 	}
 }
 
-// printBacklogs names the workflows with messages that wait at their source.
-func printBacklogs(w io.Writer, h *controlv1.Health) {
+// printBacklogs names the workflows with messages that wait at their source. Queues have their own table.
+func printBacklogs(w io.Writer, h *controlv1.Health, queues []*controlv1.QueueStatus) {
 	for _, f := range h.GetWorkflows() {
-		if f.GetBacklog() > 0 {
+		readsQueue := slices.ContainsFunc(queues, func(q *controlv1.QueueStatus) bool { return q.Workflow == f.Id })
+		if f.GetBacklog() > 0 && !readsQueue {
 			fmt.Fprintf(w, "%s/%s has a backlog of %d at its source; its oldest message has waited for %s\n",
 				f.Channel, f.Id, f.GetBacklog(), time.Duration(f.OldestAgeNanos).Round(time.Second))
 		}

@@ -98,7 +98,7 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	if err := printShares(w, s); err != nil {
 		return err
 	}
-	printBacklogs(w, s.Health)
+	printBacklogs(w, s.Health, mastersQueues(s))
 	printPeers(w, s, verbose)
 	printMatrix(w, s, verbose)
 	if verbose || slices.ContainsFunc(s.Plugins, func(p *controlv1.PluginStatus) bool { return p.State != node.PluginRunning }) {

@@ -8,14 +8,19 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// printQueues prints the queues of the master, which is this node or one of the others.
-func printQueues(w io.Writer, s *controlv1.StatusResponse) error {
+// mastersQueues returns the queues of the master, which is this node or one of the others.
+func mastersQueues(s *controlv1.StatusResponse) []*controlv1.QueueStatus {
 	queues := s.Queues
 	for _, other := range s.Others {
 		if other.NodeId == s.MasterId && len(queues) == 0 {
 			queues = other.GetStatus().GetQueues()
 		}
 	}
+	return queues
+}
+
+func printQueues(w io.Writer, s *controlv1.StatusResponse) error {
+	queues := mastersQueues(s)
 	if len(queues) == 0 {
 		return nil
 	}

@@ -15,13 +15,19 @@ func TestQueuesAreCheckedTogether(t *testing.T) {
 		return fmt.Sprintf("{id: %s, consumer: {queue: {name: %s}}, producer: %s}", id, from, to)
 	}
 	toA, toB, end := "{queue: {name: a}}", "{queue: {name: b}}", "{drop: {}}"
+	byOrder, join := "{queue: {name: a, group: '${! this.order }'}}", "{id: x, consumer: {queue: {name: a, timeout: 1h}}, producer: "+end+"}"
 	for _, c := range []struct{ onError, workflows, want string }{
 		{"store", source + toA + "}, " + pass("x", "a", toB) + ", " + pass("y", "b", end), "<nil>"},
 		{"store", pass("x", "a", end), "<nil>"},
 		{"store", source + "{all: [" + toA + ", " + toB + "]}}, " + pass("x", "a", end), "queue b has no consumer"},
 		{"store", pass("x", "a", end) + ", " + pass("y", "a", end), "is also read by workflow x"},
 		{"store", pass("x", "a", toB) + ", " + pass("y", "b", toA), "is in a cycle (x -> y -> x)"},
-		{"store", source + "{queue: {name: a, group: g}}}, " + pass("x", "a", end), "forms none"},
+		{"store", source + byOrder + "}, " + pass("x", "a", end), "forms none"},
+		{"store", source + byOrder + "}, " + join, "<nil>"},
+		{"store", source + "{queue: {name: a, group: this.order}}}, " + join, "is the same text for every part"},
+		{"store", source + "{queue: {name: a, group: '${ this.order }'}}}, " + join, "is the same text for every part"},
+		{"store", source + `{queue: {name: a, group: '${! "all" }'}}}, ` + join, "<nil>"},
+		{"store", source + byOrder + "}, " + pass("y", "b", toA) + ", " + join, "would never meet"},
 		{"{producer: " + toA + "}", pass("x", "a", end), "is in a cycle (x -> x)"},
 		{"{producer: " + toA + "}", source + end + "}, " + pass("x", "a", end+", on-error: store"), "<nil>"},
 	} {

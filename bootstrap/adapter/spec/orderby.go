@@ -4,11 +4,17 @@ import (
 	"cmp"
 	"fmt"
 
+	"gopkg.in/yaml.v3"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // orderBy reads the setting order-by of a workflow whose consumer has been read.
 func (r *reader) orderBy(w *WorkflowConfig, v values, path string) {
+	if n, set := v["order-by"]; set && n.Kind == yaml.SequenceNode {
+		r.fault(n, path+".order-by", "want one expression; put a list in quotes, such as '[this.shop, this.customer]'")
+		return
+	}
 	if w.Consumer.OrderBy = r.expression(v, path, "order-by"); w.Consumer.OrderBy == nil {
 		return
 	}

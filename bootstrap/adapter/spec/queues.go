@@ -80,6 +80,8 @@ func checkQueueWriter(s *QueueStep, readers map[string]*QueueStep, steps []Queue
 		return s.errorf("has no consumer; add a workflow with consumer: {queue: {name: %s}}, or correct the name", s.Name)
 	case s.Group != "" && reader.Rule == "":
 		return s.errorf("gets a group, but its consumer in workflow %s forms none; give that a timeout or a schedule, or remove group", reader.Workflow)
+	case s.Group == "" && reader.Rule != "" && slices.ContainsFunc(steps, func(o QueueStep) bool { return o.Name == s.Name && o.Group != "" }):
+		return s.errorf("gets no group here, but from another producer, so their members would never meet; set group")
 	case s.Fallback:
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -23,7 +24,11 @@ type Producer struct {
 var _ component.GroupProducer = (*Producer)(nil)
 
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
-	return &Producer{use: ports.QueueUse{Name: readName(options), Path: env.Path, Group: options.String("group")}, maxContent: env.MaxContent}, nil
+	group := options.String("group")
+	if group != "" && !strings.Contains(group, "${!") { // until would join members that do not belong together
+		options.Errorf("group", `%q is the same text for every part; want a template such as '${! this.order }', or '${! "text" }' for a constant`, group)
+	}
+	return &Producer{use: ports.QueueUse{Name: readName(options), Path: env.Path, Group: group}, maxContent: env.MaxContent}, nil
 }
 
 // QueueUse describes the producer to the engine.

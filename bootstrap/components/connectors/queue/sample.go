@@ -2,6 +2,7 @@ package queue
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -22,6 +23,9 @@ func (c *Consumer) readSample(file string, most int) (messages []*component.Deli
 	}
 	var members []json.RawMessage
 	if err := json.Unmarshal(content, &members); err != nil {
+		if json.Valid(content) {
+			err = errors.New("it has a single value; put that between [ and ]")
+		}
 		return nil, "", fmt.Errorf("%s: want a JSON list of members, in the order of their arrival: %w", file, err)
 	}
 	var until *evaluation
@@ -48,5 +52,5 @@ func (c *Consumer) readSample(file string, most int) (messages []*component.Deli
 		}
 		messages, group = append(messages, c.convert(group)), &ports.QueueDelivery{}
 	}
-	return messages, "the file lists members with one value of group; add that with --meta " + MetaGroup + "=VALUE", nil
+	return messages, "all members in the file count as having the same value of group; set it with --meta " + MetaGroup + "=VALUE", nil
 }
