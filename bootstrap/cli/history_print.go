@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -95,7 +96,7 @@ func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse, asked stri
 		return err
 	}
 	if len(shown.Related) > 0 {
-		fmt.Fprintln(w, "\nparts, copies and groups:")
+		fmt.Fprintln(w, "\n"+relatedHeading(shown.Related))
 		if err := printSummaries(w, shown.Related); err != nil {
 			return err
 		}
@@ -108,6 +109,14 @@ func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse, asked stri
 		return err
 	}
 	return printHistoryWarnings(w, shown.Warnings)
+}
+
+// relatedHeading names groups only if a queue has delivered one of the messages.
+func relatedHeading(related []*historyv1.Summary) string {
+	if slices.ContainsFunc(related, func(m *historyv1.Summary) bool { return strings.HasPrefix(m.MessageId, cluster.QueueWorkflowPrefix) }) {
+		return "parts, copies and groups:"
+	}
+	return "parts and copies:"
 }
 
 // eventText describes an event in one line.

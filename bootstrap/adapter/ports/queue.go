@@ -61,12 +61,15 @@ const (
 	ClosedByOperator ClosedBy = "operator"
 )
 
-// QueueRule decides when a group is closed. With the zero value each member is delivered alone. Its functions are never called at once.
+// QueueRule decides when a group is closed. With the zero value each member is delivered alone.
 type QueueRule struct {
 	// Deadline returns when a group is closed at the latest, from the arrival of its first member.
 	Deadline func(opened time.Time) (time.Time, ClosedBy)
 	// Until, which may be nil, is called after each member with the payloads of the group so far. An error closes and fails the group.
+	// It may be slow, and is called from the goroutine of QueueReader.Next.
 	Until func(value string, payloads [][]byte) (complete bool, err error)
+	// Fitting, which may be nil, returns how many of the first payloads fit into one message: at least one.
+	Fitting func(payloads [][]byte) int
 }
 
 // QueueReader is the consumer's side of a queue.

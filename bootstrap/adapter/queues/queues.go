@@ -120,15 +120,23 @@ func (s *Set) names() []string {
 	return slices.Compact(names)
 }
 
-// record commits the closing of a group.
-func (s *Set) record(q *queue, g *groups.Group) *change {
-	op := cluster.Op{Kind: cluster.OpReceived, MessageID: closingID(q.name, g.Key), Payload: encodeClosing(g.Closing())}
-	return s.journal.submit(&change{ops: []cluster.Op{op}, repeats: true, apply: func(results []ports.CommitResult) {
-		if err := results[0].Err; err != nil {
-			s.options.Log.Error("the mirror refused to close a group; the queue waits for the next master", "queue", q.name, "error", err)
-			return
+// record commits the closings of groups. It returns nil if there are none.
+func (s *Set) record(q *queue, closed []*groups.Group) *change {
+	if len(closed) == 0 {
+		return nil
+	}
+	ops := make([]cluster.Op, len(closed))
+	for i, g := range closed {
+		ops[i] = cluster.Op{Kind: cluster.OpReceived, MessageID: closingID(q.name, g.Key), Payload: encodeClosing(g.Closing())}
+	}
+	return s.journal.submit(&change{ops: ops, repeats: true, apply: func(results []ports.CommitResult) {
+		for i, g := range closed {
+			if err := results[i].Err; err != nil {
+				s.options.Log.Error("the mirror refused to close a group; the queue waits for the next master", "queue", q.name, "error", err)
+			} else {
+				q.Recorded(g)
+			}
 		}
-		q.Recorded(g)
 	}})
 }
 

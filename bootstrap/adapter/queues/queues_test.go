@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -283,6 +284,30 @@ func TestOperators(t *testing.T) {
 		m.write("a1", "a2", "a3", "b2")
 		m.expect("b1 a2+a3")
 	})
+}
+
+// With the lock held during until, this test would not end.
+func TestWritersAndOperatorsDoNotWaitForUntil(t *testing.T) {
+	for want, act := range map[string]func(*queues.Set, context.Context, string) error{"a2+a3": (*queues.Set).Drop, "a1+a2": (*queues.Set).Release} {
+		bubble(t, func(t *testing.T, mirror *queuetest.Mirror) {
+			m, slow := lead(t, mirror, planOf("pairs", 1<<20)), pairs
+			members := m.write("a1", "a2")
+			meanwhile := sync.OnceFunc(func() {
+				m.write("a3")
+				if err := act(m.Set, t.Context(), members[0].ID); err != nil {
+					t.Error(err)
+				}
+			})
+			slow.Until = func(value string, payloads [][]byte) (bool, error) {
+				if len(payloads) == 2 {
+					meanwhile()
+				}
+				return pairs.Until(value, payloads)
+			}
+			m.reader = m.Read("q", slow)
+			m.expect(want)
+		})
+	}
 }
 
 func TestADamagedEntryLosesNothing(t *testing.T) {

@@ -23,6 +23,7 @@ const (
 type reader struct {
 	set   *Set
 	queue *queue
+	until func(value string, payloads [][]byte) (bool, error)
 	// out has the deliveries that have not been settled, and revoked counts those that must return before anything else is delivered.
 	out     map[*groups.Group]*delivery
 	revoked int
@@ -41,7 +42,7 @@ type delivery struct{ revoked, parked bool }
 func (s *Set) Read(name string, rule ports.QueueRule) ports.QueueReader {
 	defer s.lock()()
 	r := &reader{set: s, queue: s.queue(name), out: map[*groups.Group]*delivery{}, returned: map[*groups.Group]bool{}, rescanned: make(chan struct{})}
-	r.caughtUp = sync.OnceFunc(func() { close(r.rescanned) })
+	r.until, r.caughtUp = rule.Until, sync.OnceFunc(func() { close(r.rescanned) })
 	r.queue.SetRule(rule)
 	return r
 }
@@ -55,6 +56,7 @@ func (r *reader) Next(ctx context.Context) (*ports.QueueDelivery, error) {
 		return nil, err
 	}
 	for ctx.Err() == nil {
+		r.decide()
 		d, changed, sleep := r.advance()
 		if d != nil {
 			return d, nil
@@ -70,6 +72,21 @@ func (r *reader) Next(ctx context.Context) (*ports.QueueDelivery, error) {
 		}
 	}
 	return nil, ctx.Err()
+}
+
+// decide evaluates until for the group that has got a member. It does so without the lock, so a slow expression delays only this reader.
+func (r *reader) decide() {
+	if r.until == nil {
+		return
+	}
+	unlock := r.set.lock()
+	asked, open := r.queue.Question()
+	if unlock(); !open {
+		return
+	}
+	complete, err := r.until(asked.Value, asked.Payloads)
+	defer r.set.lock()()
+	r.set.record(r.queue, r.queue.Answer(asked, complete, err))
 }
 
 // advance returns a delivery, or makes one step. If neither is possible, it returns what to wait for, and for how long at most.
@@ -90,9 +107,7 @@ func (r *reader) advance() (_ *ports.QueueDelivery, changed <-chan struct{}, sle
 		now = q.writes[0].members[0].Arrived
 	}
 	if closed, moved := q.Step(now); moved {
-		if closed != nil {
-			s.record(q, closed)
-		}
+		s.record(q, closed)
 		return nil, nil, 0
 	}
 	if p.Closed == 0 {

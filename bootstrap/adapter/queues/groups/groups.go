@@ -13,6 +13,7 @@ import (
 	"container/list"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -103,7 +104,7 @@ type Group struct {
 	Order    Order
 	By       ports.ClosedBy
 	Deadline time.Time
-	// Fault is the error of the rule, if any.
+	// Fault is why the group fails, if it does.
 	Fault string
 
 	// index is its place among the deadlines while it is open.
@@ -112,6 +113,29 @@ type Group struct {
 
 func (g *Group) add(m *Member) {
 	g.Members, g.Payloads, m.group = append(g.Members, m), append(g.Payloads, m.Payload), g
+}
+
+// divide returns a group that is too large for one message as pieces that fit. They fail, so an operator decides whether to send them.
+func (g *Group) divide(fitting func(payloads [][]byte) int) (pieces []*Group) {
+	for first := 0; first < len(g.Members); {
+		n := fitting(g.Payloads[first:])
+		if n == len(g.Members) {
+			return []*Group{g}
+		}
+		piece := &Group{Deadline: g.Deadline}
+		for _, m := range g.Members[first : first+n] {
+			piece.add(m)
+		}
+		pieces, first = append(pieces, piece), first+n
+	}
+	for i, piece := range pieces {
+		piece.Fault = fmt.Sprintf("the group has %d members, which are too large for one message; this is piece %d of %d, with %d of them, and a retry "+
+			"delivers it as a group of its own; close groups earlier, or use more values of group", len(g.Members), i+1, len(pieces), len(piece.Members))
+		if g.Fault != "" {
+			piece.Fault += "; " + g.Fault
+		}
+	}
+	return pieces
 }
 
 // Closing is what the mirror has of a closed group.

@@ -19,6 +19,8 @@ type Queue struct {
 	open      map[string]*Group
 	deadlines deadlines
 	unclosed  map[string]int
+	// undecided is the open group for whose latest member QueueRule.Until has not answered, or nil.
+	undecided *Group
 	// closed has the groups that are Closed or Ready, in their order.
 	closed []*Group
 	// inOpen counts the members of open groups, and taken those of groups that are Out or Leaving.
@@ -103,7 +105,7 @@ func (q *Queue) SetRule(rule ports.QueueRule) {
 		}
 	}
 	clear(q.open)
-	q.rule, q.deadlines, q.inOpen, q.cursor = rule, nil, 0, q.line.Front()
+	q.rule, q.deadlines, q.undecided, q.inOpen, q.cursor = rule, nil, nil, 0, q.line.Front()
 }
 
 // delivers reports whether members of this origin suit the rule. The others stay in the queue.
@@ -120,8 +122,11 @@ func (q *Queue) upcoming() *Member {
 }
 
 // Step closes a group that is due, or else gives the next member its turn. No member that is added later may have arrived before now. It
-// returns the group that has become Closed, if any, and whether there was anything to do.
-func (q *Queue) Step(now time.Time) (closed *Group, moved bool) {
+// returns the groups that have become Closed, and whether there is more to do. It changes nothing while a Question is open.
+func (q *Queue) Step(now time.Time) (closed []*Group, moved bool) {
+	if q.undecided != nil {
+		return nil, true
+	}
 	m := q.upcoming()
 	if m != nil {
 		now = m.Arrived
@@ -134,7 +139,8 @@ func (q *Queue) Step(now time.Time) (closed *Group, moved bool) {
 	case m == nil:
 		return nil, false
 	case m.Origin.Grouped:
-		return q.join(m), true
+		q.join(m)
+		return nil, true
 	}
 	alone := &Group{Key: m.Key, Order: q.NextOrder(), State: Ready}
 	alone.add(m)
@@ -142,8 +148,8 @@ func (q *Queue) Step(now time.Time) (closed *Group, moved bool) {
 	return nil, true
 }
 
-// join adds a member to the open group of its value, and returns that group if the member has closed it.
-func (q *Queue) join(m *Member) *Group {
+// join adds a member to the open group of its value.
+func (q *Queue) join(m *Member) {
 	g := q.open[m.Value]
 	if g == nil {
 		g = &Group{Order: m.Order}
@@ -152,11 +158,34 @@ func (q *Queue) join(m *Member) *Group {
 		heap.Push(&q.deadlines, g)
 	}
 	g.add(m)
-	if q.inOpen++; q.rule.Until == nil {
+	if q.inOpen++; q.rule.Until != nil {
+		q.undecided = g
+	}
+}
+
+// Question asks whether an open group is complete. Later changes of the queue leave it as it is, so it can be evaluated without a lock.
+type Question struct {
+	Value    string
+	Payloads [][]byte
+	group    *Group
+}
+
+// Question returns what QueueRule.Until has to answer before the next Step, if anything.
+func (q *Queue) Question() (_ Question, open bool) {
+	g := q.undecided
+	if g == nil {
+		return Question{}, false
+	}
+	return Question{Value: g.Members[0].Value, Payloads: g.Payloads, group: g}, true
+}
+
+// Answer applies the result of QueueRule.Until, unless the group has changed meanwhile. It returns the groups that have become Closed.
+func (q *Queue) Answer(asked Question, complete bool, err error) []*Group {
+	g := asked.group
+	if g != q.undecided || len(g.Payloads) != len(asked.Payloads) {
 		return nil
 	}
-	complete, err := q.rule.Until(m.Value, g.Payloads)
-	if err != nil {
+	if q.undecided = nil; err != nil {
 		g.Fault = err.Error()
 	} else if !complete {
 		return nil
@@ -164,16 +193,29 @@ func (q *Queue) join(m *Member) *Group {
 	return q.Close(g, ports.ClosedByUntil)
 }
 
-// Close fixes the members of an open group, and returns it.
-func (q *Queue) Close(g *Group, by ports.ClosedBy) *Group {
-	delete(q.open, g.Members[0].Value)
-	heap.Remove(&q.deadlines, g.index)
+// Close fixes the members of an open group. It returns that group, or its pieces if it is too large for one message.
+func (q *Queue) Close(g *Group, by ports.ClosedBy) []*Group {
+	q.forgetOpen(g, g.Members[0].Value)
 	for _, m := range g.Members {
 		q.fix(m)
 	}
-	g.State, g.By, g.Order, g.Key = Closed, by, q.NextOrder(), g.Closing().Key()
-	q.inOpen, q.closed = q.inOpen-len(g.Members), append(q.closed, g)
-	return g
+	pieces := []*Group{g}
+	if q.rule.Fitting != nil {
+		pieces = g.divide(q.rule.Fitting)
+	}
+	for _, p := range pieces {
+		p.State, p.By, p.Order, p.Key = Closed, by, q.NextOrder(), p.Closing().Key()
+	}
+	q.inOpen, q.closed = q.inOpen-len(g.Members), append(q.closed, pieces...)
+	return pieces
+}
+
+func (q *Queue) forgetOpen(g *Group, value string) {
+	delete(q.open, value)
+	heap.Remove(&q.deadlines, g.index)
+	if q.undecided == g {
+		q.undecided = nil
+	}
 }
 
 // Recorded makes a Closed group Ready, because the mirror has its Closing.
@@ -224,10 +266,9 @@ func (q *Queue) Withdraw(m *Member) *Group {
 
 func (q *Queue) leaveOpen(g *Group, m *Member) {
 	i := slices.Index(g.Members, m)
-	g.Members, g.Payloads = slices.Delete(g.Members, i, i+1), slices.Delete(g.Payloads, i, i+1)
+	g.Members, g.Payloads = slices.Delete(g.Members, i, i+1), slices.Concat(g.Payloads[:i], g.Payloads[i+1:]) // a Question may have the old list
 	if q.inOpen--; len(g.Members) == 0 {
-		delete(q.open, m.Value)
-		heap.Remove(&q.deadlines, g.index)
+		q.forgetOpen(g, m.Value)
 	}
 }
 

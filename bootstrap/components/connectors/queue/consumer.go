@@ -93,6 +93,25 @@ func (c *Consumer) deadline(opened time.Time) (time.Time, ports.ClosedBy) {
 	return tick, ports.ClosedBySchedule
 }
 
+// fitting implements ports.QueueRule.Fitting.
+func (c *Consumer) fitting(payloads [][]byte) int {
+	var size int64
+	for _, payload := range payloads {
+		size += int64(len(payload))
+	}
+	if c.maxContent == 0 || size <= c.maxContent { // a payload is longer than its element of the list
+		return len(payloads)
+	}
+	size = int64(len("["))
+	for i, payload := range payloads {
+		element, _ := elementIn(payload) // the delivery reports the error
+		if size += int64(len(element) + len(",")); size > c.maxContent {
+			return max(i, 1)
+		}
+	}
+	return len(payloads)
+}
+
 // Open begins to read the queue.
 func (c *Consumer) Open(ctx context.Context) error {
 	queues, err := queuesOf(ctx)
@@ -101,7 +120,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	}
 	var rule ports.QueueRule
 	if c.use.Rule != "" {
-		rule.Deadline = c.deadline
+		rule.Deadline, rule.Fitting = c.deadline, c.fitting
 	}
 	if c.until != nil {
 		rule.Until = c.until.start().holds

@@ -91,7 +91,17 @@ func elementOf(content []byte) ([]byte, error) {
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), err
 }
 
-// listOf returns the content of a group. If a member cannot be read, the list has its payload in base64, and the error says so.
+// elementIn returns the element that a member of a group has. If that cannot be read, it returns the payload in base64 with the error.
+func elementIn(payload []byte) ([]byte, error) {
+	part, err := decode(payload)
+	if err != nil {
+		encoded, _ := json.Marshal(payload) // bytes can be encoded
+		return encoded, err
+	}
+	return part.Content, nil
+}
+
+// listOf returns the content of a group, which is complete also if there is a fault.
 func listOf(payloads [][]byte) (list []byte, fault error) {
 	size := 2
 	for _, payload := range payloads {
@@ -102,11 +112,9 @@ func listOf(payloads [][]byte) (list []byte, fault error) {
 		if i > 0 {
 			list = append(list, ',')
 		}
-		if part, err := decode(payload); err != nil {
-			encoded, _ := json.Marshal(payload) // bytes can be encoded
-			list, fault = append(list, encoded...), fmt.Errorf("member %d: %w", i+1, err)
-		} else {
-			list = append(list, part.Content...)
+		element, err := elementIn(payload)
+		if list = append(list, element...); err != nil {
+			fault = fmt.Errorf("member %d: %w", i+1, err)
 		}
 	}
 	return append(list, ']'), fault

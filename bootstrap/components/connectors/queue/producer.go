@@ -40,6 +40,9 @@ func (p *Producer) Open(context.Context) error { return nil }
 // Close does nothing.
 func (p *Producer) Close(context.Context) error { return nil }
 
+// ForgetsKeys makes the node mark every repeat, because the key of a delivered member leaves the dedupe window.
+func (*Producer) ForgetsKeys() bool { return true }
+
 // Grouping implements component.GroupProducer.
 func (p *Producer) Grouping() component.Grouping { return component.TakesGroups }
 

@@ -15,8 +15,12 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/connectors/queue"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/credential"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -81,15 +85,27 @@ func TestAMemberKeepsItsMetadataWithoutCredentials(t *testing.T) {
 	}
 }
 
+func TestTheRepeatOfAnUnansweredWriteIsMarked(t *testing.T) {
+	n, next := read(t, "")
+	producer := bridgetest.Build(t, queue.Components()[1], component.Env{Path: "a/c/w/step"}, "name: q").Producer()
+	for _, unanswered := range []bool{false, true} {
+		batch := message.NewBatch(bridge.Import([]*component.Message{component.NewMessage([]byte("1"))}))
+		batch.SetMeta(ports.MetaMessageID, fmt.Sprint(unanswered))
+		batch.SetMeta(ports.MetaTerm, "1:a")
+		must(t, producer.Produce(ports.WithCall(n.in(t.Context()), func(c *ports.Call) { c.Writes.Unanswered = unanswered }), batch))
+		if marked := next().Redelivered; marked != unanswered {
+			t.Errorf("unanswered: %t, marked: %t", unanswered, marked)
+		}
+	}
+}
+
 func TestAGroupFailsWithAllItsMembers(t *testing.T) {
-	large := strings.Repeat("x", 600<<10)
 	for fault, c := range map[string]struct {
 		until    string
 		contents []string
 	}{
-		"until: ":                 {"this.length() == 2 && this.index(1).n.number() > 1", []string{"1", `{"n":"x"}`}},
-		"want true or false":      {"this.length()", []string{"1"}},
-		"the group has 2 members": {"this.length() == 2", []string{large, large}},
+		"until: ":            {"this.length() == 2 && this.index(1).n.number() > 1", []string{"1", `{"n":"x"}`}},
+		"want true or false": {"this.length()", []string{"1"}},
 	} {
 		_, next := read(t, "timeout: 1h, until: '"+c.until+"'", c.contents...)
 		var members []json.RawMessage
@@ -98,6 +114,38 @@ func TestAGroupFailsWithAllItsMembers(t *testing.T) {
 			t.Errorf("%d members with the fault %v, want %d with %q", len(members), d.Fault, len(c.contents), fault)
 		}
 	}
+}
+
+// A message of these tests has at most 1 MiB.
+func TestAGroupAboveTheLimitFailsInPiecesThatFit(t *testing.T) {
+	text := func(letter string, size int) string { return `"` + strings.Repeat(letter, size-2) + `"` }
+	a, b, c := text("a", 1<<19), text("b", 1<<19-len("[,]")), text("c", 1<<19-len("[,]")+1)
+	expect := func(d *component.Delivery, fault string, members ...string) {
+		t.Helper()
+		if got := d.Parts[0].Content; string(got) != "["+strings.Join(members, ",")+"]" || !strings.Contains(fmt.Sprint(d.Fault), fault) {
+			t.Fatalf("%d bytes with the fault %v, want %d members with %q", len(got), d.Fault, len(members), fault)
+		}
+	}
+	_, next := read(t, "timeout: 1h, until: this.length() == 2", a, b)
+	expect(next(), "<nil>", a, b)
+
+	n, next := read(t, "timeout: 1h, until: this.length() == 5", a, b, a, c, "1")
+	first := next()
+	expect(first, "piece 1 of 3", a, b)
+	must(t, first.Settle(t.Context(), nil))
+	second := next()
+
+	n.takeOver()
+	successor := build[*queue.Consumer](t, 0, "{name: q, timeout: 1h}")
+	must(t, successor.Open(n.in(t.Context())))
+	d, err := successor.Receive(t.Context())
+	must(t, err)
+	if expect(d, "piece 2 of 3", a); d.ID != second.ID || d.ID == first.ID {
+		t.Errorf("the ids are %s and %s, and %s after the takeover", first.ID, second.ID, d.ID)
+	}
+	d, err = successor.Receive(t.Context())
+	must(t, err)
+	expect(d, "piece 3 of 3", c, "1")
 }
 
 func TestLargeGroupsAreDividedByUntil(t *testing.T) {
