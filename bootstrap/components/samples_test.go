@@ -273,5 +273,6 @@ var mappingSamples = map[string][]string{
 	"index_of_column":    {`this.text.index_of_column("r")`},
 	"understudy_whole":   {`this.n.floor().understudy_whole()`},
 	"understudy_period":  {`this.text.understudy_period()`},
+	"understudy_pattern": {`this.n.understudy_pattern().catch(0)`},
 	"understudy_seconds": {`this.n.understudy_seconds()`},
 }

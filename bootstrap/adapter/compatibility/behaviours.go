@@ -130,6 +130,8 @@ var behaviours = []behaviour{
 		"In a mapping, `+` and `<` work on any two texts, and `==`, `match` and `contains` fail for a text and a number"},
 	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.DatesOverflow }, mentionsAny("_iso8601(", "ts_round(", "_strptime("),
 		"31 January plus one month is 28 February, `ts_round` goes by the local clock, a month has no length in nanoseconds, and `%Y` needs four digits"},
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.WritesAnyDate }, mentionsAny(".ts_", ".format_timestamp", ".timestamp("),
+		"A date fails if `ts_format` or `ts_strftime` has a pattern of another kind, or if it is a number of seconds beyond the year 9999"},
 	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.RoundsUnnoticed }, uses("jq", "jmespath", "javascript"),
 		"A message fails if a script, or a calculation of `jq` or `jmespath`, rounds a long number"},
 	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.NoEndlessPagingWarning }, func(f facts) bool { return uses("http_client")(f) && mentions("${!")(f) },

@@ -31,6 +31,8 @@ type Legacy struct {
 	GuessesFromValues bool
 	// DatesOverflow gives the methods for dates the results of Benthos, for which 31 January plus one month is in March.
 	DatesOverflow bool
+	// WritesAnyDate lets ts_format write a pattern such as yyyy-MM-dd as it is, and takes milliseconds for a date beyond the year 9999.
+	WritesAnyDate bool
 	// RoundsUnnoticed lets a script, or a calculation of jq or jmespath, round a long number.
 	RoundsUnnoticed bool
 	// CalculateTruncates makes calculate() discard the remainder of a division of integers.

@@ -3,6 +3,8 @@ package exact
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -86,4 +88,57 @@ func compareTimes(a, b operand) (order int, isTime bool, err error) {
 		}
 	}
 	return times[0].Compare(times[1]), true, nil
+}
+
+// requireTime prepares the target of a method of timestamps.
+func requireTime(value any, source message.Target) (any, error) {
+	t, err := timeOf(value)
+	if _, isText := textOf(value); isText && err != nil {
+		return nil, fmt.Errorf(`%s is not a timestamp such as 2026-03-31T08:30:00Z; parse it first, a date with ts_strptime("%%F")`, source)
+	}
+	if _, noNumber := fractionOf(value); noNumber != nil {
+		return value, nil //nolint:nilerr // the method reports a value that is no time
+	}
+	const lastSecond = 253402300799 // of the year 9999
+	switch {
+	case err != nil || t.Unix() <= lastSecond:
+	case !message.Legacy().WritesAnyDate:
+		return nil, fmt.Errorf("%s is beyond the year 9999 as seconds since 1970; divide milliseconds by 1000", source)
+	default:
+		Own.warnBelow("0.6", "a method of timestamps", source, "has read a number as seconds beyond the year 9999")
+	}
+	if !Own.isExact() {
+		return value, nil
+	}
+	return t, err
+}
+
+var (
+	literalPattern = regexp.MustCompile(`^\(\s*(?:format:\s*)?"([^"\\]+)"\s*[,)]`)
+	foreignYear    = regexp.MustCompile(`(?i)yyyy|%y`)
+)
+
+// hasForeignPattern reports whether a call formats a time by a literal pattern that is meant for another method.
+func hasForeignPattern(name, arguments string) bool {
+	literal := literalPattern.FindStringSubmatch(arguments)
+	if literal == nil {
+		return false
+	}
+	switch pattern := literal[1]; name {
+	case "ts_format", "format_timestamp":
+		other := time.Date(1999, time.November, 28, 9, 37, 48, 123456789, time.UTC) // differs from Go's layout in every field
+		return foreignYear.MatchString(pattern) || other.Format(pattern) == pattern
+	case "ts_strftime", "format_timestamp_strftime":
+		return !strings.Contains(pattern, "%")
+	}
+	return false
+}
+
+func refusePattern(value any, _ message.Target) (any, error) {
+	const advice = `the date pattern is of the wrong kind; write ts_format("2006-01-02"), ts_strftime("%Y-%m-%d") or ts_format_pattern("yyyy-MM-dd")`
+	if !message.Legacy().WritesAnyDate {
+		return nil, errors.New(advice)
+	}
+	message.WarnOnce(advice)
+	return value, nil
 }

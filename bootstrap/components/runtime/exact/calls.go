@@ -46,6 +46,8 @@ func (d Dialect) methodCall(target, name string, arguments expression, u units) 
 		name = listMethod + "()." + name
 	case name == "parse_duration_iso8601":
 		name = periodMethod + "()." + name
+	case hasForeignPattern(name, arguments.source):
+		name = secondsMethod + "()." + patternMethod + "()." + name
 	case takesSeconds.MatchString(name):
 		name = secondsMethod + "()." + name
 	}

@@ -19,6 +19,8 @@ const (
 	listMethod = "understudy_list"
 	// secondsMethod precedes a method of timestamps.
 	secondsMethod = "understudy_seconds"
+	// patternMethod precedes a ts_format or ts_strftime whose pattern is of another kind, and would be written as it is.
+	patternMethod = "understudy_pattern"
 	// periodMethod precedes parse_duration_iso8601, which estimates months, and overflows without an error.
 	periodMethod = "understudy_period"
 	// wholeMethod follows a position or a count, whose decimal places Benthos would drop.
@@ -46,12 +48,8 @@ func registerHooks() {
 	registerHook(wholeMethod, requireWhole)
 	registerHook(periodMethod, requireFixedLength)
 	registerHook(listMethod, requireList)
-	registerHook(secondsMethod, func(value any, _ message.Target) (any, error) {
-		if _, err := fractionOf(value); err == nil && Own.isExact() {
-			return timeOf(value)
-		}
-		return value, nil
-	})
+	registerHook(secondsMethod, requireTime)
+	registerHook(patternMethod, refusePattern)
 	bloblang.MustRegisterAdvancedFunction(digitsFunction, bloblang.NewPluginSpec().Param(bloblang.NewStringParam("path")), newDigits)
 }
 
