@@ -192,13 +192,15 @@ func files(f ports.Failed) ([]file, error) {
 	return append(out, status...), err
 }
 
-// sources are the metadata keys in which file consumers record the source file.
-var sources = []string{"fs_path", "path"}
+// sources are the metadata keys in which file consumers record the source file, the best first. An attachment has only a name.
+var sources = []string{"fs_path", "path", "fs_name"}
 
 func sourceOf(meta []*mirrorv1.PayloadMeta) string {
-	for _, m := range meta {
-		if slices.Contains(sources, string(m.GetKey())) && m.GetKind() == mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_TEXT {
-			return strings.ToValidUTF8(string(m.GetValue()), "\uFFFD")
+	for _, key := range sources {
+		if i := slices.IndexFunc(meta, func(m *mirrorv1.PayloadMeta) bool {
+			return string(m.GetKey()) == key && m.GetKind() == mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_TEXT
+		}); i >= 0 {
+			return strings.ToValidUTF8(string(meta[i].GetValue()), "\uFFFD")
 		}
 	}
 	return ""

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/connectors/mail/eml"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -35,6 +37,9 @@ func readSample(s selection, file string, most int) (deliveries []*component.Del
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		return nil, "", err
+	}
+	if _, err := eml.Read(raw); err != nil && len(s.patterns) > 0 && s.takes(eml.Attachment{Name: filepath.Base(file)}) {
+		return nil, "", fmt.Errorf("%s is not a mail: attach it to one, and save that as an .eml file", file)
 	}
 	found := s.tooLarge(int64(len(raw)), time.Now())
 	if int64(len(raw)) <= s.maxSize {

@@ -1,12 +1,15 @@
 package mail
 
 import (
+	"archive/zip"
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/mail"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,7 +72,9 @@ func (g *group) draft(from *mail.Address, now time.Time) (d eml.Draft, err error
 		if err != nil {
 			return d, err
 		}
-		name = cmp.Or(name, part.Meta(metaName), "attachment")
+		if name = cmp.Or(name, part.Meta(metaName)); name == "" {
+			name = defaultName(part.Content)
+		}
 		if err := eml.CheckName(name); err != nil {
 			return d, fmt.Errorf("name: %w", err)
 		}
@@ -79,6 +84,15 @@ func (g *group) draft(from *mail.Address, now time.Time) (d eml.Draft, err error
 	}
 	d.MessageID = fmt.Sprintf("%x%s", keys.Sum(nil)[:16], from.Address[strings.LastIndexByte(from.Address, '@'):])
 	return d, d.Check()
+}
+
+// defaultName names an attachment that has no name. A workbook gets its extension, without which the recipient cannot open it.
+func defaultName(content []byte) string {
+	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
+	if err == nil && slices.ContainsFunc(archive.File, func(f *zip.File) bool { return f.Name == "xl/workbook.xml" }) {
+		return "attachment.xlsx"
+	}
+	return "attachment"
 }
 
 // uniqueNames counts the uses of each name in a mail.

@@ -63,6 +63,6 @@ var producerSpec = component.Spec{
 		{Name: "cc", Type: component.TypeTemplate, NotNull: true, Doc: "The recipients of a copy."},
 		{Name: "subject", Type: component.TypeTemplate, Required: true, NotNull: true, Example: "Daily report", Doc: "The subject. Line breaks become spaces."},
 		{Name: "text", Type: component.TypeTemplate, NotNull: true, Doc: "The plain text of the mail."},
-		{Name: "name", Type: component.TypeTemplate, NotNull: true, Doc: "The file name of an attachment; by default `fs_name`, or else `attachment`. Equal names get the suffixes `-2`, `-3`."},
+		{Name: "name", Type: component.TypeTemplate, NotNull: true, Doc: "The file name; by default `fs_name`, or else `attachment` or `attachment.xlsx`. Equal names get the suffixes `-2`, `-3`."},
 	}),
 }

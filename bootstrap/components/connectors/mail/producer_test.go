@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"archive/zip"
 	"bytes"
 	"errors"
 	"fmt"
@@ -149,4 +150,19 @@ func TestALostConfirmationIsInDoubt(t *testing.T) {
 	options, parts := fmt.Sprintf("url: 'smtp://%s', from: a@example.com, to: b@example.com, subject: s", listener.Addr()), []*component.Message{partFor("x", "to", "b@example.com")}
 	wantError(t, build[*producer](t, options+", tls: false").Produce(within(t), parts), component.ClassTemporary, "may have accepted it")
 	wantError(t, build[*producer](t, options).Produce(within(t), parts), component.ClassTemporary, "does not offer STARTTLS")
+}
+
+func TestAWorkbookWithoutANameGetsItsExtension(t *testing.T) {
+	t.Parallel()
+	for member, want := range map[string]string{"xl/workbook.xml": "attachment.xlsx", "orders.csv": "attachment"} {
+		var content bytes.Buffer
+		archive := zip.NewWriter(&content)
+		_, err := archive.Create(member)
+		if err := errors.Join(err, archive.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if got := defaultName(content.Bytes()); got != want {
+			t.Errorf("an archive with %s is called %s, want %s", member, got, want)
+		}
+	}
 }

@@ -4,6 +4,7 @@ package sftp
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
@@ -100,6 +101,9 @@ func (d *dialer) survey(keyOption string) (findings []component.Finding) {
 		problem := "has no key for " + d.endpoint.Address()
 		if _, err := os.Stat(hosts.file); err != nil {
 			problem = "does not exist"
+			if !filepath.IsAbs(hosts.file) {
+				problem += " in the working directory"
+			}
 		}
 		findings = append(findings, component.Finding{
 			Option: "known-hosts", Message: fmt.Sprintf("%s %s; bootstrap test-connection shows the line to add", hosts.file, problem),

@@ -53,7 +53,8 @@ func newReadService(config *component.Config, _ component.Env) (native.Each, err
 		}
 		text, encoding, err := decoder.Decode(content)
 		if err != nil {
-			return nil, fmt.Errorf("fixed: %s; set charset to the encoding that the sender uses", cmp.Or(charset.Describe(content), "the file is not text"))
+			reason := cmp.Or(charset.Describe(content), "the file is not text")
+			return nil, fmt.Errorf("fixed: %w: %s; set charset to the encoding that the sender uses", charset.ErrNotUTF8, reason)
 		}
 		array, err := splitter.readArray(ctx, text, encoding)
 		if err != nil {

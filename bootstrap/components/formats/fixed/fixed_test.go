@@ -9,6 +9,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos/native/nativetest"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats/charset"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -212,4 +213,9 @@ func FuzzRoundTrip(f *testing.F) {
 			expect(t, written, run(t, "fixed", options, written), records)
 		}
 	})
+}
+
+// The engine adds its own advice on encodings to any other error.
+func TestAnotherEncodingIsExplainedOnce(t *testing.T) {
+	expect(t, "windows-1252", run(t, "fixed", bank, strings.ReplaceAll(bankFile, "ü", "\xfc")), failed+charset.ErrNotUTF8.Error())
 }
