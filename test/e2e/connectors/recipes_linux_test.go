@@ -31,7 +31,7 @@ func TestRecipes(t *testing.T) {
 		"webhook": tryWebhook, "lookup": tryLookup, "master-data": tryMasterData, "fixed-width": tryFixedWidth,
 		"new-rows": tryNewRows,
 		"soap":     trySOAP,
-		"workbook": tryWorkbook,
+		"workbook": tryWorkbook, "price-list": tryPriceList,
 		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,
 		"ordered-calls": tryOrderedCalls,
 	}
