@@ -26,7 +26,7 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 		return Dropped{}, ErrNotRunning
 	}
 	if cluster.IsMember(id) {
-		return r.dropMember(ctx, id, with)
+		return Dropped{}, r.dropMember(ctx, id, with)
 	}
 	for {
 		claim, released := r.Table.TryClaim(id)

@@ -105,16 +105,16 @@ func (a *Adapter) MembersOf(messages []string) []string {
 }
 
 // dropMember is Drop for the member of a queue.
-func (r *run) dropMember(ctx context.Context, id string, with DropOrder) (Dropped, error) {
+func (r *run) dropMember(ctx context.Context, id string, with DropOrder) error {
 	if _, begun := r.adapter.Flight(queues.MessageID(id)); begun {
-		return Dropped{}, fmt.Errorf("%w: the member is in flight as message %s; drop that", queues.ErrState, queues.MessageID(id))
+		return fmt.Errorf("%w: the member is in flight as message %s; drop that", queues.ErrState, queues.MessageID(id))
 	}
 	_, source := r.queues.Describe(id)
 	if err := r.queues.Drop(ctx, id); err != nil {
-		return Dropped{}, memberError(id, err)
+		return memberError(id, err)
 	}
 	with.Log(r.Log, id, false, "written-by", source)
-	return Dropped{}, nil
+	return nil
 }
 
 // releaseMember is Release for the member of a queue.

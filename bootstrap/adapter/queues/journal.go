@@ -56,7 +56,7 @@ func (j *journal) await(ctx context.Context, c *change) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-j.options.Work.Done():
-		return context.Cause(j.options.Work)
+		return context.Cause(j.options.Work) //nolint:contextcheck // the end of the term is the reason
 	}
 }
 

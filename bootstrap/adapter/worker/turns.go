@@ -107,7 +107,7 @@ func (k *turns) handOut(ctx context.Context, t *task) bool {
 	if t.place = l.queue.enter(ctx, t.size()); t.place == nil {
 		return false
 	}
-	if !k.begin(t) {
+	if !k.begin(t) { //nolint:contextcheck // ctx only bounds the wait for a place
 		l.queue.leave(t)
 		return false
 	}

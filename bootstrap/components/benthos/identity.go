@@ -146,8 +146,8 @@ func (c *Identified) Identify(delivery *ports.Delivery) error {
 	if !ok {
 		return fmt.Errorf("%s: a %T has no message id", c.spec.Path, delivery.Batch)
 	}
-	if c.identity.aliases && delivery.Fault != nil { // its content may be incomplete
-		return nil
+	if c.identity.aliases && delivery.Fault != nil {
+		return nil //nolint:nilerr // the delivery fails by its fault, and its content may be too incomplete for an alias
 	}
 	switch id, err := c.identity.of(batch); {
 	case err == nil && c.identity.aliases:

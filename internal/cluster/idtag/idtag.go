@@ -17,7 +17,10 @@ import (
 const Claim = "(claim aliases)"
 
 // Probe is an id whose receipt is Supported in every mirror that reads tags.
-const Probe, Supported = "understudy//tags", "1"
+const (
+	Probe     = "understudy//tags"
+	Supported = "1"
+)
 
 // Kind is the relation of a message to its message-id.
 type Kind byte

@@ -80,7 +80,7 @@ func TestAMemberKeepsItsMetadataWithoutCredentials(t *testing.T) {
 	credential.Mark(part, []string{"Authorization"})
 	must(t, n.put(part))
 	want := &component.Message{Content: part.Content, Trace: part.Trace, Metadata: map[string]any{"n": int64(1 << 60), "raw": []byte{0xff}}}
-	if got := next().Parts[0]; !reflect.DeepEqual(got, want) {
+	if got := next().Parts[0]; !reflect.DeepEqual(got, want) { //nolint:govet // no error is expected
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

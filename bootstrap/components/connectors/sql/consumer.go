@@ -24,8 +24,8 @@ var (
 	_ component.Connector = (*Consumer)(nil)
 )
 
-func newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
-	return &Consumer{config: readConsumerConfig(options, env)}, nil
+func newConsumer(options *component.Config, env component.Env) *Consumer {
+	return &Consumer{config: readConsumerConfig(options, env)}
 }
 
 // Open connects. It fails if the server refuses the login; if the server is not available, Receive tries again.

@@ -103,9 +103,10 @@ func (t tokens) opening(i, from int) (open, commas int) {
 func (t tokens) after(open int) int {
 	depth := 0
 	for i := open; i < len(t); i++ {
-		if t[i] == "(" {
+		switch t[i] {
+		case "(":
 			depth++
-		} else if t[i] == ")" {
+		case ")":
 			depth--
 		}
 		if depth == 0 {

@@ -33,7 +33,7 @@ func newAnyConsumer(options *component.Config, env component.Env) (component.Con
 		return newPositionConsumer(readPositionConfig(options, env)), nil
 	}
 	refusePositionOptions(options)
-	return newConsumer(options, env)
+	return newConsumer(options, env), nil
 }
 
 func newPositionConsumer(config positionConfig) *positionConsumer {

@@ -15,10 +15,14 @@ import (
 type previewFunc = func(context.Context, *component.Message) (map[string]string, error)
 
 // PreviewParts implements components.PartsPreviewer. It returns nil for a single statement, which its options describe.
-func (p *Producer) PreviewParts([]*component.Message) previewFunc { return p.config.script.previewer() }
+func (p *Producer) PreviewParts([]*component.Message) func(context.Context, *component.Message) (map[string]string, error) {
+	return p.config.script.previewer()
+}
 
 // PreviewParts implements components.PartsPreviewer. It returns nil for a single statement, which its options describe.
-func (s *Service) PreviewParts([]*component.Message) previewFunc { return s.config.script.previewer() }
+func (s *Service) PreviewParts([]*component.Message) func(context.Context, *component.Message) (map[string]string, error) {
+	return s.config.script.previewer()
+}
 
 func (steps script) previewer() previewFunc {
 	if steps == nil {

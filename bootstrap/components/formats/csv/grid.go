@@ -110,7 +110,7 @@ func (t *table) detectGrid() (err error) {
 		width = max(width, r.filled())
 	}
 	for i, r := range t.sample { // as a spreadsheet saves CSV
-		t.sample[i].cells = append(r.cells, make([]cell, max(width-len(r.cells), 0))...)
+		t.sample[i].cells = append(t.sample[i].cells, make([]cell, max(width-len(r.cells), 0))...)
 	}
 	if err := t.placeHeader(); err != nil {
 		return err

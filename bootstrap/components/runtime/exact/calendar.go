@@ -70,7 +70,7 @@ func requireFixedLength(value any, source message.Target) (any, error) {
 	default:
 		Own.warnBelow("0.6", "parse_duration_iso8601()", source, "has estimated the length of a month or a year")
 	}
-	return value, nil
+	return value, nil //nolint:nilerr // the method reports an invalid duration
 }
 
 // compareTimes compares two operands of which one is a timestamp, and the other may be its text. Benthos compares their texts, which

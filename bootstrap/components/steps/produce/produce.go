@@ -107,12 +107,10 @@ func (s *Service) ReadColumns(rows exact.Rows) error {
 	return nil
 }
 
-type previewFunc = func(context.Context, *component.Message) (map[string]string, error)
-
 // PreviewParts implements components.PartsPreviewer for a producer whose values the options do not show.
-func (s *Service) PreviewParts(parts []*component.Message) previewFunc {
+func (s *Service) PreviewParts(parts []*component.Message) func(context.Context, *component.Message) (map[string]string, error) {
 	if own, is := s.Producer.(interface {
-		PreviewParts([]*component.Message) previewFunc
+		PreviewParts([]*component.Message) func(context.Context, *component.Message) (map[string]string, error)
 	}); is && s.Evaluates() {
 		return own.PreviewParts(parts)
 	}

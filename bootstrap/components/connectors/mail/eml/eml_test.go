@@ -54,7 +54,7 @@ func TestReadsWhatPythonWrites(t *testing.T) {
 	}
 	for _, want := range mails {
 		got, err := Read(want.Raw)
-		if err != nil || got.Subject != want.Subject || got.From != "j@example.com" || !reflect.DeepEqual(files(got), want.Attachments) {
+		if err != nil || got.Subject != want.Subject || got.From != "j@example.com" || !reflect.DeepEqual(files(got), want.Attachments) { //nolint:govet // no error is expected
 			t.Errorf("%s\ngot %+v, %v", want.Raw, got, err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestPythonReadsWhatIsWritten(t *testing.T) {
 			want = subject
 		}
 		headers := "auto-submitted content-type date from message-id mime-version subject to"
-		if got.Subject != want || got.Text != d.Text || strings.Join(got.Headers, " ") != headers || !reflect.DeepEqual(got.Attachments, d.Attachments) {
+		if got.Subject != want || got.Text != d.Text || strings.Join(got.Headers, " ") != headers || !reflect.DeepEqual(got.Attachments, d.Attachments) { //nolint:govet // no error is expected
 			t.Errorf("%q: Python has read %q, %q, %q, or other attachments", subject, got.Subject, got.Text, got.Headers)
 		}
 	}
@@ -120,7 +120,7 @@ var names = map[string]string{
 func TestNames(t *testing.T) {
 	for header, want := range names {
 		m, err := Read([]byte(multipart("\r\ntext", header+"\r\n\r\n\xfc\r\n")))
-		if err != nil || !reflect.DeepEqual(files(m), []Attachment{{Name: want, Content: []byte("\xfc\r\n")}}) {
+		if err != nil || !reflect.DeepEqual(files(m), []Attachment{{Name: want, Content: []byte("\xfc\r\n")}}) { //nolint:govet // no error is expected
 			t.Errorf("%s: got %+v, %v, want %q", header, m.Attachments, err, want)
 		}
 	}

@@ -99,11 +99,11 @@ func (v *Value) UnmarshalText(text []byte) (err error) {
 
 // canonical is the same for all spellings of a position.
 func (v Value) canonical() string {
-	switch {
-	case v.kind == Number:
+	if v.kind == Number {
 		decimals, _ := v.number.FloatPrec()
 		return v.number.FloatString(decimals)
-	case v.kind == WallClock:
+	}
+	if v.kind == WallClock {
 		return v.time.Format("2006-01-02T15:04:05.999999999")
 	}
 	return v.time.Format(time.RFC3339Nano)
