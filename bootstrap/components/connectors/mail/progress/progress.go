@@ -136,7 +136,11 @@ func (f *Folder) Read(m *Mail, digest string, messages int, stays bool) (id stri
 		m.id, m.messages = r.id(), make([]status, messages)
 	}
 	for i, s := range m.messages {
-		if s == waiting {
+		switch {
+		case s != waiting:
+		case r.stage == finished: // it could not be removed, and the mirror may have forgotten its ids by now
+			m.messages[i] = acknowledged
+		default:
 			m.messages[i], deliver = offered, append(deliver, i)
 		}
 	}

@@ -176,6 +176,19 @@ func TestEqualMailsKeepTheirIDsWhenRenumbered(t *testing.T) {
 	w.finish()
 }
 
+func TestAMailThatCannotBeRemovedOutlastsItsIDs(t *testing.T) {
+	w := newWorld(t, 1)
+	w.put("done", 2)
+	w.list()
+	w.read()
+	w.settle(true)
+	w.settle(true)
+	w.remove(false, false)
+	clear(w.finished)
+	w.crash()
+	w.finish()
+}
+
 func TestAPersonMovesMails(t *testing.T) {
 	w := newWorld(t, 1)
 	w.put("begun", 2)
