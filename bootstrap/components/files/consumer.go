@@ -86,6 +86,8 @@ func (c *Consumer) Open(ctx context.Context) (err error) {
 	}
 	if s.local {
 		s.folder = c.openLocal(s.host, s.memory)
+	} else if config.Keep && storage.Features().TimeStep < time.Second {
+		s.folder = mountedFolder{plainFolder{c.at, config}, s.memory}
 	}
 	s.files = newCandidates(s.folder)
 	in := &inbox{

@@ -38,6 +38,7 @@ type Memory struct {
 	mu       sync.Mutex
 	progress map[string]progress    // guarded by mu; by the id of the file
 	kept     map[uint64]keptFile    // guarded by mu; by the hash of the id
+	times    map[uint64]firstTime   // guarded by mu; by the hash of the name
 	round    time.Time              // guarded by mu; see rounds
 	rescued  map[string]rescuedFile // guarded by mu; by the id of the message
 	readings map[uint64]reading     // guarded by mu; by lineage.key
@@ -76,6 +77,8 @@ type savedMemory struct {
 	Contents []byte             `json:"contents,omitempty"`
 	Markers  map[string]bool    `json:"markers,omitempty"`
 	Origin   origin             `json:"origin,omitzero"`
+	// Times has firstTimeSize bytes for each file.
+	Times []byte `json:"times,omitempty"`
 }
 
 // origin is a local folder as its first master has seen it.
@@ -134,7 +137,7 @@ func decodeKept(entry []byte) keptFile {
 func OpenMemory(ctx context.Context, config *ConsumerConfig) (*Memory, error) {
 	m := &Memory{
 		host: component.HostFrom(ctx), log: config.Logger, progress: map[string]progress{}, kept: map[uint64]keptFile{},
-		rescued: map[string]rescuedFile{}, readings: map[uint64]reading{}, markers: map[string]bool{},
+		rescued: map[string]rescuedFile{}, readings: map[uint64]reading{}, markers: map[string]bool{}, times: map[uint64]firstTime{},
 	}
 	m.stored = replicated.Value{File: config.memoryFile(), Mark: m.host, Set: config.Values, Encode: m.encode, Merge: m.merge, Report: m.reportUnsaved}
 	if err := m.stored.Load(ctx); err != nil {
@@ -151,7 +154,7 @@ func (m *Memory) merge(text string, from replicated.Source) error {
 	if err := json.Unmarshal([]byte(text), &saved); err != nil {
 		return err
 	}
-	if len(saved.Kept)%keptSize != 0 {
+	if len(saved.Kept)%keptSize != 0 || len(saved.Times)%firstTimeSize != 0 {
 		return errors.New("it is truncated")
 	}
 	for id, p := range saved.Progress {
@@ -171,7 +174,7 @@ func (m *Memory) merge(text string, from replicated.Source) error {
 		m.encoded = text
 	}
 	m.readings, m.markers, m.contents, m.origin = map[uint64]reading{}, map[string]bool{}, saved.Contents, saved.Origin
-	m.retired = saved.Retired
+	m.retired, m.times = saved.Retired, decodeTimes(saved.Times)
 	maps.Copy(m.readings, saved.Readings)
 	maps.Copy(m.markers, saved.Markers)
 	if saved.Round.After(m.round) {
@@ -199,7 +202,7 @@ func (m *Memory) encode() string {
 		return m.encoded
 	}
 	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize), Round: m.round, Rescued: maps.Clone(m.rescued)}
-	saved.Retired = slices.Clone(m.retired)
+	saved.Retired, saved.Times = slices.Clone(m.retired), encodeTimes(m.times)
 	saved.Readings, saved.Contents, saved.Markers, saved.Origin = maps.Clone(m.readings), m.contents, maps.Clone(m.markers), m.origin
 	for id, file := range m.kept {
 		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)
@@ -341,4 +344,5 @@ func (m *Memory) prune(listed map[uint64]uint64) {
 		}
 		m.changedLocked()
 	}
+	m.pruneTimesLocked(listed)
 }
