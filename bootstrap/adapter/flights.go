@@ -82,6 +82,19 @@ func (a *Adapter) Flight(id string) (f Flight, found bool) {
 	return f, found
 }
 
+// Unfinished returns those of the ids that are in flight and have not failed. a may be nil.
+func (a *Adapter) Unfinished(ids []string) (unfinished []string) {
+	if a == nil {
+		return nil
+	}
+	for _, id := range ids {
+		if f, found := a.Flight(id); found && f.Activity != ActivityFailed {
+			unfinished = append(unfinished, id)
+		}
+	}
+	return unfinished
+}
+
 func flightOf(id string, w *inflight.Waiting, owner inflight.Owner) Flight {
 	switch {
 	case owner != nil:

@@ -65,10 +65,10 @@ func (r *run) recordEnd(record *flow.Record, outcome ports.Outcome, why string) 
 	r.RecordEnd(record, tracker, outcome, why)
 }
 
-// recordDrop records that an operator has dropped a waiting message. A failed or held one has been described before, and describing it
-// again would undo an erasure.
+// recordDrop records that an operator has dropped a waiting message. One that is failed, held or in a line has been described before,
+// and describing it again would undo an erasure.
 func (r *run) recordDrop(w inflight.Waiting, why string) {
-	if w.Status.ForOperator() {
+	if w.Status.ForOperator() || w.Unbegun {
 		w.Payload = nil
 	}
 	r.recordEnd(&w.Record, ports.OutcomeDropped, why)

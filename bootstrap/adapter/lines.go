@@ -1,10 +1,12 @@
 package adapter
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/keyorder"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -39,16 +41,31 @@ func (a *Adapter) isKeyed(workflow string) bool {
 	return u != nil && u.shown.Load().Policy.IsKeyed()
 }
 
-// findUnbegun finds the records that have only waited behind another message. The table has the failed messages, and does not have the
-// records yet.
+// findUnbegun finds the records that have only waited behind another message. The table has the failed messages outside the backlog, and
+// does not have the records yet. No workflow starts before it returns, so it loads the backlog only if a decision depends on that.
 func (t *takeover) findUnbegun() {
-	ticketed := func(r flow.Record) bool { return !r.Ticket.IsZero() }
-	if t.claims != nil || t.table != t.Table || !slices.ContainsFunc(t.records, ticketed) { // a returning node has had other lines
+	if t.claims != nil || t.table != t.Table { // a returning node has had other lines
 		return
 	}
-	t.Table.Complete() // a head may be in the backlog
+	t.compareTickets()
 	for _, r := range t.records {
-		if !ticketed(r) {
+		if r.Ticket.IsZero() || r.Unbegun || r.State == cluster.EntryHeld || t.Backlog == nil || t.Backlog.Counts[r.WorkflowID] == 0 {
+			continue
+		}
+		if !t.isReplayedAnyway(r) {
+			t.heads = nil
+			t.Table.Complete()
+			t.compareTickets()
+			return
+		}
+		t.heads = append(t.heads, r.MessageID)
+	}
+}
+
+// compareTickets calls WaitedInLine for the records that are behind another record, or behind a message in the table.
+func (t *takeover) compareTickets() {
+	for _, r := range t.records {
+		if r.Ticket.IsZero() {
 			continue
 		}
 		if claim, _ := t.Table.TryClaim(r.MessageID); claim != nil { // no worker runs yet
@@ -57,9 +74,39 @@ func (t *takeover) findUnbegun() {
 		}
 	}
 	for i := range t.records {
-		if r := &t.records[i]; t.Table.Standing(r.MessageID).Ahead.ID != "" {
+		if r := &t.records[i]; !r.Ticket.IsZero() && t.Table.Standing(r.MessageID).Ahead.ID != "" {
 			r.WaitedInLine()
 		}
+	}
+}
+
+// isReplayedAnyway reports whether a record is neither held nor suspected, even if a master has begun it.
+func (t *takeover) isReplayedAnyway(r flow.Record) bool {
+	l := t.loopOf(r.WorkflowID)
+	if l == nil {
+		return false
+	}
+	r.Route = t.RouteOf(r.Payload)
+	verdict, _ := flow.TakeOver(&r, &l.Workflow.Policy, true)
+	return verdict == flow.Replay && !l.Workflow.Policy.IsSuspect(&r)
+}
+
+// findUnbegunLate completes findUnbegun when the table has the backlog, before a workflow with order-by works.
+func (t *takeover) findUnbegunLate() {
+	if len(t.heads) == 0 {
+		return
+	}
+	families := slices.Sorted(slices.Values(t.Backlog.Families))
+	for _, id := range t.heads {
+		ahead := t.Table.Standing(id).Ahead.ID
+		if _, inBacklog := slices.BinarySearch(families, cluster.Family(ahead)); ahead == "" || !inBacklog { // a returning node may have added it
+			continue
+		}
+		t.withWaiting(id, flow.Leftover, func(w inflight.Waiting) {
+			w.WaitedInLine()
+			w.Suspect = w.Suspect && !w.Unbegun
+			t.Table.Put(w)
+		})
 	}
 }
 
@@ -88,11 +135,33 @@ func (r *run) orderRefusal(u *unit, after *flow.Policy) error {
 		return nil
 	}
 	id := u.cfg.ID
-	if n := r.Table.Count(id, flow.Leftover) + r.Table.Count(id, flow.Undecided) + r.Table.Count(id, flow.Awaited); n > 0 {
+	n := r.Table.Count(id, flow.Leftover) + r.Table.Count(id, flow.Undecided) + r.Table.Count(id, flow.Awaited)
+	if u.loop.Load() != nil && u.workflow.Policy.WaitsInMirror() { // emptyLines finishes all that are not blocked
+		_, blocks := r.Table.Lines(id)
+		n = 0
+		for _, b := range blocks {
+			n += len(b.Behind)
+		}
+	}
+	if n > 0 {
 		return fmt.Errorf("order-by cannot change while messages wait (%d now), because later ones could overtake them; retry or drop the failed "+
 			"messages that block them, and let them finish", n)
 	}
 	return nil
+}
+
+// emptyLines lets the workflows whose order-by changes finish their waiting messages. If some remain, orderRefusal undoes the reload.
+func (n *reloadPlan) emptyLines(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, n.adapter.options.RestartDrain/2)
+	defer cancel()
+	for _, old := range n.retired {
+		changes := func(u *unit) bool {
+			return u.cfg.ID == old.cfg.ID && u.workflow.Policy.OrderBy != old.workflow.Policy.OrderBy
+		}
+		if l := old.loop.Load(); l != nil && slices.ContainsFunc(n.built, changes) {
+			l.EmptyLines(ctx)
+		}
+	}
 }
 
 // orderForecast describes what a reload does to the messages in the lines of a workflow.

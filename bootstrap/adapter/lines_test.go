@@ -98,6 +98,9 @@ func TestOperatorsSeeAndFreeABlockedValue(t *testing.T) {
 		if m := adapter.Measure(a, nil)[0]; m.InFlight != 0 || m.Blocked != (health.Blocked{Keys: 1, Messages: 2, By: "a1", Behind: 2}) {
 			t.Errorf("health gets %+v", m)
 		}
+		if got := a.Unfinished([]string{"a1", "a2", "b1"}); !slices.Equal(got, []string{"a2"}) {
+			t.Errorf("an erasure would name %v", got)
+		}
 		if _, err := a.Drop(t.Context(), "a2", adapter.DropOrder{}); err != nil {
 			t.Error(err)
 		}

@@ -237,6 +237,7 @@ func (n *reloadPlan) channel(cfg *spec.ChannelConfig, old *channel, stay map[str
 // apply stops what the plan retires and starts what it has built. faults may contain nils.
 func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
 	a := n.adapter
+	n.emptyLines(ctx)
 	stopped, stuck, faults := n.stopRetired(ctx)
 	ctx, cancel := worker.Extended(ctx, a.options.Grace) // the stop may have used up the time
 	defer cancel()

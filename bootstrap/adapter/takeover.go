@@ -45,6 +45,7 @@ func (r *run) takeOver(ctx context.Context, entries []ports.Entry) error {
 			wait.Sleep(r.Receiving, headStart)
 		}
 		r.Table.Complete()
+		first.findUnbegunLate()
 		for _, release := range append(first.releases, late.releases...) {
 			if r.Receiving.Err() == nil {
 				release()
@@ -93,6 +94,8 @@ type takeover struct {
 	sinceProgress map[string]int
 	// releases remove the marks of messages that are not among the entries.
 	releases []func()
+	// heads are the records that are first in their lines of order-by, unless the backlog has an earlier message.
+	heads []string
 }
 
 // deferBacklog prepares the takeover of the backlog, and returns the entries that are not marks of its messages.

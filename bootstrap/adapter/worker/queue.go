@@ -168,6 +168,8 @@ func (q *queue) leave(tasks ...*task) {
 // stage performs a commit off the workers, for all tasks that are ready for it. It has a goroutine only while there are any.
 type stage struct {
 	perform func(group []*task)
+	// choose, if not nil, moves the tasks of the next group to the front, and returns their number. That is 0 only if there are no tasks.
+	choose  func(tasks []*task) int
 	running sync.WaitGroup
 
 	mu sync.Mutex
@@ -191,5 +193,9 @@ func (s *stage) next(done []*task) []*task {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tasks = slices.Delete(s.tasks, 0, len(done))
-	return s.tasks[:min(len(s.tasks), maxGroup)]
+	n := len(s.tasks)
+	if s.choose != nil {
+		n = s.choose(s.tasks)
+	}
+	return s.tasks[:min(n, maxGroup)]
 }

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // turns carries out order-by for one loop. The feeder and the stage of receptions put each message into its line in the table, without a
@@ -22,6 +25,8 @@ type turns struct {
 	workflow string
 	// senders has a goroutine for each request whose sender waits for the result; see turnsenders.go.
 	senders sync.WaitGroup
+	// closed keeps the feeder from receiving, while turns still begin.
+	closed atomic.Bool
 }
 
 func newTurns(l *Loop) *turns {
@@ -29,7 +34,7 @@ func newTurns(l *Loop) *turns {
 		return nil
 	}
 	k := &turns{loop: l, table: l.term.Table, workflow: l.Workflow.Config.ID}
-	l.receptions.perform, l.due = k.receive, make(chan *task)
+	l.receptions.perform, l.receptions.choose, l.due = k.receive, firstOfEachValue, make(chan *task)
 	return k
 }
 
@@ -81,7 +86,7 @@ func (k *turns) awaitRoom() bool {
 	for {
 		arriving, bytes := l.queue.inWindow()
 		load, changed := k.table.WatchLines(k.workflow)
-		if load.Ready+load.Running < enough && !l.term.WaitingLimit.IsReached(load.Waiting+arriving, load.Bytes+bytes) {
+		if !k.closed.Load() && load.Ready+load.Running < enough && !l.term.WaitingLimit.IsReached(load.Waiting+arriving, load.Bytes+bytes) {
 			return true
 		}
 		select {
@@ -148,7 +153,27 @@ func (k *turns) begin(t *task) bool {
 	return true
 }
 
-// receive is the stage of receptions. Its messages join their lines in the order of their numbers.
+// firstOfEachValue chooses the receptions that share a commit. The mirror can take a message and turn down an earlier one of the same
+// commit, because it is full or knows the alias. After a crash or a stop, that one would come again behind the later one. So a message is
+// offered only when the previous one with its value is settled. Messages with one alias keep their order too, since the first one counts.
+func firstOfEachValue(tasks []*task) (chosen int) {
+	values, aliases := map[ports.Digest]bool{}, map[string]bool{}
+	var later []*task
+	for _, t := range tasks {
+		value, alias := t.ticket.Value, t.delivery.Alias
+		if values[value] || aliases[alias] {
+			later, aliases[alias] = append(later, t), alias != ""
+		} else {
+			tasks[chosen] = t
+			chosen++
+		}
+		values[value] = value != 0
+	}
+	copy(tasks[chosen:], later)
+	return chosen
+}
+
+// receive is the stage of receptions. The messages of a value join their line in the order of their numbers.
 func (k *turns) receive(group []*task) {
 	postponed := k.loop.commit(group, false)
 	k.loop.withWorker(func(w *worker) {
@@ -182,6 +207,26 @@ func (k *turns) drain() {
 		select {
 		case <-changed:
 		case <-busy.Done():
+			return
+		}
+	}
+}
+
+// emptyLinesPoll is how often EmptyLines looks. The window has no signal for anyone but the feeder.
+const emptyLinesPoll = 10 * time.Millisecond
+
+// EmptyLines takes no more deliveries, and waits until no message in the lines of order-by can run, or ctx ends. The caller stops the loop then.
+func (l *Loop) EmptyLines(ctx context.Context) {
+	if !l.Workflow.Policy.WaitsInMirror() {
+		return
+	}
+	l.turns.closed.Store(true)
+	for l.receiving.Err() == nil {
+		if !wait.Sleep(ctx, emptyLinesPoll) {
+			return
+		}
+		arriving, _ := l.queue.inWindow()
+		if load, _ := l.term.Table.WatchLines(l.turns.workflow); arriving+load.Ready+load.Running == 0 {
 			return
 		}
 	}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
@@ -149,9 +151,20 @@ func (s *historyHandler) EraseHistory(ctx context.Context, request *historyv1.Er
 		response.Warnings = append(response.Warnings, "the mirror keeps the reply to an erased request for its repeats, until cachesync.dedupe.time has passed")
 	}
 	if err == nil {
-		response.Warnings = append(response.Warnings, queuedWarning(s.engine.Adapter(), ids)...)
+		response.Warnings = slices.Concat(response.Warnings, unfinishedWarning(s.engine.Adapter(), ids), queuedWarning(s.engine.Adapter(), ids))
 	}
 	return response, historyError(err)
+}
+
+// unfinishedWarning names the erased messages that are still in flight. Only the master has them at hand.
+func unfinishedWarning(a *adapter.Adapter, erased []string) []string {
+	const named = 10
+	ids := a.Unfinished(erased)
+	if len(ids) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d of the erased messages are unfinished, and are recorded again when they continue; bootstrap inflight drop "+
+		"discards one: %s", len(ids), strings.Join(ids[:min(len(ids), named)], " "))}
 }
 
 // keepsReply reports whether the mirror is known to have the content of the reply to a finished message.
