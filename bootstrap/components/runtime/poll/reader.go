@@ -91,6 +91,7 @@ func (r *reader) readBatch(ctx context.Context) error {
 	batch, err := r.scan.next(ctx)
 	var messages []floor.Message
 	if err == nil {
+		r.checkClock(batch.Clock)
 		messages, err = r.tracker.Take(batch, time.Now())
 	}
 	if ctx.Err() == nil {
@@ -105,6 +106,14 @@ func (r *reader) readBatch(ctx context.Context) error {
 	}
 	r.handout, r.unsaved = newHandout(messages), len(messages) > 0
 	return nil
+}
+
+func (r *reader) checkClock(clock time.Time) {
+	if r.tracker.FallsBehindFloor(clock) {
+		r.config.Env.Logger.Error("the clock of the source has gone back to before the position, so what changes until it is there again is not read; "+
+			"to read that, use bootstrap workflow position --set with a time before the clock",
+			"component", r.config.Env.Path, "position", r.tracker.State.Floor.Highest().String(), "clock", clock)
+	}
 }
 
 // endBatch is called when no delivery of the batch is unsettled.

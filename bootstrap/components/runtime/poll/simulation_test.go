@@ -1,6 +1,7 @@
 package poll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -30,6 +31,14 @@ type scenario struct {
 	faults  float64
 	crashAt int
 	broken  sabotage
+	// pause is the time between two polls, by default a second. If it is above the overlap, only one poll can find a late commit.
+	pause time.Duration
+	// blanks and gap are those of the table. jumps makes its clock jump.
+	blanks float64
+	gap    int
+	jumps  bool
+	// window replaces simWindow, unless it is 0.
+	window int
 }
 
 // sabotage breaks one rule from outside.
@@ -120,10 +129,14 @@ func (sc scenario) run(t *testing.T) (calls int, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(sc.seed, 81))
 		s := &simulation{scenario: sc, random: random, calm: time.Now().Add(sc.period + simOverlap)}
-		s.end = s.calm.Add(4 * simOverlap)
+		s.end = s.calm.Add(4 * (simOverlap + sc.pause))
 		s.table = &table{
 			random: random, call: s.call, sorted: sc.seed%2 == 0, inclusive: random.IntN(2) == 0, pageSize: simBatch, failures: sc.faults,
 			skew: time.Duration(random.IntN(7200)-3600) * time.Second, rows: map[string]row{}, before: map[string]string{}, listed: map[int]row{},
+			blanks: sc.blanks, blanksEnd: s.calm, gap: sc.gap,
+		}
+		if sc.jumps {
+			s.table.jumpsAt = time.Now().Add(s.table.duration(sc.period / 2))
 		}
 		if !s.table.sorted {
 			s.table.pageSize = 25
@@ -147,7 +160,7 @@ func (s *simulation) term(ctx context.Context) {
 	}()
 	config := Config{
 		Env: component.Env{Path: "a/c/w/s", Logger: slog.New(slog.DiscardHandler)}, Source: s, Sorted: s.table.sorted,
-		Overlap: simOverlap, Next: Every(time.Second),
+		Overlap: simOverlap, Next: Every(cmp.Or(s.pause, time.Second)),
 	}
 	if s.broken.overlap > 0 {
 		config.Overlap = s.broken.overlap
@@ -218,7 +231,7 @@ func (s *simulation) finish(id string) {
 	if i := slices.IndexFunc(s.inFlight, func(m message) bool { return m.id == id }); i >= 0 {
 		s.arrived = append(s.arrived, s.inFlight[i].row)
 		s.inFlight, s.finished = slices.Delete(s.inFlight, i, i+1), append(s.finished, id)
-		s.finished = s.finished[max(len(s.finished)-simWindow, 0):]
+		s.finished = s.finished[max(len(s.finished)-cmp.Or(s.window, simWindow), 0):]
 	}
 	s.call()
 }
@@ -236,22 +249,18 @@ func (s *simulation) check() error {
 		last[r.key], contents[r.content] = r, true
 	}
 	s.table.commit()
-	future := 0
 	for key, r := range s.table.rows {
 		if last[key].content != r.content {
 			return fmt.Errorf("lost: the source has %q at %s, and the receiver %q", r.content, r.position, last[key].content)
 		}
 	}
 	for _, r := range s.table.listed {
-		if strings.HasPrefix(r.position.String(), "2099-") {
-			future++
-		}
 		// After a crash or a failure, and at the limit, a version is read again, and may have been replaced by then.
 		if s.faults == 0 && s.crashAt == 0 && s.table.sorted && s.limit > s.table.versions && !contents[r.content] {
 			return fmt.Errorf("lost: a poll has seen %s", r.content)
 		}
 	}
-	if state, err := floor.Decode(s.state); err != nil || state.Remembered() > future {
+	if state, err := floor.Decode(s.state); err != nil || state.Remembered() > s.table.unpassable() {
 		return errors.Join(fmt.Errorf("stuck: %d items stay above the floor", state.Remembered()), err)
 	}
 	return s.violation
@@ -269,6 +278,23 @@ func TestSimulation(t *testing.T) {
 	for seed := range *seeds {
 		if _, err := ordinary(seed).run(t); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
+func TestSimulationOfAnUnsteadySource(t *testing.T) {
+	for seed := range *seeds / 2 {
+		blank, jumping := ordinary(seed), ordinary(seed)
+		blank.pause, blank.blanks, blank.gap = simOverlap+5*time.Second, 0.2, 7
+		jumping.pause, jumping.jumps, jumping.limit = []time.Duration{3 * time.Second, blank.pause}[seed/6%2], true, 1000
+		// After a crash the last batch is recognised only by its ids. If it is ahead of the clock, all that is new comes before it, and
+		// has to fit into the window of ids.
+		jumping.window = 1000
+		if _, err := blank.run(t); err != nil {
+			t.Errorf("seed %d with empty replies: %v", seed, err)
+		}
+		if _, err := jumping.run(t); err != nil {
+			t.Errorf("seed %d with a clock that jumps: %v", seed, err)
 		}
 	}
 }

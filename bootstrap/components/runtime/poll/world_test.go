@@ -40,6 +40,13 @@ type table struct {
 	skew time.Duration
 	// failures is the share of reads that fail.
 	failures float64
+	// blanks is the share of reads before blanksEnd that wrongly return an empty last page. For an API that is only its first page.
+	blanks    float64
+	blanksEnd time.Time
+	// From jumpsAt the clock is an hour ahead, and it is corrected within one overlap.
+	jumpsAt time.Time
+	// gap is how many numbers a sequence leaves out after each one.
+	gap int
 
 	pending []write
 	rows    map[string]row
@@ -58,12 +65,19 @@ func mustParse(text string) Value {
 	return value
 }
 
+func (t *table) clock(at time.Time) time.Time {
+	if !at.Before(t.jumpsAt) && at.Before(t.jumpsAt.Add(simOverlap*3/4)) {
+		at = at.Add(time.Hour)
+	}
+	return at.Add(t.skew)
+}
+
 // plan makes the writes of a period. Times have whole seconds, so many are equal.
 func (t *table) plan(period time.Duration, sequence bool, bulk int) {
 	start, serial := time.Now(), 0
 	add := func(begins time.Time, takes time.Duration, key string) {
-		serial++
-		position := begins.Add(t.skew).UTC().Format(time.RFC3339)
+		serial += 1 + t.gap
+		position := t.clock(begins).UTC().Format(time.RFC3339)
 		if sequence {
 			position = strconv.Itoa(serial)
 		} else if t.random.IntN(200) == 0 {
@@ -129,7 +143,10 @@ func (t *table) Read(_ context.Context, request Request) (Page, error) {
 		return Page{}, errSourceDown
 	}
 	t.commit()
-	page := Page{Clock: time.Now().Add(t.skew)}
+	page := Page{Clock: t.clock(time.Now())}
+	if t.isBlank(request) {
+		return page, nil
+	}
 	rows := slices.SortedFunc(maps.Values(t.rows), func(a, b row) int { return cmp.Or(a.position.Compare(b.position), cmp.Compare(a.key, b.key)) })
 	rows = slices.DeleteFunc(rows, func(r row) bool { return !t.wanted(r, request.After) })
 	offset := 0
@@ -153,6 +170,26 @@ func (t *table) Read(_ context.Context, request Request) (Page, error) {
 	time.Sleep(t.duration(50 * time.Millisecond))
 	t.call()
 	return page, nil
+}
+
+func (t *table) isBlank(request Request) bool {
+	return t.blanks > 0 && (t.sorted || request.Page == "") && time.Now().Before(t.blanksEnd) && t.random.Float64() < t.blanks
+}
+
+// unpassable counts the versions that were returned with a position above all rows that are not in the future.
+func (t *table) unpassable() (count int) {
+	var newest Value
+	for _, r := range t.rows {
+		if !r.position.Time().After(t.clock(time.Now())) && r.position.Compare(newest) > 0 {
+			newest = r.position
+		}
+	}
+	for _, r := range t.listed {
+		if r.position.Compare(newest) > 0 {
+			count++
+		}
+	}
+	return count
 }
 
 func (t *table) wanted(r row, after Cursor) bool {

@@ -1,6 +1,9 @@
 package floor
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // horizon finds the positions that are settled. It is not saved, because the clocks of two nodes cannot be compared: after a takeover the
 // floor rests for one overlap.
@@ -30,6 +33,14 @@ func (h *horizon) see(position Value, now time.Time) {
 		h.waiting = h.waiting[:n-1]
 	}
 	h.waiting = append(h.waiting, seen)
+}
+
+// forgetAhead drops the times that a clock will give out again, because it has been set back.
+func (h *horizon) forgetAhead(clock time.Time) {
+	h.waiting = slices.DeleteFunc(h.waiting, func(s sighting) bool { return s.position.isAhead(clock) })
+	if h.settled.isAhead(clock) {
+		h.settled = Value{}
+	}
 }
 
 func (h *horizon) settledAt(now time.Time) Value {

@@ -98,8 +98,6 @@ type Tracker struct {
 	// The following belong to the current scan. settled is the highest position that was settled when it began.
 	settled Value
 	cursor  Cursor
-	// found is set once it has read an item.
-	found bool
 	// listedAhead has the items that it has found with a position after the clock.
 	listedAhead map[slot]bool
 
@@ -108,6 +106,8 @@ type Tracker struct {
 	floor    Cursor
 	clock    time.Time
 	progress Progress
+	// endsEmpty is set if the batch that has completed the scan had no items.
+	endsEmpty bool
 }
 
 // NewTracker continues from a state. It remembers at most limit items that are not settled.
@@ -122,7 +122,6 @@ func NewTracker(state State, overlap time.Duration, limit int) *Tracker {
 // Begin starts a scan at the floor. now is a reading of a monotonic clock from before the first request.
 func (t *Tracker) Begin(now time.Time) {
 	t.settled, t.cursor, t.listedAhead = t.horizon.settledAt(now), t.State.Floor, map[slot]bool{}
-	t.found = false
 }
 
 // Cursor returns where the next batch of the scan begins.
@@ -138,8 +137,11 @@ func (t *Tracker) Take(batch Batch, now time.Time) ([]Message, error) {
 		return nil, err
 	}
 	t.passed, t.floor, t.clock, t.progress = nil, t.State.Floor, batch.Clock, Continues
+	t.horizon.forgetAhead(batch.Clock)
 	t.horizon.see(newestOf(batch), now)
-	t.found = t.found || len(batch.Items) > 0
+	if t.settled.isAhead(batch.Clock) {
+		t.settled = Value{}
+	}
 	var messages []Message
 	for i := range batch.Items {
 		item := &batch.Items[i]
@@ -162,10 +164,25 @@ func (t *Tracker) Take(batch Batch, now time.Time) ([]Message, error) {
 		}
 	}
 	if batch.Last {
-		t.passSettled()
-		t.progress = Complete
+		t.complete(batch.Items)
 	}
 	return messages, nil
+}
+
+// complete ends a scan. The end of a list proves nothing about the positions behind its last item: a source that is not ready, or is being
+// loaded again, may return too little.
+func (t *Tracker) complete(last []Item) {
+	t.progress, t.endsEmpty = Complete, len(last) == 0
+	if !t.endsEmpty && t.cursor.Highest().Compare(t.settled) >= 0 {
+		t.passSettled()
+	}
+}
+
+// FallsBehindFloor reports whether the clock of the next batch has been set back to before the floor. New items are then below the floor.
+// For times without an offset it is false: their clock is held back on purpose before daylight saving time ends.
+func (t *Tracker) FallsBehindFloor(clock time.Time) bool {
+	reached := t.State.Floor.Highest()
+	return reached.kind == Instant && reached.isAhead(clock) && !reached.isAhead(t.clock)
 }
 
 // kind returns the kind that all positions must have, or None.
@@ -222,10 +239,9 @@ func newestOf(batch Batch) (newest Value) {
 	return newest
 }
 
-// passSettled is called when the scan has read all settled items. A scan that has found nothing, although items were seen above the floor,
-// does not prove that: a source that is not ready may return an empty list.
+// passSettled is called when the scan has read all settled items.
 func (t *Tracker) passSettled() {
-	if t.found && !t.settled.IsZero() && !t.floor.covers(t.settled) {
+	if !t.settled.IsZero() && !t.floor.covers(t.settled) {
 		t.floor = Cursor{Value: t.settled}
 	}
 }
@@ -270,7 +286,7 @@ func (t *Tracker) Advance() (progress Progress, moved bool) {
 		t.State.Floor = t.floor
 		maps.DeleteFunc(t.State.sent, func(_ slot, e entry) bool { return t.floor.covers(e.position) })
 	}
-	if t.progress == Complete && len(t.State.sent) >= t.limit/2 {
+	if t.progress == Complete && !t.endsEmpty && len(t.State.sent) >= t.limit/2 {
 		// The floor may never reach an item whose date was wrong, and has been corrected.
 		maps.DeleteFunc(t.State.sent, func(id slot, e entry) bool { return e.position.isAhead(t.clock) && !t.listedAhead[id] })
 	}
