@@ -53,7 +53,7 @@ func newProducer(options *component.Config, env component.Env) (*producer, error
 
 // Open implements component.Component. It does not connect.
 func (p *producer) Open(ctx context.Context) error {
-	_ = p.Report(nil) // it returns its argument
+	_ = p.Report(nil) // the former state is of no use here
 	ctx, p.cancel = context.WithCancel(connect.Detach(ctx))
 	p.probing.Go(func() {
 		for wait.Sleep(ctx, probeEvery) {
@@ -76,7 +76,7 @@ func (p *producer) Close(context.Context) error {
 
 func (p *producer) report(ctx context.Context, err error) {
 	if err == nil || ctx.Err() == nil {
-		_ = p.Report(err) // it returns its argument
+		_ = p.Report(err) // the former state is of no use here
 	}
 }
 
