@@ -114,14 +114,14 @@ func validator(t *testing.T) func(file any) string {
 	}
 }
 
-// adapterFile completes an example that is a list of services, a list of one workflow, or a part of a workflow. It returns nil for any other YAML.
+// adapterFile completes an example that is a list of services, a list of workflows, or a part of a workflow. It returns nil for any other YAML.
 func adapterFile(example any) any {
 	workflow := map[string]any{"consumer": map[string]any{"stdin": map[string]any{}}, "producer": map[string]any{"drop": map[string]any{}}}
 	switch example := example.(type) {
 	case []any:
-		if len(example) == 1 {
-			if only, _ := example[0].(map[string]any); only["consumer"] != nil {
-				return adapterFile(only)
+		if len(example) > 0 {
+			if first, _ := example[0].(map[string]any); first["consumer"] != nil {
+				return withWorkflows(example)
 			}
 		}
 		workflow["services"] = example
@@ -136,7 +136,11 @@ func adapterFile(example any) any {
 	default:
 		return nil
 	}
-	return map[string]any{"adapter": map[string]any{"id": "a", "channels": []any{map[string]any{"workflows": []any{workflow}}}}}
+	return withWorkflows([]any{workflow})
+}
+
+func withWorkflows(workflows []any) any {
+	return map[string]any{"adapter": map[string]any{"id": "a", "channels": []any{map[string]any{"workflows": workflows}}}}
 }
 
 var fence = regexp.MustCompile("(?ms)^ *```yaml[^\n]*\n(.*?)^ *```")

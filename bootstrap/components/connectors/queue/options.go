@@ -32,15 +32,15 @@ func Components() []component.Definition {
 	}
 }
 
-var nameOption = component.Option{
-	Name: "name", Type: component.TypeString, Required: true, Example: "orders", Doc: "Identifies the queue in the adapter: up to 64 letters, digits, `-` and `_`.",
+func nameOption(doc string) component.Option {
+	return component.Option{Name: "name", Type: component.TypeString, Required: true, Example: "orders", Doc: doc}
 }
 
 var consumerSpec = component.Spec{
 	Name: "queue", Summary: "Delivers the messages of a queue inside the cluster, one by one or in groups.",
 	QualifiedIDs: true, Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
 	Options: []component.Option{
-		nameOption,
+		nameOption("The queue, which can have only one consumer."),
 		{Name: "until", Type: component.TypeString, Doc: "A Bloblang expression on the list of a group's members. The group is delivered as soon as " +
 			"it is true. It needs `timeout` or `schedule`."},
 		{Name: "timeout", Type: component.TypeDuration, Min: "1ms", Doc: "A group is delivered this long after its first member has arrived."},
@@ -55,7 +55,7 @@ var producerSpec = component.Spec{
 	Name: "queue", Summary: "Writes each part to a queue inside the cluster.",
 	Capabilities: component.Capabilities{RemovesDuplicates: true},
 	Options: []component.Option{
-		nameOption,
+		nameOption("Identifies the queue in the adapter: up to 64 letters, digits, `-` and `_`."),
 		{Name: "group", Type: component.TypeTemplate, NotNull: true, Doc: "The value that the members of a group share, such as `${! this.order }`. " +
 			"Without it all parts are in one group, if the consumer forms groups."},
 	},
