@@ -93,8 +93,13 @@ func (s *Set) Load() {
 func (s *Set) load(q *queue, f *found) {
 	q.Load(f.members)
 	slices.SortStableFunc(f.closings, func(a, b groups.Closing) int { return a.Order.Compare(b.Order) })
+	unrecorded := q.Unrecorded(f.closings)
 	for _, c := range f.closings {
-		switch g := q.Restore(c); {
+		var g *groups.Group
+		if c.Delivered || !slices.ContainsFunc(unrecorded, func(start groups.Order) bool { return slices.Contains(c.Pieces, start) }) {
+			g = q.Restore(c)
+		}
+		switch {
 		case g == nil:
 			s.dissolve(q, closingID(q.name, c.Key()), c.Keys)
 		case c.Delivered:

@@ -120,7 +120,7 @@ func (s *Set) names() []string {
 	return slices.Compact(names)
 }
 
-// record commits the closings of groups. It returns nil if there are none.
+// record commits the closing of a group, or those of its pieces. None is delivered until the mirror has all. It returns nil if there are none.
 func (s *Set) record(q *queue, closed []*groups.Group) *change {
 	if len(closed) == 0 {
 		return nil
@@ -130,12 +130,14 @@ func (s *Set) record(q *queue, closed []*groups.Group) *change {
 		ops[i] = cluster.Op{Kind: cluster.OpReceived, MessageID: closingID(q.name, g.Key), Payload: encodeClosing(g.Closing())}
 	}
 	return s.journal.submit(&change{ops: ops, repeats: true, apply: func(results []ports.CommitResult) {
-		for i, g := range closed {
-			if err := results[i].Err; err != nil {
-				s.options.Log.Error("the mirror refused to close a group; the queue waits for the next master", "queue", q.name, "error", err)
-			} else {
-				q.Recorded(g)
+		for _, r := range results {
+			if r.Err != nil {
+				s.options.Log.Error("the mirror refused to close a group; the queue waits for the next master", "queue", q.name, "error", r.Err)
+				return
 			}
+		}
+		for _, g := range closed {
+			q.Recorded(g)
 		}
 	}})
 }

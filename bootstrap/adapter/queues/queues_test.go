@@ -310,6 +310,37 @@ func TestWritersAndOperatorsDoNotWaitForUntil(t *testing.T) {
 	}
 }
 
+func TestACrashBetweenThePiecesOfAGroupLeavesNoneThatLooksWhole(t *testing.T) {
+	rule := ports.QueueRule{Deadline: pairs.Deadline, Fitting: func(payloads [][]byte) int { return min(len(payloads), 2) }}
+	for lost := 1; lost <= 3; lost++ {
+		bubble(t, func(t *testing.T, mirror *queuetest.Mirror) {
+			plan := planOf("pieces", 1<<20)
+			m := lead(t, mirror, plan)
+			m.reader = m.Read("q", rule)
+			m.write("a1", "a2", "a3", "a4", "a5")
+			mirror.Fill(func(op *cluster.Op) bool { return bytes.Contains(op.Payload, fmt.Appendf(nil, "piece %d of", lost)) })
+			time.Sleep(time.Hour)
+			m.expect("")
+
+			for piece := 1; piece <= 3; piece++ { // each master delivers one
+				m = lead(t, mirror, plan)
+				mirror.Fill(nil)
+				m.reader = m.Read("q", rule)
+				d := m.next()
+				if d == nil || !strings.Contains(fmt.Sprint(d.Fault), fmt.Sprintf("piece %d of 3", piece)) {
+					t.Fatalf("piece %d was not recorded: got %+v, want piece %d", lost, d, piece)
+				}
+				if err := d.Settle(t.Context(), nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if left := mirror.Entries(); len(left) > 0 {
+				t.Errorf("the mirror still has %v", left)
+			}
+		})
+	}
+}
+
 func TestADamagedEntryLosesNothing(t *testing.T) {
 	bubble(t, func(t *testing.T, mirror *queuetest.Mirror) {
 		plan := planOf("pairs", 1<<20)

@@ -106,6 +106,8 @@ type Group struct {
 	Deadline time.Time
 	// Fault is why the group fails, if it does.
 	Fault string
+	// pieces is Closing.Pieces.
+	pieces []Order
 
 	// index is its place among the deadlines while it is open.
 	index int
@@ -117,6 +119,7 @@ func (g *Group) add(m *Member) {
 
 // divide returns a group that is too large for one message as pieces that fit. They fail, so an operator decides whether to send them.
 func (g *Group) divide(fitting func(payloads [][]byte) int) (pieces []*Group) {
+	var starts []Order
 	for first := 0; first < len(g.Members); {
 		n := fitting(g.Payloads[first:])
 		if n == len(g.Members) {
@@ -126,9 +129,10 @@ func (g *Group) divide(fitting func(payloads [][]byte) int) (pieces []*Group) {
 		for _, m := range g.Members[first : first+n] {
 			piece.add(m)
 		}
-		pieces, first = append(pieces, piece), first+n
+		pieces, starts, first = append(pieces, piece), append(starts, piece.Members[0].Order), first+n
 	}
 	for i, piece := range pieces {
+		piece.pieces = starts
 		piece.Fault = fmt.Sprintf("the group has %d members, which are too large for one message; this is piece %d of %d, with %d of them, and a retry "+
 			"delivers it as a group of its own; close groups earlier, or use more values of group", len(g.Members), i+1, len(pieces), len(piece.Members))
 		if g.Fault != "" {
@@ -144,13 +148,15 @@ type Closing struct {
 	By    ports.ClosedBy `json:"by"`
 	Fault string         `json:"fault,omitempty"`
 	Keys  []Key          `json:"-"`
+	// Pieces is set for a piece of a divided group. It has the place of the first member of each piece.
+	Pieces []Order `json:"pieces,omitempty"`
 	// Delivered is set once the removal of the members has begun.
 	Delivered bool `json:"-"`
 }
 
 // Closing returns the record of a closed group.
 func (g *Group) Closing() Closing {
-	c := Closing{Order: g.Order, By: g.By, Fault: g.Fault, Keys: make([]Key, len(g.Members))}
+	c := Closing{Order: g.Order, By: g.By, Fault: g.Fault, Pieces: g.pieces, Keys: make([]Key, len(g.Members))}
 	for i, m := range g.Members {
 		c.Keys[i] = m.Key
 	}

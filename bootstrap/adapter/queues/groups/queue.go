@@ -65,6 +65,33 @@ func (q *Queue) Load(earlier []*Member) {
 	}
 }
 
+// Unrecorded returns those of Closing.Pieces whose members are in the queue without a closing. A crash has then interrupted the division of
+// their group, and its other pieces must not be restored: the remaining members would form a group that looks whole.
+func (q *Queue) Unrecorded(closings []Closing) (starts []Order) {
+	lacking := map[Order]bool{}
+	for _, c := range closings {
+		for _, start := range c.Pieces {
+			lacking[start] = true
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	for _, c := range closings {
+		for _, key := range c.Keys {
+			if m := q.byKey[key]; m != nil {
+				delete(lacking, m.Order)
+			}
+		}
+	}
+	for _, m := range q.All() {
+		if lacking[m.Order] {
+			starts = append(starts, m.Order)
+		}
+	}
+	return starts
+}
+
 // Restore closes a group that an earlier master has closed. The group is Ready, or Leaving with the members that are left of a delivered
 // one. Restore returns nil if a member is missing or in another group, which takes two masters at once.
 func (q *Queue) Restore(c Closing) *Group {
