@@ -163,10 +163,11 @@ func (t *takeover) inherit(ctx context.Context, entries []ports.Entry) error {
 			t.table.Put(inflight.Waiting{Record: d.record, Status: waitsAs[d.verdict]})
 		}
 	}
+	_ = writing.Wait() // faults has the errors
+	// Only now does a message that was put on hold block the later ones of its key.
 	for l, ordered := range replays {
 		l.ReplayLater(ordered...)
 	}
-	_ = writing.Wait() // faults has the errors
 	return errors.Join(faults...)
 }
 
