@@ -34,6 +34,7 @@ var notRun = []excuse{
 	{"2026-03-01 02:14:09  failed edit", "it needs an edit over HTTP", "test/e2e/audit_test.go", "func TestAudit("},
 	{"workflow orders on node-3, last", "its times differ in each run", "bootstrap/cli/profile_test.go", "func TestProfileTextMatchesTheManual("},
 	{"worker.join=", "it needs a cluster with certificates", "test/e2e/cluster/workers.go", "worker.join"},
+	{"message 5f0c…: done; warning", "it needs a failed message that was overtaken", "test/e2e/orderby_linux_test.go", "had the same customer"},
 	{"flowchart LR", "a picture", "", ""},
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "stats.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/role/supervisor/config_test.go", "func TestFit("},
