@@ -445,6 +445,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/adapter/..."},
 		ours:     []string{"bootstrap/adapter/...", "bootstrap/adapter/budget", "bootstrap/health", "profiler", "internal/propertyfile", "internal/textfile", "internal/yamltree", "plugins/component"},
+		inTests:  []string{"cachesync/ledger"}, // it decides about aliases, so a fake would prove nothing
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup", "github.com/magiconair/properties"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
