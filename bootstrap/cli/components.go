@@ -132,7 +132,7 @@ func printComponent(w io.Writer, entry describedComponent, separated bool) error
 			meaning = strings.TrimSpace("One of " + strings.Join(option.Choices, ", ") + ". " + meaning)
 		}
 		standard := cmp.Or(catalog.Default(option), "-")
-		if newest, differs := entry.NewestDefaults[option.Name]; differs {
+		if newest, set := entry.NewestDefaults[option.Name]; set && newest != option.Default {
 			standard = fmt.Sprintf("%s (level %s: %s)", cmp.Or(newest, "-"), compatibility.Base, standard)
 		}
 		t.add(option.Name, option.Type, standard, meaning)

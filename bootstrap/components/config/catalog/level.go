@@ -14,7 +14,7 @@ var (
 	conditionalDefault = regexp.MustCompile(`at compatibility level \d+\.\d+ for`)
 )
 
-// NewestDefaults returns the defaults that the newest level changes, by the path of their option. It omits a default that depends on other options.
+// NewestDefaults returns the defaults that the newest level sets, by the path of their option. It omits a default that depends on other options.
 func NewestDefaults(spec component.Spec) map[string]string {
 	kind := map[component.Kind]compatibility.Kind{
 		component.KindConsumer: compatibility.Consumer,
@@ -24,7 +24,7 @@ func NewestDefaults(spec component.Spec) map[string]string {
 	defaults := map[string]string{}
 	for _, option := range Flatten(spec.Options) {
 		value, set := compatibility.Newest.DefaultOf(kind, spec.Name, option.Name)
-		if set && value != option.Default && option.Type != component.TypeObject && !conditionalDefault.MatchString(option.Doc) {
+		if set && option.Type != component.TypeObject && !conditionalDefault.MatchString(option.Doc) {
 			defaults[option.Name] = value
 		}
 	}
