@@ -8,7 +8,7 @@ import (
 func TestUnknownVariablesAreRefused(t *testing.T) {
 	t.Parallel()
 	for options, want := range map[string]string{
-		`url: 'URL?since=${! @postion }'`:                                   "url: a request has no @postion",
+		`url: 'URL?since=${! @postion }'`:                                   "url: a request has no @postion", //nolint:misspell // the typing error is the subject
 		`url: 'URL?since=${! @position }&c=${! meta("cursor") }'`:           "url: a request has no @cursor",
 		`url: 'URL', verb: POST, payload: '{"after": ${! @next.quote() }}'`: "payload: a request has no @next",
 		`url: 'URL', headers: {X-Since: '${! "}" + @since }'}`:              "headers: a request has no @since",
