@@ -33,7 +33,7 @@ func New(config Config) *Poller {
 
 // Open succeeds even if the source has changed. Receive then waits for SetPosition, and Unconnected has the reason.
 func (p *Poller) Open(ctx context.Context) error {
-	r := &reader{Poller: p, mirror: mirrorOf(ctx), due: time.Now()}
+	r := &reader{Poller: p, host: component.HostFrom(ctx), mirror: mirrorOf(ctx), due: time.Now()}
 	if p.config.First != nil {
 		r.due = p.config.First(r.due)
 	}

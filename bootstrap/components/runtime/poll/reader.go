@@ -12,6 +12,7 @@ import (
 // reader is a poller between Open and Close. Only the goroutine that receives uses it, except for mirror and status.
 type reader struct {
 	*Poller
+	host   component.Host
 	mirror mirror
 	status status
 
@@ -62,16 +63,35 @@ func (r *reader) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var tracker *floor.Tracker
+	if saved.refusal == nil {
+		tracker = floor.NewTracker(saved.state, r.config.Overlap, r.limits.remembered)
+		if err := r.acceptFinished(ctx, tracker); err != nil {
+			return err
+		}
+	}
 	if r.replaced != nil { // an operator has set the position, and expects a poll
 		r.due = time.Now()
 	}
-	r.tracker, r.replaced, r.scan = nil, replaced, nil
-	if saved.refusal == nil {
-		r.tracker = floor.NewTracker(saved.state, r.config.Overlap, r.limits.remembered)
-	} else {
+	r.tracker, r.replaced, r.scan = tracker, replaced, nil
+	if saved.refusal != nil {
 		r.config.Env.Logger.Error("the consumer reads nothing until its position is set", "component", r.config.Env.Path, "reason", saved.refusal)
 	}
 	r.status.loaded(r.describe(saved), replaced, r.due)
+	return nil
+}
+
+// acceptFinished records which messages of the last batch before a crash are done. The save before the next delivery keeps that.
+func (r *reader) acceptFinished(ctx context.Context, tracker *floor.Tracker) error {
+	for _, m := range tracker.Offered() {
+		finished, err := r.host.Finished(ctx, m.ID)
+		if err != nil {
+			return err
+		}
+		if finished {
+			tracker.Accept(m)
+		}
+	}
 	return nil
 }
 

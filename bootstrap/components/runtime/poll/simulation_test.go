@@ -116,6 +116,10 @@ func (s *simulation) SaveState(_ context.Context, text string) error {
 	return nil
 }
 
+func (s *simulation) Finished(_ context.Context, id string) (bool, error) {
+	return slices.Contains(s.finished, id), nil
+}
+
 // Read implements Source.
 func (s *simulation) Read(ctx context.Context, request Request) (Page, error) {
 	page, err := s.table.Read(ctx, request)
@@ -279,6 +283,13 @@ func TestSimulation(t *testing.T) {
 		if _, err := ordinary(seed).run(t); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
+	}
+}
+
+// In this run a message is finished just before a crash, and its id leaves the window before a scan reaches its item again.
+func TestALateItemIsNotSentAgainAfterACrash(t *testing.T) {
+	if _, err := ordinary(105).run(t); err != nil {
+		t.Error(err)
 	}
 }
 

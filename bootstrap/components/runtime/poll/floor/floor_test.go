@@ -56,7 +56,9 @@ func stateWith(t testing.TB, positions ...string) string {
 
 // This text must stay readable: mirrors and backups have it.
 func TestStoredState(t *testing.T) {
-	const stored = `{"version":1,"source":"s","floor":{},"kind":2,"sent":"p6WUD/zvVwLjsMRCmPwcFAAAFDIwMjYtMDEtMDFUMDA6MDA6MDBavg6wlel94ITjsMRCmPwcFAASBDEuNVo="}`
+	const stored = `{"version":1,"source":"s","floor":{},"kind":2,"sent":"p6WUD/zvVwLjsMRCmPwcFAAAFDIwMjYtMDEtMDFUMDA6MDA6MDBavg6wlel94ITjsMRCmPwcFAASBDEuNVo=",` +
+		`"offered":{"12080224371880187650":"MjAyNi0wMS0wMVQwMDowMDowMFpAMjAyNi0wMS0wMVQwMDowMDowMFovZTNiMGM0NDI5OGZjMWMxNA==",` +
+		`"13695077674794213508":"MjAyNi0wMS0wMVQwMDowMDowMS41WkAyMDI2LTAxLTAxVDAwOjAwOjAxLjVaL2UzYjBjNDQyOThmYzFjMTQ="}}`
 	if got := stateWith(t, "2026-01-01T00:00:00Z", "2026-01-01T00:00:01.5Z"); got != stored {
 		t.Errorf("got %s", got)
 	}

@@ -71,6 +71,8 @@ type entry struct {
 	changes uint64
 	// accepted is set when the node has taken the message. Until then the item is offered again, under the same id.
 	accepted bool
+	// id is that of the message, until it is accepted.
+	id string
 }
 
 // Remembered returns the number of items above the floor that have been announced.
@@ -90,11 +92,13 @@ type storedState struct {
 	// Sent has for each entry: slot and digest in 8 bytes each, changes*2+accepted as a varint, the number of bytes that the position
 	// shares with the previous one, the number of its other bytes, and those.
 	Sent []byte `json:"sent,omitempty"`
+	// Offered has the message ids of the entries that are not accepted.
+	Offered map[slot][]byte `json:"offered,omitempty"`
 }
 
 // Encode returns the text for the mirror. Equal states have equal texts.
 func (s *State) Encode() string {
-	stored := storedState{Version: stateVersion, Source: s.Source, Epoch: s.Epoch, Floor: s.Floor, Kind: s.Kind}
+	stored := storedState{Version: stateVersion, Source: s.Source, Epoch: s.Epoch, Floor: s.Floor, Kind: s.Kind, Offered: map[slot][]byte{}}
 	slots := slices.SortedFunc(maps.Keys(s.sent), func(a, b slot) int {
 		return cmp.Or(cmp.Compare(s.sent[a].position.text, s.sent[b].position.text), cmp.Compare(a, b))
 	})
@@ -104,6 +108,8 @@ func (s *State) Encode() string {
 		count, text, shared := e.changes*2, e.position.text, 0
 		if e.accepted {
 			count++
+		} else if e.id != "" {
+			stored.Offered[id] = []byte(e.id)
 		}
 		for shared < min(len(text), len(previous)) && text[shared] == previous[shared] {
 			shared++
@@ -150,7 +156,7 @@ func Decode(text string) (State, error) {
 		if err != nil {
 			return State{}, errDamaged
 		}
-		s.sent[id] = entry{position: position, digest: content, changes: count / 2, accepted: count%2 == 1}
+		s.sent[id] = entry{position: position, digest: content, changes: count / 2, accepted: count%2 == 1, id: string(stored.Offered[id])}
 	}
 	return s, nil
 }

@@ -258,7 +258,6 @@ func (t *Tracker) announce(item *Item, id slot) (Message, bool) {
 	case e.accepted:
 		return Message{}, false
 	}
-	t.State.sent[id] = e
 	name := fmt.Sprintf("%s@%s/%016x", item.Key, item.Position.canonical(), uint64(content))
 	if e.changes > 0 {
 		name += "." + strconv.FormatUint(e.changes, 10)
@@ -266,14 +265,27 @@ func (t *Tracker) announce(item *Item, id slot) (Message, bool) {
 	if t.State.Epoch != "" {
 		name += "-" + t.State.Epoch
 	}
+	e.id = name
+	t.State.sent[id] = e
 	return Message{Item: item, ID: name, slot: id}, true
 }
 
 // Accept records that the node has taken a message of the current batch for good.
 func (t *Tracker) Accept(m Message) {
 	e := t.State.sent[m.slot]
-	e.accepted = true
+	e.accepted, e.id = true, ""
 	t.State.sent[m.slot] = e
+}
+
+// Offered returns the announced messages that are not known to be accepted, without their items. After a crash the node may have finished
+// them, and can forget their ids before a scan reaches them again.
+func (t *Tracker) Offered() (messages []Message) {
+	for id, e := range t.State.sent {
+		if !e.accepted && e.id != "" {
+			messages = append(messages, Message{ID: e.id, slot: id})
+		}
+	}
+	return messages
 }
 
 // Advance ends a batch whose messages have all been accepted. moved reports whether that has changed the State.
