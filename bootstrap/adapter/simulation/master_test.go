@@ -141,13 +141,7 @@ func (w *world) promote() {
 	m := newMaster(w, cluster.Term{Number: number, Node: []string{"a", "b"}[number%2]})
 	unlock := w.turn("PROMOTE")
 	w.master = m
-	uncommitted := slices.Clone(w.mirror.log[w.mirror.committed:])
 	entries := w.mirror.beginTerm(m.term, int(w.draw("tail", "")%4))
-	for _, e := range uncommitted { // a retry whose end is lost may have left no other trace in the mirror
-		if _, inFlight := w.mirror.table.Entry(e.Op.MessageID); inFlight && e.Op.Kind == cluster.OpDone {
-			w.note(interrupted, e.Op.MessageID)
-		}
-	}
 	for _, p := range w.Messages {
 		if w.Source == socket && old != nil && old.crashed && w.source.holders[p.Name] != nil && w.source.holders[p.Name].master == old && !w.mirror.knows(p.Name) {
 			w.note(unmirrored, p.Name)
