@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -21,42 +22,65 @@ const (
 	mostTakeovers = 20
 )
 
-// answer is one path of the endpoint that reports the state of the node. ofCluster: the other nodes are asked as well.
-type answer func(ctx context.Context, ofCluster bool) (proto.Message, error)
+// answer is one path of the endpoint that reports the state of the node.
+type answer struct {
+	summary  string
+	response openapi.Body
+	// ask also queries the other nodes if ofCluster is set.
+	ask func(ctx context.Context, ofCluster bool) (proto.Message, error)
+}
 
 // serveAnswers adds the paths that serve the subcommands' JSON. With ?of=cluster the node also queries the other nodes, and caches that
 // response for a second. changed must be called after any change that such a response could show. Only operators get the error texts of
 // messages.
-func serveAnswers(rs *routes, source HTTPSource) (changed func()) {
+func serveAnswers(rs *routes, source HTTPSource, takeovers openapi.Body) (changed func()) {
 	answers := map[string]answer{
-		"/status": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
-			return source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster})
+		"/status": {
+			"The status of the node, with the health of the cluster", openapi.Output[*controlv1.StatusResponse](),
+			func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+				return source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster})
+			},
 		},
-		"/failed": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
-			return source.ListFailed(ctx, &controlv1.ListFailedRequest{OfMaster: ofCluster, Most: mostFailed})
+		"/failed": {
+			"The newest failed messages", openapi.Output[*controlv1.ListFailedResponse](),
+			func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+				return source.ListFailed(ctx, &controlv1.ListFailedRequest{OfMaster: ofCluster, Most: mostFailed})
+			},
 		},
-		"/inflight": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
-			return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight})
+		"/inflight": {
+			"The oldest messages in flight", openapi.Output[*controlv1.ListInflightResponse](),
+			func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+				return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight})
+			},
 		},
-		"/inflight/active": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
-			return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight, Active: true})
+		"/inflight/active": {
+			"The oldest messages in flight that are neither held nor failed", openapi.Output[*controlv1.ListInflightResponse](),
+			func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+				return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight, Active: true})
+			},
 		},
-		"/takeovers": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
-			return source.Takeovers(ctx, &controlv1.TakeoversRequest{OfCluster: ofCluster, Most: mostTakeovers})
+		"/takeovers": {
+			"The newest changes of role", takeovers,
+			func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+				return source.Takeovers(ctx, &controlv1.TakeoversRequest{OfCluster: ofCluster, Most: mostTakeovers})
+			},
 		},
 	}
 	var all []*shared
-	for path, ask := range answers {
+	for path, a := range answers {
 		common := &shared{}
 		all = append(all, common)
-		rs.open("GET "+path, func(w http.ResponseWriter, r *http.Request) {
+		rs.open(openapi.Route{
+			Pattern: "GET " + path, Summary: a.summary, Response: a.response,
+			Query: []openapi.Parameter{{Name: "of", Meaning: "With the value cluster, the other nodes are queried too"}},
+		}, func(w http.ResponseWriter, r *http.Request) {
 			var result proto.Message
 			var err error
 			switch of := r.URL.Query()["of"]; {
 			case len(of) == 0:
-				result, err = ask(r.Context(), false)
+				result, err = a.ask(r.Context(), false)
 			case len(of) == 1 && of[0] == "cluster":
-				result, err = common.get(r.Context(), func(ctx context.Context) (proto.Message, error) { return ask(ctx, true) })
+				result, err = common.get(r.Context(), func(ctx context.Context) (proto.Message, error) { return a.ask(ctx, true) })
 			default:
 				http.Error(w, "want "+path+", or "+path+"?of=cluster", http.StatusBadRequest)
 				return

@@ -7,12 +7,16 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 )
 
 // serveAudit adds the list of changes.
 func serveAudit(rs *routes, source Source) {
-	rs.restricted("GET /audit", roleAdministrator, func(w http.ResponseWriter, r *http.Request, _ operator) {
+	rs.restricted(openapi.Route{
+		Pattern: "GET /audit", Summary: "The audit trail", Response: openapi.Output[*auditv1.ListAuditResponse](),
+		Query: []openapi.Parameter{{Name: "q", Meaning: "A text to search for"}, sinceParameter, untilParameter, limitParameter},
+	}, roleAdministrator, func(w http.ResponseWriter, r *http.Request, _ operator) {
 		request, err := auditRequest(r.URL.Query(), time.Now())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)

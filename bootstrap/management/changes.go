@@ -9,7 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -30,35 +32,52 @@ type changes struct {
 // serveChanges adds the paths that change the node or its cluster, and those that show what is in messages. Each does what the subcommand of
 // its name does, by the same method of source, and takes and gives that one's messages as JSON.
 func serveChanges(c changes, source HTTPSource) {
-	post(c, roleAdministrator, "/handover", source.Handover, func(r *controlv1.HandoverRequest, who string) { r.Who, r.OfMaster = who, true })
-	post(c, roleAdministrator, "/pause", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, true })
-	post(c, roleAdministrator, "/resume", source.Pause, func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, false })
-	post(c, roleAdministrator, "/workflow/stop", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, true })
-	post(c, roleAdministrator, "/workflow/start", source.ControlWorkflows, func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, false })
-	post(c, roleAdministrator, "/workflow/position", source.WorkflowPosition, func(r *controlv1.WorkflowPositionRequest, who string) { r.Who = who })
-	post(c, roleOperator, "/inflight/release", source.ReleaseInflight, func(r *controlv1.ReleaseInflightRequest, who string) { r.Who = who })
-	post(c, roleOperator, "/inflight/fail", source.FailInflight, func(r *controlv1.FailInflightRequest, who string) { r.Who = who })
-	post(c, roleOperator, "/inflight/drop", source.DropInflight, func(r *controlv1.DropInflightRequest, who string) { r.Who = who })
-	post(c, roleOperator, "/failed/drop", source.DropFailed, func(r *controlv1.DropFailedRequest, who string) { r.Who = who })
-	post(c, roleOperator, "/failed/retry", source.RetryFailed, func(r *controlv1.RetryFailedRequest, who string) {
-		if r.Who = who; r.TimeoutNanos == 0 {
-			r.TimeoutNanos = int64(retryPatience)
-		}
-	})
+	post(c, roleAdministrator, "/handover", "Hand the role of master to another node", source.Handover,
+		func(r *controlv1.HandoverRequest, who string) { r.Who, r.OfMaster = who, true })
+	post(c, roleAdministrator, "/pause", "Pause automatic failover", source.Pause,
+		func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, true })
+	post(c, roleAdministrator, "/resume", "Resume automatic failover", source.Pause,
+		func(r *controlv1.PauseRequest, who string) { r.Who, r.On = who, false })
+	post(c, roleAdministrator, "/workflow/stop", "Stop a workflow", source.ControlWorkflows,
+		func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, true })
+	post(c, roleAdministrator, "/workflow/start", "Start a stopped workflow", source.ControlWorkflows,
+		func(r *controlv1.ControlWorkflowsRequest, who string) { r.Who, r.Stop = who, false })
+	post(c, roleAdministrator, "/workflow/position", "Show or set the position of a workflow", source.WorkflowPosition,
+		func(r *controlv1.WorkflowPositionRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/inflight/release", "Release a held message", source.ReleaseInflight,
+		func(r *controlv1.ReleaseInflightRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/inflight/fail", "Move a message in flight to the failed messages", source.FailInflight,
+		func(r *controlv1.FailInflightRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/inflight/drop", "Drop a message in flight", source.DropInflight,
+		func(r *controlv1.DropInflightRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/failed/drop", "Drop a failed message", source.DropFailed,
+		func(r *controlv1.DropFailedRequest, who string) { r.Who = who })
+	post(c, roleOperator, "/failed/retry", "Retry a failed message", source.RetryFailed,
+		func(r *controlv1.RetryFailedRequest, who string) {
+			if r.Who = who; r.TimeoutNanos == 0 {
+				r.TimeoutNanos = int64(retryPatience)
+			}
+		})
 	serveFailed(c, source)
-	post(c, roleOperator, "/history/resend", source.ResendHistory, func(r *historyv1.ResendHistoryRequest, who string) { r.Who = who })
-	post(c, roleAdministrator, "/history/erase", source.EraseHistory, func(r *historyv1.EraseHistoryRequest, who string) { r.Who = who })
-	show(c, "/failed/show", func(ctx context.Context, id string) (proto.Message, error) {
+	post(c, roleOperator, "/history/resend", "Send a copy of a recorded message", source.ResendHistory,
+		func(r *historyv1.ResendHistoryRequest, who string) { r.Who = who })
+	post(c, roleAdministrator, "/history/erase", "Erase the records of a message or a business key", source.EraseHistory,
+		func(r *historyv1.EraseHistoryRequest, who string) { r.Who = who })
+	show(c, "/failed/show", "A failed message with its content", func(ctx context.Context, id string) (*controlv1.ShowFailedResponse, error) {
 		return source.ShowFailed(ctx, &controlv1.ShowFailedRequest{MessageId: id, OfMaster: true})
 	})
-	show(c, "/inflight/show", func(ctx context.Context, id string) (proto.Message, error) {
+	show(c, "/inflight/show", "A message in flight with its content", func(ctx context.Context, id string) (*controlv1.ShowInflightResponse, error) {
 		return source.ShowInflight(ctx, &controlv1.ShowInflightRequest{MessageId: id, OfMaster: true})
 	})
 }
 
+// impliedFields are the fields of requests that the node sets, whatever the client sends.
+var impliedFields = []protoreflect.Name{"who", "of_master", "on", "stop"}
+
 // post serves a change. complete fills in the fields that the path implies, and the operator.
-func post[Q, A proto.Message](c changes, needed role, path string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
-	c.restricted("POST "+path, needed, func(w http.ResponseWriter, r *http.Request, who operator) {
+func post[Q, A proto.Message](c changes, needed role, path, summary string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
+	route := openapi.Route{Pattern: "POST " + path, Summary: summary, Request: openapi.Input[Q](impliedFields...), Response: openapi.Output[A]()}
+	c.restricted(route, needed, func(w http.ResponseWriter, r *http.Request, who operator) {
 		text, refused := body(w, r, maxBodyOf(path))
 		if refused != nil {
 			refused.write(w)
@@ -84,8 +103,9 @@ func post[Q, A proto.Message](c changes, needed role, path string, do func(conte
 }
 
 // show serves a message with its content; the query has its id.
-func show(c changes, path string, ask func(ctx context.Context, id string) (proto.Message, error)) {
-	c.restricted("GET "+path, roleOperator, func(w http.ResponseWriter, r *http.Request, _ operator) {
+func show[A proto.Message](c changes, path, summary string, ask func(ctx context.Context, id string) (A, error)) {
+	route := openapi.Route{Pattern: "GET " + path, Summary: summary, Query: []openapi.Parameter{idParameter}, Response: openapi.Output[A]()}
+	c.restricted(route, roleOperator, func(w http.ResponseWriter, r *http.Request, _ operator) {
 		answer, err := ask(r.Context(), r.URL.Query().Get("id"))
 		respond(w, answer, err)
 	})

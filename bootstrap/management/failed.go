@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -30,13 +31,22 @@ func maxBodyOf(path string) int64 {
 
 // serveFailed adds the paths for many failed messages, and for corrections. Filters are for operators, because they search the errors.
 func serveFailed(c changes, source HTTPSource) {
-	post(c, roleOperator, editPath, source.EditFailed, func(r *controlv1.EditFailedRequest, who string) { r.Who = who })
-	post(c, roleOperator, retryBatchPath, source.RetryFailedBatch, func(r *controlv1.RetryFailedBatchRequest, who string) {
+	post(c, roleOperator, editPath, "Replace the content of a failed message", source.EditFailed,
+		func(r *controlv1.EditFailedRequest, who string) { r.Who = who })
+	post(c, roleOperator, retryBatchPath, "Retry several failed messages", source.RetryFailedBatch, func(r *controlv1.RetryFailedBatchRequest, who string) {
 		if r.Who = who; r.TimeoutNanos == 0 {
 			r.TimeoutNanos = int64(retryPatience)
 		}
 	})
-	c.restricted("GET /failed/list", roleOperator, func(w http.ResponseWriter, r *http.Request, _ operator) {
+	c.restricted(openapi.Route{
+		Pattern: "GET /failed/list", Summary: "Search the failed messages", Response: openapi.Output[*controlv1.ListFailedResponse](),
+		Query: []openapi.Parameter{
+			{Name: "cause", Meaning: "The id of a cause"},
+			{Name: "match", Meaning: "A text to search for"},
+			{Name: "page", Meaning: "Where to continue, from the previous response"},
+			workflowParameter, sinceParameter, untilParameter, limitParameter,
+		},
+	}, roleOperator, func(w http.ResponseWriter, r *http.Request, _ operator) {
 		request, err := failedQuery(r.URL.RawQuery)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
@@ -19,7 +20,19 @@ const historyPatience = 20 * time.Second
 
 // serveHistory adds the queries of the history. Business keys are for viewers, and payloads and error texts for operators.
 func serveHistory(rs *routes, source Source) {
-	rs.open("GET /history", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET /history", Summary: "Search the history", Response: openapi.Output[*historyv1.SearchHistoryResponse](),
+		Query: []openapi.Parameter{
+			{Name: "q", Meaning: "A text to search for"},
+			{Name: "key", Meaning: "A business key as NAME=VALUE; requires the role viewer", Repeated: true},
+			{Name: "id", Meaning: "The id of a message", Repeated: true},
+			{Name: "file", Meaning: "The name of a file"},
+			{Name: "parent", Meaning: "Only the parts of the message with this id"},
+			{Name: "outcome", Meaning: "Only messages with this outcome"},
+			{Name: "cursor", Meaning: "Where to continue, from the previous response"},
+			workflowParameter, sinceParameter, untilParameter, limitParameter,
+		},
+	}, func(w http.ResponseWriter, r *http.Request) {
 		request, err := searchRequest(r.URL.Query(), time.Now())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
@@ -36,7 +49,14 @@ func serveHistory(rs *routes, source Source) {
 			return response, err
 		})
 	})
-	rs.open("GET /history/show", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET /history/show", Summary: "The timeline of a message", Response: openapi.Output[*historyv1.ShowHistoryResponse](),
+		Query: []openapi.Parameter{
+			idParameter,
+			{Name: "value", Meaning: "Adds the outcome of the item with this value of a business key"},
+			{Name: "payload", Meaning: "Adds the payload; requires the role operator", Type: "boolean"},
+		},
+	}, func(w http.ResponseWriter, r *http.Request) {
 		request := &historyv1.ShowHistoryRequest{MessageId: r.URL.Query().Get("id"), Payload: r.URL.Query().Get("payload") == "true"}
 		if request.Value = r.URL.Query().Get("value"); request.MessageId == "" {
 			http.Error(w, "want /history/show?id=ID", http.StatusBadRequest)

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -67,6 +68,9 @@ type HTTPOptions struct {
 	OIDC      OIDCOptions
 	// Hosts are further names that the Host header of a request may have, see hostCheck.
 	Hosts []string
+	// Version and Takeovers are for /openapi.json. Takeovers describes the list of reports, which the source returns already encoded.
+	Version   string
+	Takeovers openapi.Body
 }
 
 // Check reads the files as the endpoint will. The error begins with the property that is at fault.
@@ -93,23 +97,8 @@ type HTTP struct {
 	served   chan error
 }
 
-// ListenHTTP opens an address and serves it:
-//
-//	/livez    200: the process answers
-//	/readyz   200: it does the work, or could at once; else 503
-//	/activez  200: it does the work; else 503. /primary and /master are the same
-//	/replica  200: it stands by and could take over; else 503. /standby is the same
-//	/sharing  200: it runs the workflows with nodes: all; else 503
-//	/worker   for worker nodes, see Uplink
-//	/status, /failed, /inflight, /takeovers
-//	          what the subcommands of these names list with -o json, see serveAnswers
-//	/history, /history/show
-//	          the history of messages, see serveHistory
-//	/ui/      a page that shows all this to people
-//	/login, /logout, /audit, and what serveChanges adds
-//	          if there is a way to log in; each path requires a role
-//
-// The probes, which come first, answer GET, HEAD and OPTIONS alike, as load balancers ask, and under any host name.
+// ListenHTTP opens an address and serves the routes of newRoutes, which /openapi.json describes. The probes answer GET, HEAD and OPTIONS
+// alike, as load balancers ask, and under any host name.
 func ListenHTTP(options HTTPOptions, source HTTPSource, log *slog.Logger) (*HTTP, error) {
 	secure, err := options.tls(log)
 	if err != nil {
@@ -161,13 +150,24 @@ func (h *HTTP) Close() error {
 	return err
 }
 
-// probes has, for the path of each probe, the condition for 200.
-var probes = map[string]func(Probe) bool{
-	"/livez":   func(Probe) bool { return true },
-	"/readyz":  func(p Probe) bool { return p.Ready },
-	"/sharing": func(p Probe) bool { return p.Sharing },
-	"/activez": Probe.active, "/primary": Probe.active, "/master": Probe.active,
-	"/replica": Probe.standby, "/standby": Probe.standby,
+// condition is when a probe returns 200.
+type condition struct {
+	text  string
+	holds func(Probe) bool
+}
+
+var (
+	isActive  = condition{"the node does the work", Probe.active}
+	isStandby = condition{"the node stands by and could take over", Probe.standby}
+)
+
+// probes has the condition for the path of each probe.
+var probes = map[string]condition{
+	"/livez":   {"the process responds", func(Probe) bool { return true }},
+	"/readyz":  {"the node does the work, or could at once", func(p Probe) bool { return p.Ready }},
+	"/sharing": {"the node runs the workflows with nodes: all", func(p Probe) bool { return p.Sharing }},
+	"/activez": isActive, "/primary": isActive, "/master": isActive,
+	"/replica": isStandby, "/standby": isStandby,
 }
 
 func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.Handler {
@@ -183,11 +183,14 @@ func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.
 func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes {
 	rs := &routes{mux: http.NewServeMux(), login: newLogin(options, source.Probe().Node, log)}
 	for path, well := range probes {
-		answer := func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, source.Probe(), well) }
-		rs.open("GET "+path, answer) // and HEAD
-		rs.open("OPTIONS "+path, answer)
+		for _, method := range []string{http.MethodGet, http.MethodOptions} { // GET includes HEAD
+			rs.open(openapi.Route{
+				Pattern: method + " " + path, Summary: "200 if " + well.text,
+				Response: openapi.Value[Probe](), Statuses: []int{http.StatusOK, http.StatusServiceUnavailable},
+			}, func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, source.Probe(), well.holds) })
+		}
 	}
-	if changed := serveAnswers(rs, source); rs.login.possible() {
+	if changed := serveAnswers(rs, source, options.Takeovers); rs.login.possible() {
 		serveChanges(changes{rs, changed}, source)
 	}
 	if relay, is := source.(WorkerRelay); is {
@@ -197,6 +200,7 @@ func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes
 		serveOIDC(rs, options.OIDC)
 	}
 	serveAudit(rs, source)
+	serveDescription(rs, options.Version)
 	serveHistory(rs, source)
 	serveLogin(rs)
 	servePage(rs)

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 )
 
 // maxBody is the greatest size of a request's body.
@@ -139,6 +141,11 @@ type state struct {
 	SSO bool `json:"sso,omitempty"`
 }
 
+// credentials are what the page sends to log in.
+type credentials struct {
+	Token string `json:"token"`
+}
+
 // serveLogin adds the paths by which the page logs in and out.
 func serveLogin(rs *routes) {
 	l := rs.login
@@ -150,7 +157,9 @@ func serveLogin(rs *routes) {
 		}
 		writeJSON(w, http.StatusOK, append(text, '\n'))
 	}
-	rs.open("GET /login", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET /login", Summary: "The user of the session", Response: openapi.Value[state](),
+	}, func(w http.ResponseWriter, r *http.Request) {
 		var who operator
 		if _, err := r.Cookie(l.cookie); err == nil {
 			who, _ = l.identify(r, false)
@@ -160,10 +169,11 @@ func serveLogin(rs *routes) {
 	if !l.possible() {
 		return
 	}
-	rs.open("POST /login", func(w http.ResponseWriter, r *http.Request) {
-		var given struct {
-			Token string `json:"token"`
-		}
+	rs.open(openapi.Route{
+		Pattern: "POST /login", Summary: "Exchange a token for a session cookie", Response: openapi.Value[state](),
+		Request: openapi.Value[credentials](),
+	}, func(w http.ResponseWriter, r *http.Request) {
+		var given credentials
 		text, refused := body(w, r, maxBody)
 		if refused == nil && json.Unmarshal(text, &given) != nil {
 			refused = &refusal{code: http.StatusBadRequest, text: `want {"token": "..."}`}
@@ -179,7 +189,9 @@ func serveLogin(rs *routes) {
 		l.begin(w, r, who)
 		tell(w, who)
 	})
-	rs.open("POST /logout", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "POST /logout", Summary: "End the session", Response: openapi.Value[state](),
+	}, func(w http.ResponseWriter, r *http.Request) {
 		if cookie, err := r.Cookie(l.cookie); err == nil {
 			l.sessions.end(cookie.Value)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/textfile"
 )
@@ -95,8 +96,18 @@ type oidcLogin struct {
 
 func serveOIDC(rs *routes, options OIDCOptions) {
 	o := oidcLogin{options, rs.login}
-	rs.open("GET "+oidcPath, o.begin)
-	rs.open("GET "+callbackPath, o.finish)
+	rs.open(openapi.Route{
+		Pattern: "GET " + oidcPath, Summary: "Redirect a browser to the OpenID provider",
+		Statuses: []int{http.StatusFound},
+	}, o.begin)
+	rs.open(openapi.Route{
+		Pattern: "GET " + callbackPath, Summary: "Begin a session for a browser that returns from the OpenID provider",
+		Statuses: []int{http.StatusSeeOther},
+		Query: []openapi.Parameter{
+			{Name: "code", Meaning: "The authorization code"},
+			{Name: "state", Meaning: "The state that was sent to the provider", Required: true},
+		},
+	}, o.finish)
 }
 
 // provider is the OpenID provider, as its discovery document describes it.

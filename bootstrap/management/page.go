@@ -3,8 +3,12 @@ package management
 import (
 	"cmp"
 	"embed"
+	"maps"
 	"net/http"
 	"path"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 )
 
 // PagePath is where the web page is. The root redirects to it.
@@ -30,11 +34,16 @@ const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img
 
 // servePage adds the page to the endpoint. It only reads: all that it shows comes from the JSON paths.
 func servePage(rs *routes) {
-	rs.open("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET /{$}", Summary: "Redirect to the console",
+		Statuses: []int{http.StatusFound},
+	}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Location", "."+PagePath) // relative, for a proxy that serves the node below a path
 		w.WriteHeader(http.StatusFound)
 	})
-	rs.open("GET "+PagePath+"{file...}", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET " + PagePath + "{file...}", Summary: "A file of the console", Response: openapi.Opaque(slices.Collect(maps.Values(pageTypes))...),
+	}, func(w http.ResponseWriter, r *http.Request) {
 		name := cmp.Or(r.PathValue("file"), "index.html")
 		text, err := pageFiles.ReadFile("page/" + name)
 		if err != nil {

@@ -8,18 +8,25 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	"github.com/understudy-ha/understudy/bootstrap/management/profile"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 // serveProfile adds the times of the steps and the counts of the last hours.
 func serveProfile(rs *routes, source Source) {
-	rs.open("GET /activity", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET /activity", Summary: "The counts for each minute of the last 12 hours", Response: openapi.Output[*controlv1.ActivityResponse](),
+		Query: []openapi.Parameter{workflowParameter},
+	}, func(w http.ResponseWriter, r *http.Request) {
 		answer, err := source.Activity(r.Context(), &controlv1.ActivityRequest{Workflow: r.URL.Query().Get("workflow")})
 		respond(w, answer, err)
 	})
 	var common shared
-	rs.open("GET /profile", func(w http.ResponseWriter, r *http.Request) {
+	rs.open(openapi.Route{
+		Pattern: "GET /profile", Summary: "The counts and times of the steps", Response: openapi.Output[*controlv1.ProfileResponse](),
+		Query: []openapi.Parameter{workflowParameter},
+	}, func(w http.ResponseWriter, r *http.Request) {
 		answer, err := common.get(r.Context(), func(ctx context.Context) (proto.Message, error) {
 			return source.Profile(ctx, &controlv1.ProfileRequest{})
 		})

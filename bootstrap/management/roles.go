@@ -46,32 +46,3 @@ func (o operator) require(needed role) *refusal {
 	}
 	return &refusal{code: http.StatusForbidden, text: fmt.Sprintf("this requires the role %s, and %s has the role %s", needed, o.name, o.role)}
 }
-
-// routes is the only way to add a path to the endpoint, so every path names the role that it requires.
-type routes struct {
-	mux   *http.ServeMux
-	login *login
-	// patterns lists what has been added.
-	patterns []string
-}
-
-// open adds a path that needs no login. If its answer depends on the client's role, the handler asks login.
-func (rs *routes) open(pattern string, serve http.HandlerFunc) {
-	rs.patterns = append(rs.patterns, pattern)
-	rs.mux.HandleFunc(pattern, serve)
-}
-
-// restricted adds a path that requires a role.
-func (rs *routes) restricted(pattern string, needed role, serve func(http.ResponseWriter, *http.Request, operator)) {
-	rs.open(pattern, func(w http.ResponseWriter, r *http.Request) {
-		who, refused := rs.login.identify(r, true)
-		if refused == nil {
-			refused = who.require(needed)
-		}
-		if refused != nil {
-			refused.write(w)
-			return
-		}
-		serve(w, r, who)
-	})
-}

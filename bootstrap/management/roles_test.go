@@ -103,7 +103,7 @@ func encoded(request *controlv1.ForwardedRequest) string {
 func TestEveryRouteWithEveryRole(t *testing.T) {
 	rights := map[string][]string{
 		everybody: {
-			"GET /", "GET /ui/", "GET /login", "POST /login", "POST /logout", "GET /login/oidc", "GET /login/oidc/callback",
+			"GET /", "GET /openapi.json", "GET /ui/", "GET /login", "POST /login", "POST /logout", "GET /login/oidc", "GET /login/oidc/callback",
 			"GET /status", "GET /status?of=cluster", "GET /failed", "GET /inflight", "GET /inflight/active", "GET /takeovers",
 			"GET /history", "GET /history/show?id=m", "GET /profile", "GET /activity",
 		},
@@ -127,7 +127,10 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 	}
 	options, source, log := withRoles(t), guarded{quoting{unimplemented{}}}, slog.New(slog.DiscardHandler)
 	handler, all := httpHandler(options, source, log), newRoutes(options, source, log)
-	untested := all.patterns
+	var untested []string
+	for _, route := range all.table {
+		untested = append(untested, route.Pattern)
+	}
 	for allowed, list := range rights {
 		for _, route := range list {
 			_, pattern := all.mux.Handler(requestAs("nobody", route, ""))

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/textfile"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
@@ -46,13 +47,18 @@ type WorkerRelay interface {
 
 // serveWorkers adds the path for workers.
 func serveWorkers(rs *routes, relay WorkerRelay) {
+	route := openapi.Route{
+		Pattern: "POST " + workerPath, Summary: "Pass a request of a worker node to the master; not for other clients",
+		Request: openapi.Opaque("application/x-protobuf"), Response: openapi.Opaque("application/x-protobuf"),
+		Query: []openapi.Parameter{{Name: "node", Meaning: "The id of the worker"}},
+	}
 	if rs.login.file == "" {
-		rs.open("POST "+workerPath, func(w http.ResponseWriter, _ *http.Request) {
+		rs.open(route, func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "this node has no management.token.file, so no worker can log in", http.StatusForbidden)
 		})
 		return
 	}
-	rs.restricted("POST "+workerPath, roleWorker, func(w http.ResponseWriter, r *http.Request, who operator) {
+	rs.restricted(route, roleWorker, func(w http.ResponseWriter, r *http.Request, who operator) {
 		control, deadline := http.NewResponseController(w), time.Now().Add(changePatience)
 		_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
 		request, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxWorkerBody))

@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -21,7 +22,7 @@ func (s *setup) httpOptions() management.HTTPOptions {
 	m := s.cfg.Management
 	return management.HTTPOptions{
 		Listen: m.Listen, Fallback: m.Fallback, CertFile: m.CertFile, KeyFile: m.KeyFile, TokenFile: m.TokenFile, Hosts: m.Hosts,
-		OIDC: management.OIDCOptions(s.cfg.OIDC),
+		OIDC: management.OIDCOptions(s.cfg.OIDC), Version: s.options.Version, Takeovers: openapi.Value[[]host.Change](),
 	}
 }
 

@@ -266,7 +266,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
-			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/role/supervisor",
+			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/management/openapi", "bootstrap/adapter/...", "bootstrap/role/supervisor",
 			"internal/privatefile", "internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
 			"bootstrap/adapter/budget", "bootstrap/config/release/...", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace", "bootstrap/config/scaffold", "failover/multicast",

@@ -1,0 +1,69 @@
+package management
+
+import (
+	"cmp"
+	"net/http"
+	"sync"
+
+	"github.com/understudy-ha/understudy/bootstrap/management/openapi"
+)
+
+// routes is the only way to add a path to the endpoint, so every path names the role that it requires, and is in /openapi.json.
+// A new route also needs a line in TestEveryRouteWithEveryRole, and a request in the end-to-end test TestOpenAPI.
+type routes struct {
+	mux   *http.ServeMux
+	login *login
+	// table lists what has been added.
+	table []openapi.Route
+}
+
+// open adds a path that needs no login. If its answer depends on the client's role, the handler asks login.
+func (rs *routes) open(route openapi.Route, serve http.HandlerFunc) {
+	rs.table = append(rs.table, route)
+	rs.mux.HandleFunc(route.Pattern, serve)
+}
+
+// restricted adds a path that requires a role.
+func (rs *routes) restricted(route openapi.Route, needed role, serve func(http.ResponseWriter, *http.Request, operator)) {
+	route.Role = needed.String()
+	rs.open(route, func(w http.ResponseWriter, r *http.Request) {
+		who, refused := rs.login.identify(r, true)
+		if refused == nil {
+			refused = who.require(needed)
+		}
+		if refused != nil {
+			refused.write(w)
+			return
+		}
+		serve(w, r, who)
+	})
+}
+
+// Parameters that several routes have.
+var (
+	idParameter       = openapi.Parameter{Name: "id", Meaning: "The id of the message", Required: true}
+	workflowParameter = openapi.Parameter{Name: "workflow", Meaning: "Only this workflow"}
+	sinceParameter    = openapi.Parameter{Name: "since", Meaning: "The earliest time, in RFC 3339 or as an age such as 2h"}
+	untilParameter    = openapi.Parameter{Name: "until", Meaning: "The latest time, in RFC 3339 or as an age such as 2h"}
+	limitParameter    = openapi.Parameter{Name: "limit", Meaning: "The greatest number of results", Type: "integer"}
+)
+
+// serveDescription adds the description of all routes, including those that are added later.
+func serveDescription(rs *routes, version string) {
+	describe := sync.OnceValues(func() ([]byte, error) {
+		return openapi.Describe(openapi.Info{
+			Title: "Understudy", Version: cmp.Or(version, "unknown"),
+			Description: "The routes that this node serves with its configuration. Later versions add fields and routes. " +
+				"A route that needs no login withholds what the client's role may not see.",
+		}, rs.table)
+	})
+	route := openapi.Route{Pattern: "GET /openapi.json", Summary: "This description", Response: openapi.Opaque("application/json")}
+	rs.open(route, func(w http.ResponseWriter, _ *http.Request) {
+		text, err := describe()
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		writeJSON(w, http.StatusOK, text)
+	})
+}
