@@ -3,7 +3,7 @@ package simulation_test
 // excuse is a sentence of the manual that limits a promise. The checker accepts no deviation without one, and the run counts each use.
 type excuse string
 
-// The excuses, each with the reason why it cannot be avoided, its invariant, and its words in docs/start/guarantees.md.
+// The excuses, each with the reason why it cannot be avoided, its invariant, and its words in docs/reference/exceptions.md.
 const (
 	// The operator has ordered it, so a delivery would be the error.
 	lostByDrop excuse = "loss: You order it"
