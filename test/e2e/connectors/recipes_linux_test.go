@@ -143,17 +143,15 @@ func tryNewRows(r *recipe) {
 }
 
 func tryNightlyExport(r *recipe) {
-	sshd := testserver.StartOpenSSH(r.t, testserver.OpenSSHOptions{})
 	// A zone in which it is noon keeps the date from changing during the test.
 	now := time.Now().UTC()
 	r.readme = strings.ReplaceAll(r.readme, "Europe/Berlin", fmt.Sprintf("Etc/GMT%+d", now.Hour()-12))
-	yesterday := now.AddDate(0, 0, -1).Format(time.DateOnly)
-	r.launch("SFTP_URL=sftp://"+sshd.User+"@"+sshd.Address, "SFTP_FOLDER="+r.t.TempDir(), "SFTP_KEY="+sshd.KeyFile,
-		"SFTP_KNOWN_HOSTS="+sshd.KnownHosts(sshd.Address, "ed25519"))
-	check := `cat "$SFTP_FOLDER"/invoices-` + yesterday + ".csv"
+	r.launch(r.startSFTP()...)
+	check := `cat "$SFTP_FOLDER"/unpaid-` + now.Format(time.DateOnly) + ".csv"
 	r.await(check, "invoice;customer;total")
-	r.run(psql(r.edited("sample", "2026-03-02", yesterday)))
+	r.run(psql(r.block("sample")))
 	r.await(check, r.block("result"))
+	r.tryShowsResult()
 }
 
 func tryWebhook(r *recipe) {
@@ -184,7 +182,9 @@ func tryLookup(r *recipe) {
 
 func tryMasterData(r *recipe) {
 	check := psql("select * from articles order by sku")
-	r.launch()
+	r.readme = strings.Replace(r.readme, "order: time", "order: time\n      poll: 1s", 1)
+	r.launch(r.startSFTP()...)
+	r.run(`rm -df in && ln -s "$SFTP_FOLDER" in`)
 	r.deliver()
 	r.awaitResult(check)
 	r.predicts(r.block("result"), "master-data", "sample")
@@ -254,6 +254,28 @@ func (r *recipe) launch(variables ...string) {
 	}
 	r.start()
 	settled(r.t, r.Cluster)
+}
+
+// startSFTP starts a server, and returns the variables that lead to an empty folder on it.
+func (r *recipe) startSFTP() []string {
+	sshd := testserver.StartOpenSSH(r.t, testserver.OpenSSHOptions{})
+	return []string{
+		"SFTP_URL=sftp://" + sshd.User + "@" + sshd.Address, "SFTP_FOLDER=" + r.t.TempDir(), "SFTP_KEY=" + sshd.KeyFile,
+		"SFTP_KNOWN_HOSTS=" + sshd.KnownHosts(sshd.Address, "ed25519"),
+	}
+}
+
+// tryShowsResult runs the page's bootstrap try, which must succeed and print the result.
+func (r *recipe) tryShowsResult() {
+	r.t.Helper()
+	binaries, err := built()
+	must(r.t, err)
+	out := r.run(r.edited("try", "bootstrap", binaries.Bootstrap))
+	for line := range strings.SplitSeq(r.block("result"), "\n") {
+		if !strings.Contains(out, line) {
+			r.t.Errorf("try does not show %q:\n%s", line, out)
+		}
+	}
 }
 
 func (r *recipe) serve(api http.HandlerFunc) (url string) {

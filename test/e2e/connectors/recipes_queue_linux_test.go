@@ -31,6 +31,8 @@ func tryDailyFile(r *recipe) {
 	r.launch()
 	r.deliver()
 	r.awaitResult("cat out/payments-2026-03-02-*.csv")
+	r.run("cp sample payments.json")
+	r.tryShowsResult()
 	r.deliver("R-1", "R;1", "03-02", "03-03")
 	r.awaitFailed("invalid reference")
 	r.await("cat out/payments-2026-03-03-*.csv", "D;R-2;2026-03-03;1234.20\nT;1;1234.20")
