@@ -22,6 +22,7 @@ GOVULNCHECK_VERSION        := v1.10.0
 # Servers for tests, from conda-forge.
 ETCD_VERSION               := 3.4.16
 KUBERNETES_VERSION         := 1.34.3
+HELM_VERSION               := 4.2.0
 
 # Binaries carry their version and nothing of the machine that built them. Tests are compiled in the same way: what one of them has compiled
 # serves all, and a fresh clone compiles everything once.
@@ -55,6 +56,7 @@ GOVULNCHECK        := $(TOOLS)/govulncheck-$(GOVULNCHECK_VERSION)/govulncheck
 RUNTESTS           := $(TOOLS)/runtests
 ETCD               := $(TOOLS)/etcd-$(ETCD_VERSION)/bin/etcd
 KUBE_APISERVER     := $(TOOLS)/kubernetes-$(KUBERNETES_VERSION)/bin/kube-apiserver
+HELM               := $(TOOLS)/helm-$(HELM_VERSION)/bin/helm
 
 # Packages with whole-system tests; they want the machine for themselves and come after the others.
 UNIT := $$(go list ./... | grep -v /test/e2e)
@@ -162,7 +164,7 @@ stories: $(TEST_TOOLS) ## every story with real nodes on loopback, which takes s
 	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=30m$(if $(TESTED), -skip='$(STORIES)|TestPipelines$$|TestFilesOfBenthos$$'),$(E2E))
 
 .PHONY: servers
-servers: $(ETCD) $(KUBE_APISERVER) ## install etcd, kube-apiserver and kubectl for tests into .tools/, by micromamba; without them those tests are skipped
+servers: $(ETCD) $(KUBE_APISERVER) $(HELM) ## install etcd, kube-apiserver, kubectl and helm for tests into .tools/, by micromamba; without them those tests are skipped
 
 .PHONY: engines
 engines: servers $(TEST_TOOLS) ## the elections on NATS, etcd and so on, whose servers are killed, frozen and started again
@@ -372,5 +374,7 @@ $(ETCD):
 	$(call conda,etcd,$(ETCD_VERSION),etcd=$(ETCD_VERSION))
 $(KUBE_APISERVER):
 	$(call conda,kubernetes,$(KUBERNETES_VERSION),kubernetes-server=$(KUBERNETES_VERSION) kubernetes-client=$(KUBERNETES_VERSION))
+$(HELM):
+	$(call conda,helm,$(HELM_VERSION),kubernetes-helm=$(HELM_VERSION))
 $(GOLANGCI_LINT):
 	$(call prebuilt,$(GOLANGCI_LINT_VERSION),github.com/golangci/golangci-lint/v2/cmd/golangci-lint)

@@ -73,6 +73,9 @@ func (p *Process) Start() {
 // Ended is closed when the process has ended, whatever ended it.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
+// PID returns the id of the running process.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
 // Output is the last that the process has said.
 func (p *Process) Output() string { return p.output.String() }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract/contracttest"
 )
 
-// TestServer takes nodes with just the rights of the example in the manual through a handover, a server that is killed or stands still, the loss
+// TestServer takes nodes with just the rights of the Helm chart through a handover, a server that is killed or stands still, the loss
 // of the Lease, and of the rights.
 func TestServer(t *testing.T) {
 	if testing.Short() {
@@ -30,7 +31,7 @@ func TestServer(t *testing.T) {
 	}
 	admin := kubeapi.NewClient(access)
 	defer admin.Close()
-	role := exampleRole(t)
+	role := chartRole(t)
 	const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/"
 	if err := errors.Join(admin.Do(t.Context(), http.MethodPost, rbac+"roles", role, new(any)), admin.Do(t.Context(), http.MethodPost, rbac+"rolebindings", map[string]any{
 		"metadata": map[string]string{"name": "orders"}, "roleRef": map[string]string{"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "orders"},
@@ -149,26 +150,21 @@ func leaseOf(t *testing.T, admin *kubeapi.Client) (o object) {
 	return o
 }
 
-// exampleRole is the Role in the example for Kubernetes.
-func exampleRole(t *testing.T) json.RawMessage {
+// chartRole returns a Role with all the rules in the Helm chart.
+func chartRole(t *testing.T) json.RawMessage {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/examples/kubernetes.yaml")
+	text, err := os.ReadFile("../../packaging/helm/understudy/templates/rbac.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for part := range strings.SplitSeq(string(text), "\n---\n") {
-		var o map[string]any
-		if err := yaml.Unmarshal([]byte(part), &o); err != nil {
-			t.Fatal(err)
-		}
-		if o["kind"] == "Role" {
-			role, err := json.Marshal(o)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return role
-		}
+	var rules []map[string][]string
+	lines := regexp.MustCompile(`- \{apiGroups.*\n`).FindAllString(string(text), -1)
+	if err := yaml.Unmarshal([]byte(strings.Join(lines, "")), &rules); err != nil || len(rules) == 0 {
+		t.Fatal("the chart has no rules: ", err)
 	}
-	t.Fatal("the example has no Role")
-	return nil
+	role, err := json.Marshal(map[string]any{"metadata": map[string]string{"name": "orders"}, "rules": rules})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return role
 }

@@ -74,18 +74,21 @@ func (s *stage) onNewMachines(t *testing.T, block block) {
 	}
 }
 
-// inKubernetes runs an example against a real API server. That starts no pods, so three nodes outside stand in for them; TestKubernetes in
-// test/e2e has nodes with the rights and the configuration of the pods.
+// inKubernetes runs an example against a real API server. That starts no pods, so three nodes outside stand in for them; TestNodes in
+// test/e2e/helm has nodes with the rights and the configuration of the pods.
 func (s *stage) inKubernetes(t *testing.T, block block) {
 	t.Helper()
 	kubectl := testserver.Program(t, "kubectl")
 	server, dir, dist := testserver.StartKubernetes(t, 1), t.TempDir(), s.cleanDist(t)
 	kubeconfig := server.Kubeconfig(server.AdminToken)
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(root, "docs", "examples"))); err != nil {
+	if err := os.CopyFS(filepath.Join(dir, "packaging", "helm"), os.DirFS(filepath.Join(root, "packaging", "helm"))); err != nil {
 		t.Fatal(err)
 	}
-	programs := fmt.Sprintf(`understudy() { %q "$@"; }; kubectl() { %q --kubeconfig=%q --cache-dir=cache "$@"; }; `,
-		s.binaries.Bootstrap, kubectl, kubeconfig)
+	for _, name := range []string{"orders.yaml", "values.yaml"} {
+		writeFile(t, filepath.Join(dir, name), read(t, "docs/start/kubernetes.md").block(t, name).text)
+	}
+	programs := fmt.Sprintf(`understudy() { %q "$@"; }; kubectl() { %q --kubeconfig=%q --cache-dir=cache "$@"; }; helm() { '%s' "$@"; }; `,
+		s.binaries.Bootstrap, kubectl, kubeconfig, strings.Join(server.Helm(), "' '"))
 	options := append(ownPorts(t), "-Dcluster.name=orders", "-Dprofiler.plugin.factory=kubernetes", "-Dkubernetes.kubeconfig="+kubeconfig)
 	for _, pod := range []string{"orders-0", "orders-1", "orders-2"} {
 		startNode(t, dist, "exec bin/bootstrap bootstrap.properties", append(options, "-Dnode.id="+pod, "-Ddata.dir=data/"+pod)...)
