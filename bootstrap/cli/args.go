@@ -44,6 +44,8 @@ type Args struct {
 	File string
 
 	Version, Help, ConfigCheck bool
+	// Offline limits ConfigCheck to what needs no node.
+	Offline bool
 	// PluginDebug is the plugin named by -plugin-debug. The program then prints how to debug it, and starts nothing.
 	PluginDebug string
 	// Witness: the node only votes.
@@ -194,6 +196,8 @@ func (p *parser) switchOn(word string) {
 		p.args.Help = true
 	case "-configcheck", "--configcheck":
 		p.args.ConfigCheck = true
+	case "-offline", "--offline":
+		p.args.Offline = true
 	case "-failover", "--failover":
 		p.failover()
 	case "-witness", "--witness":

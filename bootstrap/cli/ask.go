@@ -156,7 +156,11 @@ func askStatusOf(ctx context.Context, dataDir func() (string, error), ofCluster 
 
 // askWhenUp is askStatus for commands that need a node that is up.
 func askWhenUp(ctx context.Context, dataDir func() (string, error)) (*controlv1.StatusResponse, error) {
-	s, err := askStatus(ctx, dataDir)
+	return requireUp(askStatus(ctx, dataDir))
+}
+
+// requireUp turns the status of a node that is starting into an error.
+func requireUp(s *controlv1.StatusResponse, err error) (*controlv1.StatusResponse, error) {
 	if err == nil && node.IsStarting(s) {
 		err = fmt.Errorf("this node is starting, and cannot answer yet: %s", s.Reason)
 	}

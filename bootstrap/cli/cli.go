@@ -91,12 +91,17 @@ func (p Process) dispatch(ctx context.Context) error {
 		return p.help(args, nil) //nolint:contextcheck // no command is run
 	case args.Command == helpCommand:
 		return p.help(args, args.Rest) //nolint:contextcheck // no command is run
+	case args.Offline && (!args.ConfigCheck || args.Command != ""):
+		return usageError{errors.New("-offline belongs to the check: bootstrap -configcheck -offline")}
 	case args.PluginDebug != "":
 		return p.pluginDebug(args)
 	case args.Command == healthCommand:
 		return p.unknownHealth(p.subcommand(ctx, args))
 	case args.Command != "":
 		return p.subcommand(ctx, args)
+	}
+	if args.Offline {
+		return node.CheckOffline(ctx, p.nodeOptions(args))
 	}
 	if args.ConfigCheck {
 		return node.Check(ctx, p.nodeOptions(args))
@@ -150,12 +155,13 @@ func (p Process) commandTree(args Args) *cobra.Command {
 	withComponents := func(ctx context.Context, use func(*component.Registry) error) error {
 		return node.WithComponents(ctx, node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}, use)
 	}
+	anyNode := target{dataDir: dataDir, own: p.nodeOptions(args)}
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
-		newStatusCommand(dataDir), newHealthCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
+		newStatusCommand(anyNode), newHealthCommand(anyNode), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
 		newBackupCommand(dataDir), newAuditCommand(dataDir), newAcceptLossCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
-		newDeployCommand(dataDir), newReloadCommand(dataDir), newProfileCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
+		newDeployCommand(anyNode), newReloadCommand(dataDir), newProfileCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
 		newInitCommand(), newRestoreCommand(loadOptions(args)), newImportCommand(args.Defines), newKeygenCommand(dataDir, loadOptions(args)),
 		newComponentsCommand(withComponents),

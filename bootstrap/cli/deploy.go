@@ -2,45 +2,36 @@ package cli
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-func newDeployCommand(dataDir func() (string, error)) *cobra.Command {
+func newDeployCommand(asked target) *cobra.Command {
 	var r reloader
 	cmd := &cobra.Command{
 		Use:   "deploy",
 		Short: "send this node's adapter file and mappings to the cluster",
 		Long: "Reads the adapter file of this node and the mappings, schemas, stylesheets and scripts that it refers to. Every running node\n" +
 			"checks this release with its own variables. The standbys then activate it, and the master last; if one cannot, all go back.\n" +
-			"A node that is down fetches the release before it may lead. All nodes need the cluster key and adapter.deploy=true.",
+			"A node that is down fetches the release before it may lead. All nodes need the cluster key and adapter.deploy=true.\n" +
+			"With --url, the files of this machine are sent to any node that has management.deploy=true.",
 		Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			running, err := askWhenUp(cmd.Context(), dataDir)
+			running, err := requireUp(asked.status(cmd.Context(), false))
 			if err != nil {
 				return err
 			}
 			// Each node may check, activate and go back.
 			requests := 3 * time.Duration(1+len(running.GetElection().GetPeers()))
 			timeout := control.ReloadCheckTimeout + control.ReloadTimeout(len(running.Workflows), time.Duration(running.StopTimeoutNanos))
-			done, err := ask(cmd.Context(), dataDir, requests*timeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.DeployResponse, error) {
-				done, err := c.Deploy(ctx, &controlv1.DeployRequest{DryRun: r.dryRun, Previous: r.previous, Force: r.force, Who: whoAmI()})
-				if status.Code(err) == codes.Unimplemented {
-					err = errors.New("nothing was changed: the running node is older than 0.4.0; restart it with this version")
-				}
-				return done, err
-			})
+			done, err := asked.deploy(cmd.Context(), requests*timeout, &controlv1.DeployRequest{DryRun: r.dryRun, Previous: r.previous, Force: r.force})
 			if err != nil {
 				return err
 			}
@@ -48,6 +39,7 @@ func newDeployCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	r.addFlags(cmd)
+	asked.addFlags(cmd)
 	return cmd
 }
 

@@ -29,7 +29,7 @@ func (e exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(e)
 // partialNote explains Health.Partial.
 const partialNote = "this node cannot query the master, so workflows are not covered"
 
-func newHealthCommand(dataDir func() (string, error)) *cobra.Command {
+func newHealthCommand(asked target) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
 		Use:   healthCommand,
@@ -38,7 +38,7 @@ func newHealthCommand(dataDir func() (string, error)) *cobra.Command {
 			"0 ok, 1 degraded, 2 failing, 3 unknown (the node does not answer, or the command line is wrong).",
 		Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := askWhenUp(cmd.Context(), dataDir)
+			s, err := requireUp(asked.status(cmd.Context(), false))
 			if err != nil {
 				return err
 			}
@@ -53,6 +53,7 @@ func newHealthCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
+	asked.addFlags(cmd)
 	return cmd
 }
 

@@ -61,6 +61,7 @@ var overridden = map[string]struct{ value, with string }{
 
 	"management.token.file": {"a file", "-Dmanagement.listen=127.0.0.1:0"},
 	"management.tls.cert":   {"a file", "-Dmanagement.tls.key=file"}, "management.tls.key": {"a file", "-Dmanagement.tls.cert=file"},
+	"management.deploy":          {"true", "-Dadapter.deploy=true -Dmanagement.listen=127.0.0.1:0 -Dmanagement.token.file=file"},
 	"management.listen.fallback": {"true", ""},
 
 	"management.oidc.issuer":    {"https://login.example.com", "-Dmanagement.listen=127.0.0.1:0 -Dmanagement.oidc.client.id=c -Dmanagement.oidc.viewers=g"},

@@ -17,6 +17,7 @@ var startOptions = []startOption{
 	{"--failover", "", "as profiler.plugin.factory=failover"},
 	{"-witness", "", "votes in a cluster with failover.members, never leads; needs no adapter and no mirror"},
 	{"-configcheck", "", "checks the configuration and the plugins' files, starts nothing"},
+	{"-offline", "", "with -configcheck: needs no folders, servers or secrets of a node"},
 	{"-plugin-debug", " NAME", "explains how to run a plugin under a debugger, starts nothing"},
 	{"--", " PROGRAM ARGS", "runs a program while this node is master, as workload.command does"},
 	{"-version", "", "prints the version"},

@@ -21,7 +21,7 @@ import (
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
-func newStatusCommand(dataDir func() (string, error)) *cobra.Command {
+func newStatusCommand(asked target) *cobra.Command {
 	var output outputFlag
 	var verbose bool
 	cmd := &cobra.Command{
@@ -30,7 +30,7 @@ func newStatusCommand(dataDir func() (string, error)) *cobra.Command {
 		Long:  "Asks the node that runs on this machine with the same data.dir, which asks the others. Every node answers, whatever its role.",
 		Args:  argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := askStatusOf(cmd.Context(), dataDir, !output.json()) // scripts ask each node for its own
+			s, err := asked.status(cmd.Context(), !output.json()) // scripts ask each node for its own
 			if err != nil {
 				return err
 			}
@@ -38,6 +38,7 @@ func newStatusCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
+	asked.addFlags(cmd)
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also the network, the mirror's settings, which nodes reach each other, and the plugins")
 	return cmd
 }

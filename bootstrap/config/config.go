@@ -39,6 +39,8 @@ type Options struct {
 	Witness bool
 	// Program is a program and its arguments that are the workload, in place of workload.command.
 	Program []string
+	// Offline: this machine is not the node. Keys and certificates are not looked for, and the default properties file may be missing.
+	Offline bool
 }
 
 // LogFormat is how log lines are written.
@@ -137,6 +139,8 @@ type Config struct {
 	Notify      Notify
 	// FailoverMembers is how many voters are enrolled when the cluster first forms; 0 for no quorum.
 	FailoverMembers int
+	// Unread are the properties whose files were not looked for, because of Options.Offline.
+	Unread []string
 	// FailoverKeyFile is an absolute path; empty if nothing is authenticated.
 	FailoverKeyFile string
 	// ClusterLevel is the value of cluster.compatibility; empty if it is not set.
@@ -222,7 +226,9 @@ func Load(options Options) (*Config, []string, error) {
 	l.resolvePaths(options.Witness)
 	l.crossCheck()
 	l.crossCheckElection()
-	l.warnWritable()
+	if !l.offline {
+		l.warnWritable()
+	}
 	l.hideSecrets(options.Program)
 	return l.config, l.warningTexts(), l.fault()
 }
@@ -239,10 +245,11 @@ type setting struct {
 
 // loader carries what the steps of Load hand on to each other.
 type loader struct {
-	config *Config
-	dir    string
-	search []string
-	file   string
+	config  *Config
+	dir     string
+	search  []string
+	file    string
+	offline bool
 	// profilerFile is the path of the profiler's properties file that was read; empty if there is none.
 	profilerFile string
 
@@ -262,9 +269,10 @@ func newLoader(options Options) (*loader, error) {
 		return nil, fmt.Errorf("find the working directory: %w", err)
 	}
 	l := &loader{
-		config: &Config{settings: map[string]setting{}},
-		dir:    dir,
-		file:   options.File,
+		config:  &Config{settings: map[string]setting{}},
+		dir:     dir,
+		file:    options.File,
+		offline: options.Offline,
 	}
 	if l.file == "" {
 		l.file = DefaultFile

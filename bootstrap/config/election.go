@@ -178,6 +178,10 @@ func (l *loader) readable(key, absent, wanted string) string {
 		l.faultIn(s, key, "there is no such file, and the value looks like a secret; write the secret into a file, and name that file here")
 		return ""
 	}
+	if l.offline {
+		l.config.Unread = append(l.config.Unread, key)
+		return ""
+	}
 	if path == "" {
 		l.faultIn(s, key, "%s was not found; looked for %s%s", property.Quote(s.value), strings.Join(looked, ", "), absent)
 		return ""

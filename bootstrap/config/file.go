@@ -34,12 +34,12 @@ func profilerFiles() []string {
 func (l *loader) readFiles() {
 	where := append([]string{l.dir}, l.search...)
 	path, looked := find(l.file, where)
-	if path == "" {
-		l.faultAt(place{source: fromFile, file: l.file}, "", "not found; looked for %s; "+
-			"create it, it may be empty, or name another file as the last argument", strings.Join(looked, ", "))
-	} else {
+	if path != "" {
 		l.config.File = path
 		l.readFile(path, 0)
+	} else if !l.offline || l.file != DefaultFile {
+		l.faultAt(place{source: fromFile, file: l.file}, "", "not found; looked for %s; "+
+			"create it, it may be empty, or name another file as the last argument", strings.Join(looked, ", "))
 	}
 
 	first := ""

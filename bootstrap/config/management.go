@@ -9,6 +9,7 @@ import (
 
 const (
 	listenKey         = "management.listen"
+	remoteDeployKey   = "management.deploy"
 	tokenFileKey      = "management.token.file"
 	managementCertKey = "management.tls.cert"
 	managementKeyKey  = "management.tls.key"
@@ -24,6 +25,8 @@ type Management struct {
 	CertFile, KeyFile string
 	// TokenFile is the absolute path of the file that names the operators; empty if nothing can be changed over HTTP.
 	TokenFile string
+	// Deploy allows deployments over HTTP.
+	Deploy bool
 	// Hosts are further host names under which the page is served.
 	Hosts []string
 }
@@ -41,6 +44,9 @@ func (l *loader) management() {
 		}
 	}
 	l.oidc()
+	if s, _ := l.given(remoteDeployKey); m.Deploy && (!l.config.Deploy || l.value(tokenFileKey) == "") {
+		l.faultIn(s, remoteDeployKey, "it needs adapter.deploy=true and %s", tokenFileKey)
+	}
 	for _, key := range []string{tokenFileKey, issuerKey} {
 		switch s, given := l.given(key); {
 		case !given:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,9 +86,13 @@ func serveAnswers(rs *routes, source HTTPSource, takeovers openapi.Body) (change
 				http.Error(w, "want "+path+", or "+path+"?of=cluster", http.StatusBadRequest)
 				return
 			}
+			client := rs.login.roleOf(r)
+			if client == roleAnybody && strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
+				w.Header().Set("WWW-Authenticate", `Bearer error="invalid_token"`) // the response is that for a client without a login
+			}
 			var text []byte
 			if err == nil {
-				text, err = render(result, rs.login.roleOf(r).includes(roleOperator))
+				text, err = render(result, client.includes(roleOperator))
 			}
 			if err != nil {
 				http.Error(w, status.Convert(err).Message(), http.StatusServiceUnavailable)

@@ -72,12 +72,15 @@ func serveChanges(c changes, source HTTPSource) {
 }
 
 // impliedFields are the fields of requests that the node sets, whatever the client sends.
-var impliedFields = []protoreflect.Name{"who", "of_master", "on", "stop"}
+var impliedFields = []protoreflect.Name{"who", "of_master", "on", "stop", "remote"}
 
 // post serves a change. complete fills in the fields that the path implies, and the operator.
 func post[Q, A proto.Message](c changes, needed role, path, summary string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
 	route := openapi.Route{Pattern: "POST " + path, Summary: summary, Request: openapi.Input[Q](impliedFields...), Response: openapi.Output[A]()}
 	c.restricted(route, needed, func(w http.ResponseWriter, r *http.Request, who operator) {
+		// The server's timeouts are meant for queries. Extend them, because an upload and a change can take much longer.
+		control, deadline := http.NewResponseController(w), time.Now().Add(changePatience)
+		_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
 		text, refused := body(w, r, maxBodyOf(path))
 		if refused != nil {
 			refused.write(w)
@@ -90,8 +93,6 @@ func post[Q, A proto.Message](c changes, needed role, path, summary string, do f
 			return
 		}
 		complete(request, who.String()+" over HTTP from "+r.RemoteAddr)
-		// The server's timeouts are meant for queries. Extend them, because a change can take much longer.
-		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Time{})
 		_ = control.SetWriteDeadline(time.Now().Add(changePatience + time.Minute))
 		ctx, cancel := context.WithTimeout(r.Context(), changePatience)
@@ -129,6 +130,8 @@ func httpCode(err error) int {
 	switch status.Code(err) {
 	case codes.InvalidArgument:
 		return http.StatusBadRequest
+	case codes.PermissionDenied:
+		return http.StatusForbidden
 	case codes.NotFound:
 		return http.StatusNotFound
 	case codes.FailedPrecondition, codes.Aborted:

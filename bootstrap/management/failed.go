@@ -23,8 +23,11 @@ const (
 
 // maxBodyOf returns the limit for the requests to a path.
 func maxBodyOf(path string) int64 {
-	if path == editPath || path == retryBatchPath {
+	switch path {
+	case editPath, retryBatchPath:
 		return maxFailedBody
+	case deployPath:
+		return maxDeployBody
 	}
 	return maxBody
 }

@@ -66,6 +66,8 @@ type HTTPOptions struct {
 	// TokenFile and OIDC are the ways to log in; without either nothing can be changed.
 	TokenFile string
 	OIDC      OIDCOptions
+	// Deploy allows administrators to deploy.
+	Deploy bool
 	// Hosts are further names that the Host header of a request may have, see hostCheck.
 	Hosts []string
 	// Version and Takeovers are for /openapi.json. Takeovers describes the list of reports, which the source returns already encoded.
@@ -192,6 +194,7 @@ func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes
 	}
 	if changed := serveAnswers(rs, source, options.Takeovers); rs.login.possible() {
 		serveChanges(changes{rs, changed}, source)
+		serveDeploy(changes{rs, changed}, source, options.Deploy)
 	}
 	if relay, is := source.(WorkerRelay); is {
 		serveWorkers(rs, relay)

@@ -72,7 +72,7 @@ func withRoles(t *testing.T) HTTPOptions {
 	}
 	provider := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(provider.Close)
-	options := HTTPOptions{TokenFile: filepath.Join(t.TempDir(), "tokens"), OIDC: OIDCOptions{Issuer: provider.URL}}
+	options := HTTPOptions{TokenFile: filepath.Join(t.TempDir(), "tokens"), OIDC: OIDCOptions{Issuer: provider.URL}, Deploy: true}
 	if err := os.WriteFile(options.TokenFile, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		},
 		administrators: {
 			"POST /handover", "POST /pause", "POST /resume", "POST /workflow/stop", "POST /workflow/start", "POST /history/erase", "GET /audit",
-			"POST /workflow/position",
+			"POST /workflow/position", "POST /deploy",
 		},
 		administrators + " worker": {"POST /worker"},
 	}

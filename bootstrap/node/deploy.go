@@ -49,6 +49,9 @@ func (t *deployTarget) stageLocked(request *controlv1.DeployRequest) (*release.L
 	if request.Previous {
 		return t.releases.previous(request.Force)
 	}
+	if len(request.Release) > 0 {
+		return t.stageUpload(request.Release)
+	}
 	own, err := t.engine.setup.readOwn()
 	// If the deployment is refused, a restart must not activate these files on this node alone. But another id needs just that.
 	if !request.DryRun && (err != nil || own.Config.ID == t.engine.Config().ID) {
@@ -63,6 +66,22 @@ func (t *deployTarget) stageLocked(request *controlv1.DeployRequest) (*release.L
 			"that has its files, or update them from %s, check the diff with --dry-run --force, and add --force", t.releases.store.Path(state.Current.Digest))
 	}
 	return own, t.releases.store.Put(own.Release)
+}
+
+// stageUpload keeps a release from another machine. The node's own files have no part in it.
+func (t *deployTarget) stageUpload(text []byte) (*release.Loaded, error) {
+	upload, err := release.DecodeUpload(text)
+	if err != nil {
+		return nil, err
+	}
+	next, err := t.engine.setup.parse(upload.Release)
+	if err == nil {
+		err = upload.Verify(next)
+	}
+	if err != nil {
+		return nil, t.engine.setup.secrets.Error(err)
+	}
+	return next, t.releases.store.Put(next.Release)
 }
 
 func (t *deployTarget) Check(ctx context.Context, digest string) (*controlv1.ReloadResponse, error) {

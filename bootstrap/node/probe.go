@@ -21,7 +21,7 @@ const (
 func (s *setup) httpOptions() management.HTTPOptions {
 	m := s.cfg.Management
 	return management.HTTPOptions{
-		Listen: m.Listen, Fallback: m.Fallback, CertFile: m.CertFile, KeyFile: m.KeyFile, TokenFile: m.TokenFile, Hosts: m.Hosts,
+		Listen: m.Listen, Fallback: m.Fallback, CertFile: m.CertFile, KeyFile: m.KeyFile, TokenFile: m.TokenFile, Hosts: m.Hosts, Deploy: m.Deploy,
 		OIDC: management.OIDCOptions(s.cfg.OIDC), Version: s.options.Version, Takeovers: openapi.Value[[]host.Change](),
 	}
 }

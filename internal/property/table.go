@@ -85,6 +85,11 @@ func nodeSection() Section {
 				Note: "Set it when the address is on a network: [requests for other names](../operate/security.md#host-names) are then refused. The probes answer every name.",
 			},
 			{
+				Key: "management.deploy", Type: Bool, Default: "false", Example: "true", Users: []string{Host},
+				Help: "Whether this node accepts `bootstrap deploy --url` from other machines.",
+				Note: "Every administrator who can log in can then run programs on all nodes.",
+			},
+			{
 				Key: "management.token.file", Type: Path, Users: []string{Host},
 				Help: "A file with a line NAME TOKEN ROLE for each user, script or worker that may log in.",
 				Note: "Its mode is 0600. The role is viewer, operator, administrator (the default) or worker. It needs TLS, unless the address is 127.0.0.1.",

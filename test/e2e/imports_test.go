@@ -266,7 +266,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
-			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/management/openapi", "bootstrap/adapter/...", "bootstrap/role/supervisor",
+			"bootstrap/config", "bootstrap/management/control", "bootstrap/role/host", "bootstrap/node/loader", "bootstrap/management", "bootstrap/management/openapi", "bootstrap/config/offline", "bootstrap/adapter/...", "bootstrap/role/supervisor",
 			"internal/privatefile", "internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
 			"bootstrap/adapter/budget", "bootstrap/config/release/...", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace", "bootstrap/config/scaffold", "failover/multicast",
@@ -276,6 +276,12 @@ var importRules = []importRule{
 		// Of failover only where the others reach this node; of cachesync only the files that users write, whose faults are named before a
 		// plugin runs.
 		why: "node puts the parts of the host together",
+	},
+	{
+		packages: []string{"bootstrap/config/offline"},
+		ours:     []string{"bootstrap/adapter/spec"},
+		third:    []string{"gopkg.in/yaml.v3"},
+		why:      "it sorts the errors of an adapter file, and builds no component",
 	},
 	{
 		packages: []string{"bootstrap/config/release/..."},
@@ -520,6 +526,7 @@ var importRules = []importRule{
 		third: []string{
 			"google.golang.org/...", "golang.org/x/net/ipv4", "golang.org/x/sys/unix", "github.com/gofrs/flock", "gopkg.in/yaml.v3",
 			"github.com/ProtonMail/go-crypto/...", "golang.org/x/crypto/ssh", // the examples need keys
+			"github.com/getkin/kin-openapi/...", "github.com/coreos/go-oidc/v3/oidc/oidctest", // for the test of the HTTP routes
 			"github.com/xuri/excelize/v2", // and workbooks
 			// What receivers have got is counted with clients of theirs, and a benchmark runs native Benthos beside the nodes.
 			"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/stdlib", "github.com/redpanda-data/benthos/v4/public/...",

@@ -176,15 +176,20 @@ func decode(text []byte) (*Release, error) {
 	if err := json.Unmarshal(text, r); err != nil {
 		return nil, err
 	}
-	within := func(indexes map[string]int, n int) bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(indexes)), func(i int) bool { return i < 0 || i >= n })
-	}
-	if len(r.Sources) == 0 || !within(r.Places, len(r.Bundles)) || slices.ContainsFunc(r.Bundles, func(b bundle) bool {
-		return len(b.Files) == 0 || !within(b.Links, len(b.Files)) || slices.ContainsFunc(b.Files, func(f file) bool { return !filepath.IsLocal(f.Name) })
-	}) {
+	if !r.valid() {
 		return nil, errDamaged
 	}
 	return r, nil
+}
+
+// valid reports whether all indexes are in range, and all files stay in their folder.
+func (r *Release) valid() bool {
+	within := func(indexes map[string]int, n int) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(indexes)), func(i int) bool { return i < 0 || i >= n })
+	}
+	return len(r.Sources) > 0 && within(r.Places, len(r.Bundles)) && !slices.ContainsFunc(r.Bundles, func(b bundle) bool {
+		return len(b.Files) == 0 || !within(b.Links, len(b.Files)) || slices.ContainsFunc(b.Files, func(f file) bool { return !filepath.IsLocal(f.Name) })
+	})
 }
 
 func sums(files []file) (all []string) {

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config/release"
 	"github.com/understudy-ha/understudy/bootstrap/config/release/rollout"
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
@@ -62,8 +63,15 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 		return nil, err
 	}
 	before := s.releases.Record()
+	command := "deploy"
+	if request.DryRun {
+		command += " --dry-run"
+	}
 	staged, err := s.releases.Stage(request)
 	if err != nil {
+		if request.Remote {
+			s.audit(ctx, change(request.Who, command))(&err)
+		}
 		return nil, status.Error(codes.InvalidArgument, Text("nothing was changed:\n"+err.Error()))
 	}
 	out := &controlv1.DeployResponse{Digest: staged.Config.Digest, Nodes: reloadOrder(own)}
@@ -73,8 +81,8 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 	for _, warning := range slices.Concat(staged.Outside, staged.PrivateNotices(true)) {
 		out.Warnings = append(out.Warnings, Text(warning))
 	}
-	if !request.DryRun {
-		command := fmt.Sprintf("deploy (release %.12s)", out.Digest)
+	if !request.DryRun || request.Remote { // a check can run programs too
+		command += fmt.Sprintf(" (release %.12s)", out.Digest)
 		s.logCommand(request.Who, command)
 		end := s.trail.Begin(ctx, change(request.Who, command))
 		defer func() { end(out.Fault == "", "") }()
@@ -88,7 +96,26 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 	case cfg.HasAllNodes():
 		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.SharedDigest, s.workflows.sharesOfMaster)...)
 	}
+	if request.Remote && !request.DryRun && out.Fault == "" {
+		s.awaitHeartbeats(ctx)
+	}
 	return out, nil
+}
+
+// awaitHeartbeats waits briefly until the other nodes announce this release. Until then the status, which a pipeline asks for next, warns
+// that they have another one.
+func (s *deployHandler) awaitHeartbeats(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*othersTimeout)
+	defer cancel()
+	for {
+		own := s.node.OwnStatus(ctx)
+		behind := slices.ContainsFunc(own.GetElection().GetPeers(), func(p *failoverv1.PeerStatus) bool {
+			return !p.Witness && Hears(p, own.PatienceNanos) && p.AdapterDigest != own.AdapterDigest
+		})
+		if !behind || !wait.Sleep(ctx, 100*time.Millisecond) {
+			return
+		}
+	}
 }
 
 var deployFaults = map[rollout.Phase]string{

@@ -26,6 +26,7 @@ var notRun = []excuse{
 	{"failover.floating.address=192.0.2.10, ", "it needs root and interfaces in these networks", "test/e2e/netns/floating_linux_test.go", "failover.floating.address"},
 	{"        node-1 (master)", "a picture", "", ""},
 	{"bootstrap test                #", "it needs a cluster with an edited release", "test/e2e/deploy_unix_test.go", "func TestDeploy("},
+	{"bootstrap -configcheck -offline\n", "it needs a cluster with TLS", "test/e2e/pipeline_unix_test.go", "func TestPipelineExample("},
 	{"memory budget limit-bytes=", "a log line", "", ""},
 	{"$ bin/bootstrap health", "it needs a cluster with faults", "test/e2e/notify_test.go", "func awaitHealth("},
 	{"$ echo https://hooks.slack.com", "it would send to Slack", "test/e2e/notify_test.go", `"notify", "test"`},

@@ -31,6 +31,9 @@ func (s *stage) checkExampleFolders(t *testing.T) {
 	}
 	for _, path := range append(configs, adapters...) {
 		name := filepath.Base(filepath.Dir(path)) + "/" + filepath.Base(path)
+		if name == "pipeline/config" { // it is not the configuration of a node; TestPipelineExample deploys it
+			continue
+		}
 		if name == "spool/config" || name == "workers/kubernetes.yaml" { // TestComponentPlugin builds and checks the first; the other is a manifest
 			continue
 		}

@@ -4575,10 +4575,14 @@ func (x *ReloadResponse) GetFileDigest() string {
 type DeployRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in ReloadRequest.
-	DryRun        bool   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	Previous      bool   `protobuf:"varint,2,opt,name=previous,proto3" json:"previous,omitempty"`
-	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
-	Force         bool   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	DryRun   bool   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Previous bool   `protobuf:"varint,2,opt,name=previous,proto3" json:"previous,omitempty"`
+	Who      string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	Force    bool   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	// The files to deploy in place of the node's own, as bootstrap deploy --url encodes them.
+	Release []byte `protobuf:"bytes,5,opt,name=release,proto3" json:"release,omitempty"`
+	// The request came over HTTP, so a dry run and a refusal are audited too.
+	Remote        bool `protobuf:"varint,6,opt,name=remote,proto3" json:"remote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4637,6 +4641,20 @@ func (x *DeployRequest) GetWho() string {
 func (x *DeployRequest) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *DeployRequest) GetRelease() []byte {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *DeployRequest) GetRemote() bool {
+	if x != nil {
+		return x.Remote
 	}
 	return false
 }
@@ -8300,12 +8318,14 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bforecast\x18\n" +
 	" \x03(\tR\bforecast\x12\x1f\n" +
 	"\vfile_digest\x18\x14 \x01(\tR\n" +
-	"fileDigest\"l\n" +
+	"fileDigest\"\x9e\x01\n" +
 	"\rDeployRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\tR\x03who\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\"\xa9\x01\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\x12\x18\n" +
+	"\arelease\x18\x05 \x01(\fR\arelease\x12\x16\n" +
+	"\x06remote\x18\x06 \x01(\bR\x06remote\"\xa9\x01\n" +
 	"\x0eDeployResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05files\x18\x02 \x03(\tR\x05files\x127\n" +

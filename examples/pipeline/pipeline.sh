@@ -1,0 +1,25 @@
+#!/bin/sh
+# The stages of a pipeline: check, plan or deploy. The last two need NODE_URL, BOOTSTRAP_TOKEN and, for a private authority, CA_FILE.
+set -eu
+
+remote() { bootstrap "$@" --url="$NODE_URL" --ca-file="${CA_FILE:-}"; }
+
+case "${1:-}" in
+check)
+  bootstrap -configcheck -offline
+  bootstrap test # it warns that site.properties is not here
+  ;;
+plan)
+  remote deploy --dry-run
+  ;;
+deploy)
+  remote deploy
+  remote status
+  # 1 is degraded, as with a standby that is down. Only failing and unknown fail the stage.
+  remote health || [ $? -eq 1 ]
+  ;;
+*)
+  echo "usage: $0 check|plan|deploy" >&2
+  exit 2
+  ;;
+esac
