@@ -75,7 +75,7 @@ type Node struct {
 	watcher   *liveness.Watcher // nil without evidence
 	prober    prober
 
-	savedFormat uint32
+	savedFormat *uint32 // nil until this run has saved one
 
 	// fingerprints are those of SetKeys.
 	fingerprints atomic.Pointer[string]

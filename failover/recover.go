@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/wire"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/cluster/generation"
+	"github.com/understudy-ha/understudy/internal/durable"
 )
 
 // Recovery is a voter list that is forced without a majority, for a cluster that has permanently lost a majority of its voters.
@@ -128,7 +128,7 @@ func withoutNodes(set cluster.InSyncSet, removed func(id string) bool) cluster.I
 func (s *FileStore) damaged() (names []string) {
 	var saved Saved
 	for name, value := range map[string]any{"vote": &saved.Vote, "pause": &saved.Pause, "boots": &saved.Boots} {
-		if data, err := os.ReadFile(s.path(name)); err == nil && json.Unmarshal(data, value) != nil {
+		if data, err := durable.ReadFile(s.path(name)); err == nil && json.Unmarshal(data, value) != nil {
 			names = append(names, name)
 		}
 	}

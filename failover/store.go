@@ -45,14 +45,25 @@ type Saved struct {
 }
 
 // FileStore is a Store in a folder: the files "term", "vote", "pause", "nodes", "master", "boots", "format" and "addresses".
-type FileStore struct{ folder string }
+type FileStore struct {
+	folder string
+	// slotted are the files that a takeover waits for, by name. They have slots if inPlace is set, which follows the format version.
+	slotted map[string]*durable.SlotFile
+	inPlace bool
+}
 
 // OpenFileStore makes the folder if it does not exist.
 func OpenFileStore(folder string) (*FileStore, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("folder for the election's files: %w; check data.dir and its permissions", err)
 	}
-	return &FileStore{folder: folder}, nil
+	s := &FileStore{folder: folder, slotted: map[string]*durable.SlotFile{}}
+	for _, name := range []string{"term", "vote", "master"} {
+		s.slotted[name] = durable.NewSlotFile(s.path(name))
+	}
+	forms, err := s.LoadFormat() // the node reports the error
+	s.inPlace = err == nil && forms >= slotsFormat
+	return s, nil
 }
 
 const termFormat = "understudy term %d boot %d\n"
@@ -67,7 +78,7 @@ const termFormat = "understudy term %d boot %d\n"
 func (s *FileStore) Load() (Saved, error) {
 	var saved Saved
 	path := s.path("term")
-	data, err := os.ReadFile(path)
+	data, err := durable.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -95,7 +106,7 @@ func (s *FileStore) Load() (Saved, error) {
 			saved.Nodes = nil
 		}
 	}
-	if data, err := os.ReadFile(s.path("master")); err == nil {
+	if data, err := durable.ReadFile(s.path("master")); err == nil {
 		if json.Unmarshal(data, &saved.Master) != nil || !wire.SpeakableTerm(saved.Master.Term.Number, saved.Master.Term.Node) {
 			saved.Master = election.Watch{}
 		}
@@ -110,7 +121,7 @@ func (s *FileStore) SaveTerm(term, boot uint64) error {
 
 // loadJSON leaves value as it is if there is no such file.
 func (s *FileStore) loadJSON(name string, value any, help string) error {
-	data, err := os.ReadFile(s.path(name))
+	data, err := durable.ReadFile(s.path(name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -149,7 +160,16 @@ func (s *FileStore) saveJSON(name string, value any) error {
 func (s *FileStore) path(name string) string { return filepath.Join(s.folder, name) }
 
 func (s *FileStore) replace(name string, data []byte) error {
-	if err := durable.WriteFile(s.path(name), data); err != nil {
+	var err error
+	switch file := s.slotted[name]; {
+	case file == nil:
+		err = durable.WriteFile(s.path(name), data)
+	case s.inPlace:
+		err = file.Write(data)
+	default:
+		err = file.WritePlain(data)
+	}
+	if err != nil {
 		return fmt.Errorf("save %s: %w", s.path(name), err)
 	}
 	return nil

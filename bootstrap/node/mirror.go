@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 	clusterv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
@@ -104,12 +104,17 @@ const (
 // history reads and writes that file. It only serves a warning, so a file that is missing or damaged counts as empty.
 func (r *runner) history() host.History {
 	path := filepath.Join(r.setup.cfg.DataDir, historyFile)
+	file := durable.NewSlotFile(path)
 	h := host.History{Save: func(term contract.Term) {
-		if err := durable.WriteFile(path, fmt.Appendf(nil, historyFormat, term.Number, term.Node)); err != nil {
+		write := file.WritePlain
+		if component.Format(r.Host().Role().Forms) >= component.FormatState {
+			write = file.Write
+		}
+		if err := write(fmt.Appendf(nil, historyFormat, term.Number, term.Node)); err != nil {
 			r.log.Warn("the term of the mirror could not be saved; after a restart this node may not notice that messages are missing", "error", err)
 		}
 	}}
-	if text, err := os.ReadFile(path); err == nil {
+	if text, err := durable.ReadFile(path); err == nil {
 		if _, err := fmt.Sscanf(string(text), historyFormat, &h.Last.Number, &h.Last.Node); err != nil {
 			h.Last = contract.Term{}
 		}

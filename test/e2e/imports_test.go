@@ -522,7 +522,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"test/e2e/..."},
 		// interloktest is bytes and timers only, written apart from what it tests.
-		ours: []string{"test/e2e/...", "proto/gen/...", "failover/interlok/interloktest", "internal/freeport", "internal/testserver"},
+		ours: []string{"test/e2e/...", "proto/gen/...", "failover/interlok/interloktest", "internal/freeport", "internal/testserver", "internal/durable"},
 		third: []string{
 			"google.golang.org/...", "golang.org/x/net/ipv4", "golang.org/x/sys/unix", "github.com/gofrs/flock", "gopkg.in/yaml.v3",
 			"github.com/ProtonMail/go-crypto/...", "golang.org/x/crypto/ssh", // the examples need keys

@@ -11,12 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
 // recordedSet is the in-sync set that a voter has on disk, and the one that counts until it does.
 func recordedSet(node *cluster.Node) (set, before []string, err error) {
-	data, err := os.ReadFile(filepath.Join(node.Dir, "data", "failover", "vote"))
+	data, err := durable.ReadFile(filepath.Join(node.Dir, "data", "failover", "vote"))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,6 +96,9 @@ func (f *fence) enter(ctx context.Context, term component.Term) (string, error) 
 		return "", fmt.Errorf("make staging folder: %w", err)
 	}
 	if term.IsZero() {
+		if err := syncFolder(f.storage, f.root); err != nil {
+			return "", fmt.Errorf("staging folder: %w", err)
+		}
 		if f.retire(staging) == nil {
 			removeOlder(ctx, f.storage, staging, abandonedAfter)
 		}
@@ -144,49 +148,57 @@ func (f *fence) raise(ctx context.Context, mine component.Term) error {
 	if err != nil {
 		return err
 	}
+	var old []string
 	for _, entry := range entries {
-		if err := f.takeAway(ctx, entry.Name, mine); err != nil {
+		dir, err := f.takeAway(ctx, entry.Name, mine)
+		if err != nil {
 			return fmt.Errorf("take away the staging folder of an older term: %w; if a server never allows that, set fence: false", err)
 		}
+		if dir != "" {
+			old = append(old, dir)
+		}
 	}
-	if err := errors.Join(syncFolder(f.storage, f.root), syncFolder(f.storage, f.folder)); err != nil {
+	// The first output of a takeover waits for these syncs and for those of clear, which do not depend on each other.
+	synced := make(chan error)
+	go func() { synced <- errors.Join(syncFolder(f.storage, f.root), syncFolder(f.storage, f.folder)) }()
+	for _, dir := range old {
+		_ = f.clear(ctx, dir) // The next term removes what remains, such as a file that the old master still has open.
+	}
+	if err := <-synced; err != nil {
 		return fmt.Errorf("staging folder: %w", err)
 	}
 	return nil
 }
 
-// takeAway ends an older term: the rename does it in one step, what lies there is then removed at leisure.
-func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) error {
+// takeAway ends an older term in one step, by a rename. It returns the folder that is left to clear, or "".
+func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) (string, error) {
 	path := join(f.root, name)
-	if other, cluster, ok := parseFolderName(name); ok {
-		own := fencing.ClusterOf(ctx)
-		if !other.Less(mine) || !cluster.MayBe(own) {
-			return nil
-		}
-		if cluster == fencing.Unnamed && own != fencing.Unnamed { // that term must still fence the older masters of other clusters
-			memo := folderName(other, ended, cluster)
-			if name == memo {
-				return nil
-			}
-			if err := f.storage.MakeDir(ctx, join(f.root, memo)); err != nil {
-				return err
-			}
-		}
-		fenced := join(f.root, fencedPrefix+RandomName())
-		if f.local {
-			fenced = join(f.root, retiredPrefix+RandomName())
-		}
-		if err := f.storage.Rename(ctx, path, fenced, false); err != nil {
-			// Some servers cannot rename folders. A removal has the same effect, but fails while the old master adds files.
-			return unless(f.clear(ctx, path), fs.ErrNotExist)
-		}
-		path = fenced
-	} else if !strings.HasPrefix(name, fencedPrefix) && !strings.HasPrefix(name, retiredPrefix) {
-		return nil
+	if strings.HasPrefix(name, fencedPrefix) || strings.HasPrefix(name, retiredPrefix) {
+		return path, nil
 	}
-	// The next term removes what remains, such as a file that the old master still has open.
-	_ = f.clear(ctx, path)
-	return nil
+	other, cluster, ok := parseFolderName(name)
+	own := fencing.ClusterOf(ctx)
+	if !ok || !other.Less(mine) || !cluster.MayBe(own) {
+		return "", nil
+	}
+	if cluster == fencing.Unnamed && own != fencing.Unnamed { // that term must still fence the older masters of other clusters
+		memo := folderName(other, ended, cluster)
+		if name == memo {
+			return "", nil
+		}
+		if err := cmp.Or(f.storage.MakeDir(ctx, join(f.root, memo)), syncFolder(f.storage, f.root)); err != nil {
+			return "", err
+		}
+	}
+	fenced := join(f.root, fencedPrefix+RandomName())
+	if f.local {
+		fenced = join(f.root, retiredPrefix+RandomName())
+	}
+	if err := f.storage.Rename(ctx, path, fenced, false); err != nil {
+		// Some servers cannot rename folders. A removal has the same effect, but fails while the old master adds files.
+		return "", unless(f.clear(ctx, path), fs.ErrNotExist)
+	}
+	return fenced, nil
 }
 
 // clear removes the folder of an older term, and records its files in taken.

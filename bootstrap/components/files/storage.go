@@ -112,7 +112,8 @@ func (e Entry) beforeClockChange() (before []Entry) {
 	return before
 }
 
-// Syncer is a Storage in which a new name is durable only after SyncFolder of its folder.
+// Syncer is a Storage in which a new name is durable only after SyncFolder of its folder. MakeDir does that itself, except in
+// StagingRoot, where the changes of a takeover share a sync.
 type Syncer interface {
 	SyncFolder(dir string) error
 }

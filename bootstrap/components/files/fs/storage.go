@@ -229,6 +229,9 @@ func (s *storage) MakeDir(ctx context.Context, dir string) error {
 			return err
 		}
 	}
+	if filepath.Base(parent) == files.StagingRoot {
+		return nil // see files.Syncer
+	}
 	return s.SyncFolder(parent)
 }
 

@@ -96,10 +96,8 @@ func (l *Log) Find(key string, content []byte) (Earlier, bool) {
 // Announce enters durable files of one staging folder, before their renames. Confirm or Withdraw follows for each, also after an error.
 func (l *Log) Announce(files ...File) error {
 	dir := filepath.Dir(files[0].Staged)
-	if l.sync { // a staged file that a power cut removes would count as published
-		if err := durable.SyncFolder(dir); err != nil {
-			return err
-		}
+	if err := l.syncNames(dir); err != nil {
+		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,6 +107,21 @@ func (l *Log) Announce(files ...File) error {
 		l.pending[file.Staged], text = e, e.appendTo(text)
 	}
 	return l.appendLocked(dir, text, len(files) > 1) // a power cut may repeat one file, but no group
+}
+
+// syncNames makes the names of staged files durable, because one that a power cut removes would count as published. A new log shares
+// that sync.
+func (l *Log) syncNames(dir string) error {
+	if !l.sync {
+		return nil
+	}
+	l.mu.Lock()
+	if l.size == 0 {
+		defer l.mu.Unlock()
+		return l.appendLocked(dir, []byte("\n"), false)
+	}
+	l.mu.Unlock()
+	return durable.SyncFolder(dir)
 }
 
 // Confirm is called when a staged file has been renamed. It is safe for nil.

@@ -65,10 +65,18 @@ func Retire(staging string) error {
 			err = cmp.Or(err, unlessMissing(retire(staging, owner)))
 		}
 	}
-	return unlessMissing(err)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	// A log that a power cut brings back is wrong only about files that were removed after it.
+	if left, err := os.ReadDir(staging); len(left) == 0 {
+		return unlessMissing(err)
+	}
+	return unlessMissing(durable.SyncFolder(staging))
 }
 
-// retire may run in several producers at once. An entry counts if the log had it both before and after the listing.
+// retire may run in several producers at once. An entry counts if the log had it both before and after the listing. The caller
+// makes the removal of the log durable.
 func retire(staging, owner string) error {
 	path, root := filepath.Join(staging, logPrefix+owner), filepath.Dir(staging)
 	before, err := os.ReadFile(path)
@@ -97,7 +105,7 @@ func retire(staging, owner string) error {
 			return err
 		}
 	}
-	return cmp.Or(os.Remove(path), durable.SyncFolder(staging))
+	return os.Remove(path)
 }
 
 // load retires the logs of a producer, and returns its published files by their keys.
@@ -105,7 +113,12 @@ func load(root, owner string) (map[string]entry, error) {
 	folders, err := os.ReadDir(root)
 	for _, folder := range folders {
 		if folder.IsDir() && !strings.HasPrefix(folder.Name(), UntrustedPrefix) {
-			if failed := retire(filepath.Join(root, folder.Name()), owner); !errors.Is(failed, fs.ErrPermission) { // another cluster's
+			staging := filepath.Join(root, folder.Name())
+			failed := retire(staging, owner)
+			if failed == nil {
+				failed = durable.SyncFolder(staging)
+			}
+			if !errors.Is(failed, fs.ErrPermission) { // another cluster's
 				err = cmp.Or(err, unlessMissing(failed))
 			}
 		}
