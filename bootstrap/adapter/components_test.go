@@ -335,6 +335,16 @@ type service struct {
 	pure  bool
 }
 
+// Prefetcher gives each message the number of writes before its lookup.
+func (s *service) Prefetcher() ports.Prefetcher {
+	return func(_ context.Context, batches []ports.Batch) (results [][]byte) {
+		for range batches {
+			results = append(results, s.world.writesSoFar())
+		}
+		return results
+	}
+}
+
 func (*service) Merges() bool { return false }
 
 func (s *service) Pure() bool { return s.pure }

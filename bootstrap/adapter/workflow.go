@@ -68,6 +68,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	w.Tracker, w.Tracer = b.tracker(cfg), b.options.Tracer
 	b.addOrder(w)
 	b.addTables(w, onErrors)
+	b.addPrefetchers(w)
 	labelSteps(w)
 	return &workflow{Workflow: w, node: n, stateKeeper: cfg.KeepsState(b.traits, configsOf(handlers)...)}
 }
@@ -85,6 +86,25 @@ func (b *builder) addTables(w *worker.Workflow, onErrors []ports.Spec) {
 		w.Changes = append(w.Changes, b.factory.Inspect(s).Tables)
 	}
 }
+
+// addPrefetchers lets a group send its lookups together. That evaluates their values twice, and runs the earlier services of a message
+// before the later ones of its predecessor. A counter would show both.
+func (b *builder) addPrefetchers(w *worker.Workflow) {
+	if len(w.Reads) == 0 {
+		return
+	}
+	for i := range w.Services {
+		if s := w.Config.Services[i]; countsCalls.MatchString(spec.Canonical(s.Node) + b.factory.Inspect(s.Spec).Logic) {
+			return
+		}
+		if w.Policy.Services[i].LooksUp {
+			w.Services[i].Prefetch = w.Services[i].Prefetcher()
+		}
+	}
+}
+
+// countsCalls matches the settings or files of a service whose result depends on how often a function has been called.
+var countsCalls = regexp.MustCompile(`(random_int|counter)\(|\bcount\(\s*(\\?"|name:)`)
 
 // mayVary matches the settings or files of a service that reads the clock, a counter or a random source.
 var mayVary = regexp.MustCompile(`(now|timestamp_unix\w*|uuid_v\d|ksuid|nanoid|random_int|counter|hostname)\(|\bcount\(\s*(\\?"|name:)|` +

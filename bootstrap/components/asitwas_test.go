@@ -481,3 +481,5 @@ func (s passageStore) Put(_ context.Context, failed ports.Failed) error {
 }
 
 func (*trial) Ledger() ports.Ledger { return ports.Ledger{} }
+
+func (*trial) Prefetcher() ports.Prefetcher { return nil }

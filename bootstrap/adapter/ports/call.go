@@ -42,6 +42,8 @@ type Call struct {
 
 	// Attempt is set for a service with side effects.
 	Attempt Attempt
+	// Prefetched is what the Prefetcher of the service has returned for this batch, or nil.
+	Prefetched []byte
 	// Cluster is component.Clustered.Cluster. It is nil outside of a worker.
 	Cluster func() string
 	// Exact is component.Verifier.Exact.

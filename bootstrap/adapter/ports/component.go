@@ -92,6 +92,8 @@ type Service interface {
 	Pure() bool
 	// Merges reports that it may put several parts into one. Parts that are missing afterwards then count as merged, not as filtered.
 	Merges() bool
+	// Prefetcher returns nil unless the service can make the lookups of several messages together.
+	Prefetcher() Prefetcher
 }
 
 // Producer is where messages go. Produce may be called from as many goroutines as the workflow has in flight.

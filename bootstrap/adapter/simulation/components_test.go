@@ -101,6 +101,7 @@ func (s service) Pure() bool { return !slices.Contains([]string{"call", "write",
 func (s service) Process(ctx context.Context, b ports.Batch) ([]ports.Batch, error) {
 	w, parts, size := s.master.world, partsOf(b), 100
 	defer w.call(s.master, "%s %v", s.Type, names(parts...))()
+	s.checkPrefetched(ctx, parts)
 	if s.master.crashOnPoison(s.Type, parts[0]); s.master.isDead() || !s.Pure() && w.fails("connect", parts[0].Name) {
 		return nil, errAway
 	}

@@ -29,6 +29,8 @@ type history struct {
 	repeats map[int][]string
 	// largestGroup is the most messages that the producer has got in one call.
 	largestGroup int
+	// prefetched counts the calls of services that had a prefetched result.
+	prefetched int
 
 	violations []string
 	excused    map[excuse]int

@@ -40,6 +40,12 @@ type Lap struct {
 	Span profiler.Span
 }
 
+// Including returns the lap of a step for which work of this duration was done beforehand.
+func (l Lap) Including(d time.Duration) Lap {
+	l.start -= d
+	return l
+}
+
 // Start begins a step.
 func (w *Stopwatch) Start(p *Probe) Lap { return Lap{start: Now(), Span: p.Within(w.Span)} }
 

@@ -16,8 +16,12 @@ const (
 	maxGroupBytes = 1 << 20
 )
 
-// maxPreparation is how long the first message of a group waits for the services of the others.
-const maxPreparation = 50 * time.Millisecond
+// maxPreparation is how long the first message of a group waits for the services of the others, and maxWithPrefetched how long for
+// those whose lookups have been made.
+const (
+	maxPreparation    = 50 * time.Millisecond
+	maxWithPrefetched = 4 * maxPreparation
+)
 
 // share performs the request of the worker's task together with others, if there are any. It returns the tasks that it has taken for that.
 func (w *worker) share(t *task) (followers []*task) {
@@ -81,22 +85,48 @@ func (w *worker) recruit(group []*task, pace flow.Pace) (_ []*task, members int)
 	if pool := w.loop.Workflow.Config.Pool; pool > 1 {
 		room = min(room, 1+w.loop.queue.len()/pool)
 	}
-	for batches := len(group[0].payload.Batches()); len(group) < room && batches < maxGroup && bytes < maxGroupBytes && time.Since(began) < maxPreparation; {
-		t, _ := w.loop.queue.pop(true)
+	defer func() { clear(w.prefetched) }()
+	fetched := 0 // tasks at the front of the queue
+	for batches := len(group[0].payload.Batches()); len(group) < room && batches < maxGroup && bytes < maxGroupBytes; fetched-- {
+		if fetched <= 0 {
+			if time.Since(began) >= maxPreparation {
+				break
+			}
+			// A round trip at most doubles the group. That bounds its time, and the lookups in vain if the group ends early.
+			fetched = w.prefetch(min(len(group), room-len(group)), pace)
+		} else if time.Since(began) >= maxWithPrefetched {
+			break
+		}
+		t := w.prepareNext(len(w.loop.Workflow.Services))
 		if t == nil {
 			break
-		} else if !w.pickUp(t) {
-			continue
 		}
-		for t.message.IsPreparing() {
-			t.advance()
-		}
-		w.putDown(t)
 		if group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.payload.Batches()); !t.isEnding() && (!t.joinsGroup() || !t.group.fits(pace)) {
 			return group, len(group) - 1
 		}
 	}
 	return group, len(group)
+}
+
+// prepareNext takes the next task that is read ahead, and runs its services before this one while that leaves no trace. It returns nil if
+// no task is ready.
+func (w *worker) prepareNext(service int) *task {
+	for {
+		t, _ := w.loop.queue.pop(true)
+		if t == nil {
+			return nil
+		} else if !w.pickUp(t) {
+			continue
+		}
+		for t.message.IsPreparing() {
+			if r, serves := t.request.(flow.Serve); serves && r.Service >= service {
+				break
+			}
+			t.advance()
+		}
+		w.putDown(t)
+		return t
+	}
 }
 
 // dismiss ends the followers that their group has delivered. The others wait for their turn.

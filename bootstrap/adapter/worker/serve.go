@@ -36,7 +36,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 		return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err}))
 	}
 	t.progress.setStep(&s.ID)
-	t.timing.serveStart = t.timing.watch.Start(&s.Probe)
+	t.timing.serveStart = t.timing.watch.Start(&s.Probe).Including(t.worker.prefetched[lookup{t, r.Service}].took)
 	undivided := r.Naming.ByContent && content.Batches()[0].Name(0) == 0
 	made, err := t.process(r, content.Batches(), content.IsShared())
 	if undivided && made.Parts > 1 {
@@ -74,6 +74,7 @@ func (t *task) process(r flow.Serve, batches []ports.Batch, shared bool) (payloa
 	if r.Attempt.MessageID != "" {
 		ctx = ports.WithCall(ctx, func(c *ports.Call) {
 			c.Writes.Parts, c.Claims, c.Owners = t.partWrites(), cmp.Or(t.message.Writes().Parts, &t.ownClaims), &t.owners
+			c.Prefetched = t.worker.prefetched[lookup{t, r.Service}].result
 		})
 	}
 	if s.HookedInside {

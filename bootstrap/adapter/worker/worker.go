@@ -40,6 +40,8 @@ type worker struct {
 	retried bool
 	// slot is the channel of the loop's gatherSlots in which the worker has a slot, or nil.
 	slot chan struct{}
+	// prefetched is empty except while the worker recruits a group, so no write and no retry comes between a lookup and its use.
+	prefetched map[lookup]prefetched
 }
 
 // withWorker makes the calling goroutine a worker during do.

@@ -67,6 +67,8 @@ func (s *Step) IsHooked() bool { return s.Hook != nil || s.HookedInside }
 type Service struct {
 	ports.Service
 	Step
+	// Prefetch is nil unless a group may send its lookups together.
+	Prefetch ports.Prefetcher
 }
 
 // Producer is a producer as a workflow uses it.

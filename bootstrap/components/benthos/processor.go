@@ -119,6 +119,9 @@ func (s *Service) Pure() bool { return s.pure }
 // Merges implements ports.Service.
 func (s *Service) Merges() bool { return s.merges }
 
+// Prefetcher implements ports.Service.
+func (*Service) Prefetcher() ports.Prefetcher { return nil }
+
 // Close closes the processor.
 func (s *Service) Close(ctx context.Context) error {
 	if err := errors.Join(s.processor.Close(ctx), s.release(ctx)); err != nil {

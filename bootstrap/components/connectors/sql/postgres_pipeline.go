@@ -19,6 +19,8 @@ type pipeline struct {
 	// guard is the first statement of each transaction, with its values.
 	guard string
 	terms [][]byte
+	// visit, if not nil, gets the result of the statement for each message.
+	visit visitor
 
 	commands []command
 	messages int
@@ -77,6 +79,20 @@ func (p *pipeline) add(ctx context.Context, parts []*part, numbered bool) (err e
 	return nil
 }
 
+// addLookup appends the read-only transaction of a message with one part, or nothing if it fails.
+func (p *pipeline) addLookup(ctx context.Context, part *part) error {
+	values, formats, err := p.session.encode(ctx, p.statement, part.values)
+	if err != nil {
+		return err
+	}
+	p.addOwn("read", "begin read only", asContent)
+	p.addOwn("settings", selectSettings, asContent)
+	p.commands = append(p.commands, command{text: p.statement, values: values, formats: formats, message: p.messages, part: part, explain: asContent})
+	p.addOwn("commit", "commit", atCommit)
+	p.messages++
+	return nil
+}
+
 func (p *pipeline) addOwn(name, text string, explain func(error) error, values ...[]byte) {
 	p.commands = append(p.commands, command{name: "understudy_" + name, text: text, values: values, message: p.messages, explain: explain})
 }
@@ -98,7 +114,7 @@ func (p *pipeline) run(ctx context.Context) (int, error) {
 	wire := p.session.conn.StartPipeline(ctx)
 	done, err := 0, p.send(wire)
 	if err == nil {
-		done, err = p.receive(wire)
+		done, err = p.receive(ctx, wire)
 	}
 	err = postgresError(cmp.Or(err, wire.Close()))
 	if err == nil {
@@ -129,14 +145,34 @@ func (p *pipeline) send(wire *pgconn.Pipeline) error {
 	return wire.Sync()
 }
 
+// readRows passes the result of the user's statement to visit.
+func (p *pipeline) readRows(c *command, result *pgconn.ResultReader) error {
+	if p.visit == nil || c.part == nil || len(result.FieldDescriptions()) == 0 {
+		return nil
+	}
+	columns := p.session.columns(result.FieldDescriptions())
+	err := p.visit(c.message, columns, nil)
+	for err == nil && result.NextRow() {
+		err = p.visit(c.message, columns, result.Values())
+	}
+	return err
+}
+
 // receive returns how many commands have succeeded.
-func (p *pipeline) receive(wire *pgconn.Pipeline) (done int, _ error) {
+func (p *pipeline) receive(ctx context.Context, wire *pgconn.Pipeline) (done int, _ error) {
 	for done < len(p.commands) {
 		answer, err := wire.GetResults()
 		switch result := answer.(type) {
 		case nil:
 			return done, cmp.Or(err, io.ErrUnexpectedEOF)
 		case *pgconn.ResultReader:
+			if err := p.readRows(&p.commands[done], result); err != nil {
+				_ = p.session.conn.Conn().Close() // the rest may be endless
+				_, _ = result.Close()
+				_ = wire.Close()
+				_ = p.session.conn.Close(ctx)
+				return done, err
+			}
 			tag, err := result.Close()
 			if err != nil {
 				return done, err

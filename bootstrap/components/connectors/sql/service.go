@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/budget"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/exact"
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/formerkey"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -89,6 +90,10 @@ func (s *Service) Process(ctx context.Context, messages []*component.Message) ([
 }
 
 func (s *Service) run(ctx context.Context, messages []*component.Message, parts []*part) error {
+	if rows := ports.CallOf(ctx).Prefetched; rows != nil {
+		parts[0].rows = rows
+		return nil
+	}
 	failed := slices.IndexFunc(parts, func(p *part) bool { return p.err != nil })
 	w := s.writing()
 	if w == nil && !s.config.script.onlyQueries() { // in a repeat, a query before the write could fail on what the first run has changed

@@ -69,11 +69,7 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	if err != nil {
 		return nil, s.failure(err)
 	}
-	writes := message.WritesNowhere
-	if s.in.evaluates() {
-		writes = message.WritesAnywhere
-	}
-	given := message.Numbered(own.MessagesFor(writes))
+	given := message.Numbered(own.MessagesFor(s.writes()))
 	run := func(ctx context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
 		var indexes []int
 		for i := 0; len(parts) < len(given) && i < len(parts); i++ {
@@ -93,6 +89,14 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	}
 	message.Trace(results, len(given), uncaught.Classify(ctx, given, unchanged))
 	return own.Become(results[0]), nil
+}
+
+// writes returns what the options of the service may change in a message.
+func (s *Service) writes() message.Writes {
+	if s.in.evaluates() {
+		return message.WritesAnywhere
+	}
+	return message.WritesNowhere
 }
 
 func unchanged(err error) error { return err }
