@@ -31,12 +31,15 @@ func newBackupCommand(dataDir func() (string, error)) *cobra.Command {
 				return usageError{fmt.Errorf("backup: %s is not a regular file", args[0])}
 			}
 			var m backup.Manifest
+			var progress backupProgress
+			over := while(cmd.Context(), cmd.ErrOrStderr(), screenOf(cmd.ErrOrStderr()), time.Now().Add(time.Duration(timeout)), progress.describe)
 			err := durable.Write(args[0], func(file *os.File) (err error) {
 				m, err = ask(cmd.Context(), dataDir, time.Duration(timeout), func(ctx context.Context, c controlv1.ControlServiceClient) (backup.Manifest, error) {
-					return receiveBackup(ctx, c, file)
+					return receiveBackup(ctx, c, file, &progress)
 				})
 				return err
 			})
+			over()
 			if err != nil {
 				return fmt.Errorf("backup %s: %w", args[0], err)
 			}
@@ -49,12 +52,12 @@ func newBackupCommand(dataDir func() (string, error)) *cobra.Command {
 }
 
 // receiveBackup writes the node's backup into a file, and reads it back.
-func receiveBackup(ctx context.Context, c controlv1.ControlServiceClient, file *os.File) (backup.Manifest, error) {
+func receiveBackup(ctx context.Context, c controlv1.ControlServiceClient, file *os.File, progress *backupProgress) (backup.Manifest, error) {
 	stream, err := c.Backup(ctx, &controlv1.BackupRequest{Who: whoAmI()})
 	for err == nil {
 		var part *controlv1.BackupResponse
 		if part, err = stream.Recv(); err == nil {
-			_, err = file.Write(part.Data)
+			_, err = io.MultiWriter(file, &progress.written).Write(part.Data)
 		}
 	}
 	if errors.Is(err, io.EOF) {
@@ -63,7 +66,7 @@ func receiveBackup(ctx context.Context, c controlv1.ControlServiceClient, file *
 	if err != nil {
 		return backup.Manifest{}, err
 	}
-	return backup.Verify(file)
+	return backup.Verify(io.TeeReader(file, &progress.verified))
 }
 
 func newRestoreCommand(configuration config.Options) *cobra.Command {
