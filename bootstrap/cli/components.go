@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,11 +14,12 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/config/catalog"
-	"github.com/understudy-ha/understudy/internal/spelling"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-const componentsHelp = `Lists the consumers, services and producers that an adapter file can have. With a name it shows the options of that component.
+const componentsHelp = `Lists the consumers, services and producers that an adapter file can have. With a name it shows the options of that component,
+or explains that function or method of Bloblang. Any other word, such as postgres, is searched for in the descriptions.
+"components bloblang" lists all functions and methods.
 
 The defaults are those of the newest compatibility level, which init writes. In JSON, "default" is that of level 0.3, and
 "newestDefaults" has those that differ.
@@ -40,7 +40,7 @@ func newComponentsCommand(withComponents pluginComponents) *cobra.Command {
 	var output outputFlag
 	var asJSON, schema bool
 	cmd := &cobra.Command{
-		Use: "components [NAME]", Short: "list the components of workflows, or show the options of one", Long: componentsHelp,
+		Use: "components [NAME]", Short: "list, search or explain components and the functions of Bloblang", Long: componentsHelp,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if schema && len(names) > 0 {
@@ -72,35 +72,20 @@ func describeComponents(w io.Writer, factory *components.Factory, names []string
 		}
 		return encoder.Encode(described)
 	}
-	all, err := factory.Catalog()
+	all, err := referenceOf(factory)
 	if err != nil {
 		return err
 	}
-	var entries []describedComponent
-	var known []string
-	for _, entry := range all {
-		if known = append(known, entry.Name); slices.Contains(names, entry.Name) || len(names) == 0 && !entry.Deprecated {
-			entries = append(entries, describedComponent{Entry: entry, NewestDefaults: catalog.NewestDefaults(entry.Spec)})
-		}
-	}
+	found, detailed, err := all.lookUp(strings.Join(names, ""))
 	switch {
-	case len(entries) == 0:
-		return usageError{fmt.Errorf("unknown component %q; %s", names[0], spelling.Allowed(names[0], slices.Compact(known)))}
+	case err != nil:
+		return err
 	case asJSON:
-		return encoder.Encode(map[string]any{"components": entries})
-	case len(names) == 0:
-		t := table{titles: []string{"NAME", "KIND", "SUMMARY"}, heads: 2}
-		for _, entry := range entries {
-			t.add(entry.Name, entry.Kind, firstSentence(entry.Summary))
-		}
-		return t.print(w, screenOf(w))
+		return encoder.Encode(found)
+	case detailed:
+		return found.printDetails(w)
 	}
-	for i, entry := range entries {
-		if err := printComponent(w, entry, i > 0); err != nil {
-			return err
-		}
-	}
-	return nil
+	return found.printList(w)
 }
 
 func firstSentence(text string) string {

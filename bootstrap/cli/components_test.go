@@ -32,6 +32,16 @@ func TestComponents(t *testing.T) {
 		"cron --json":  `"name": "missed-within", "type": "duration"`,
 		"--schema":     `"$schema": "http://json-schema.org/draft-07/schema#"`,
 		"jetstrem":     `exit code 2: bootstrap: unknown component "jetstrem"; did you mean "jetstream"?`,
+		"postgres":     "NAME KIND SUMMARY sql consumer",
+		"RabbitMQ":     "amqp producer",
+		"excel --json": `"name": "xlsx"`,
+		"bloblang":     "round_to method Rounds a number",
+		".round_to()":  `out: 1.01 PARAMETER TYPE DEFAULT MEANING places integer required - mode string "half_up"`,
+		"length":       "here: It counts the characters of a string",
+		"format_csv":   "method .format_csv(columns,",
+		"uppercse":     `did you mean "uppercase"?`,
+		"benthos_sum":  "exit code 2",
+		"[\xff":        "exit code 2",
 		"fs --schema":  "exit code 2",
 	} {
 		out, err := runComponents(t, strings.Fields(args)...)

@@ -100,3 +100,9 @@ func SetsOnlyMetadata(mapping string) bool {
 	code := notCode.ReplaceAllString(mapping, "text")
 	return otherAssignment.MatchString(code) && !assignment.MatchString(otherAssignment.ReplaceAllString(code, ""))
 }
+
+// IsInternal reports whether a function or a method exists only for rewritten mappings.
+func IsInternal(name string) bool {
+	hasPrefix := strings.HasPrefix(name, "understudy_") || strings.HasPrefix(name, string(Benthos))
+	return hasPrefix || name == columnsMethod || name == positionMethod || name == resultMethod
+}

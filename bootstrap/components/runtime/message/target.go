@@ -103,3 +103,9 @@ func wrappedBy[T any](public T) reflect.Value {
 	field := reflect.ValueOf(&public).Elem().Field(0)
 	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
 }
+
+// unreplaced is initialised before any init function of this package runs.
+var unreplaced = bloblang.NewEnvironment()
+
+// Unreplaced returns Bloblang as Benthos defines it, with the descriptions that the replacements lack. The caller must not change it.
+func Unreplaced() *bloblang.Environment { return unreplaced }
