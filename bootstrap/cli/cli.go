@@ -159,7 +159,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
 		newStatusCommand(anyNode), newHealthCommand(anyNode), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
-		newBackupCommand(dataDir), newAuditCommand(dataDir), newAcceptLossCommand(dataDir),
+		newBackupCommand(dataDir), newAuditCommand(dataDir), newAcceptLossCommand(dataDir), newProgramCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newDeployCommand(anyNode), newReloadCommand(dataDir), newProfileCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
 	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	"github.com/understudy-ha/understudy/internal/boottime"
@@ -96,16 +97,29 @@ func (res *resources) close(ctx context.Context) (err error) {
 	return err
 }
 
+// Program implements control.Node.
+func (r *runner) Program() (control.Program, supervisor.Config) {
+	return r.resources.currentProgram(), r.resources.options.Config
+}
+
+// currentProgram returns nil if there is none.
+func (res *resources) currentProgram() control.Program {
+	if res.warm != nil {
+		return res.warm
+	}
+	if p := res.program.Load(); p != nil {
+		return p
+	}
+	return nil
+}
+
 // programStatus describes the program; nil if there is none.
 func (res *resources) programStatus() *controlv1.ProgramStatus {
-	var s supervisor.Status
-	if res.warm != nil {
-		s = res.warm.Status()
-	} else if p := res.program.Load(); p != nil {
-		s = p.Status()
-	} else {
+	program := res.currentProgram()
+	if program == nil {
 		return nil
 	}
+	s := program.Status()
 	return &controlv1.ProgramStatus{
 		Command: s.Command, State: string(s.State), Pid: int32(s.PID), ShimPid: int32(s.Shim), Restarts: uint32(s.Restarts),
 		LastExit: s.LastExit, ContainedBy: s.Contained,

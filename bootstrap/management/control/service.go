@@ -23,6 +23,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/history/activity"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -42,6 +43,8 @@ type Node interface {
 	RoleChanges(most int) ([]host.Change, error)
 	// SharedAdapter returns the adapter that runs this node's share of the workflows with nodes: all, or nil.
 	SharedAdapter() *adapter.Adapter
+	// Program returns the program of workload.command, or nil.
+	Program() (Program, supervisor.Config)
 	// WriteBackup writes a backup of this node's data.
 	WriteBackup(ctx context.Context, to io.Writer) error
 	RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (*controlv1.RestartPluginResponse, error)
@@ -81,6 +84,7 @@ type Service struct {
 	*inflightHandler
 	*keysHandler
 	*profileHandler
+	*programHandler
 	*reloadHandler
 	*statusHandler
 	offerHandler
@@ -100,6 +104,7 @@ func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.
 	s.inflightHandler = &inflightHandler{r, s.historyHandler}
 	s.keysHandler = &keysHandler{router: r, keyFile: cfg.FailoverKeyFile, live: !Legacy(cfg, nil).RotationNeedsRestart, distributes: cfg.Deploy && !cfg.NATSMirror}
 	s.profileHandler = &profileHandler{r, activity.New(rand.Uint64())}
+	s.programHandler = &programHandler{router: r, stopTimeout: cfg.StopTimeout}
 	s.workflowHandler = &workflowHandler{router: r, stopTimeout: cfg.StopTimeout}
 	s.deployHandler = &deployHandler{router: r, store: release.Store{DataDir: cfg.DataDir}, stopTimeout: cfg.StopTimeout, workflows: s.workflowHandler}
 	s.reloadHandler = &reloadHandler{router: r, stopTimeout: cfg.StopTimeout, workflows: s.workflowHandler}

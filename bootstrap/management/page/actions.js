@@ -33,6 +33,10 @@ const orders = {
     run: () => post('workflow/stop', { id }), said: states,
   }),
   start: ({ id }) => ({ title: 'Start this workflow?', detail: paragraph('', name(id)), label: 'Start', run: () => post('workflow/start', { id }), said: states }),
+  program: ({ action, label }) => ({
+    title: `${label} the program?`, detail: paragraph('', 'The master keeps its role. After a takeover, the next master runs the program as usual.'), label,
+    run: () => post('program', { action }), said: (r) => paragraph('', 'The program on ', name(r.nodeId), ` is ${r.program.state}.`),
+  }),
   retry: ({ id }) => ({
     title: 'Send this message through its workflow again?', detail: [message(id), retryWarnings(id)], label: 'Retry', run: () => post('failed/retry', { messageId: id }), said: outcome,
   }),

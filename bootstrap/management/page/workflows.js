@@ -1,4 +1,5 @@
 // The workflows: a few with their steps, many as a list, and the view of one.
+import { isAdministrator } from './account.js';
 import { get } from './api.js';
 import { activitySection } from './chart.js';
 import { waitingCount } from './cluster.js';
@@ -91,10 +92,12 @@ function list(flows) {
     ['Mean latency', 'number minor'], ['Problem', 'text']], flows.map(line)));
 }
 
+const programButtons = ({ pid }) => (pid ? ['Restart', 'Stop'] : ['Start']).map((label) => action(`${label} …`, 'program', { action: label.toLowerCase(), label }));
+
 export function workflowsSection({ cluster, operator, parameters }, measures, causes) {
   const { own, leader } = cluster;
   const { program, workflows } = leader || own;
-  const programSection = program && section('program', heading('Program'),
+  const programSection = program && section('program', heading('Program', leader && isAdministrator() && programButtons(program)),
     facts([['State', program.state], ['Restarts', count(program.restarts)], program.lastExit && ['Last exit', program.lastExit]]));
   if (!workflows.length) return programSection;
   const flows = workflows.map((w) => flowOf(w, own.health, measures, causes)).sort((a, b) => tones.indexOf(a.tone) - tones.indexOf(b.tone));

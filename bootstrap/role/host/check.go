@@ -89,6 +89,11 @@ func (n *Node) checkProbe() Probe {
 		v.known, v.good, schedule.First = true, true, cfg.Interval
 	}
 	return Probe{Probe: fitness.Probe{Name: checkName, Schedule: schedule, ReportOnly: true}, Run: cfg.run, Report: func(err error, _ bool) {
+		if err == nil {
+			n.endGrace()
+		} else if n.inMaintenance() {
+			return
+		}
 		if err != nil && (v.good || !v.known) {
 			n.log.Warn("the node's check failed", "error", err)
 		}

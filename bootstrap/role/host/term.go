@@ -54,6 +54,8 @@ type masterTerm struct {
 	runs time.Duration
 	// showing waits for the goroutine that runs the role hooks; it ends when the gate has been closed permanently.
 	showing sync.WaitGroup
+
+	maintenance maintenance
 }
 
 // Pausable is a Workload that can wait at the gate while the lease has lapsed, and continue if it is renewed in the same term. For any

@@ -73,3 +73,9 @@ func (r *restarts) ended(began, now time.Duration, e exit) verdict {
 	r.count++
 	return verdict{again: true, wait: r.pause.NextBackOff()}
 }
+
+// forgive restores the whole budget.
+func (r *restarts) forgive() {
+	r.recent = nil
+	r.pause.Reset()
+}

@@ -29,6 +29,8 @@ type tenure struct {
 	began   time.Duration
 	// over is set if the program must not be started again. stopping is set once Stop was called, and implies over.
 	over, stopping bool
+	// suspending is set if the current run is being stopped for an operator.
+	suspending bool
 	// again fires when a restart is due.
 	again *time.Timer
 	// deadline is the deadline of the requested stop. late counts the checks since it, or the lease, expired.
@@ -83,6 +85,8 @@ func (t *tenure) run() {
 	defer look.Stop()
 	lost := t.mastership.Context.Done()
 	_, renewed := t.until()
+	var resumed <-chan struct{}
+	suspended := t.w.whenSuspended()
 	t.begin()
 	for t.program == alive || !t.stopping {
 		select {
@@ -97,6 +101,13 @@ func (t *tenure) run() {
 		case <-look.C:
 			t.look()
 		case <-t.again.C:
+			t.begin()
+		case <-suspended:
+			suspended, resumed = nil, t.w.whenResumed()
+			t.suspend()
+		case <-resumed:
+			suspended, resumed = t.w.whenSuspended(), nil
+			t.restarts.forgive()
 			t.begin()
 		case <-lost:
 			lost = nil
@@ -115,9 +126,29 @@ func (t *tenure) until() (until time.Duration, renewed <-chan struct{}) {
 	return t.mastership.until(t.w.opt.Clock)
 }
 
-// begin orders the shim to start the program.
+// suspend stops the program for an operator.
+func (t *tenure) suspend() {
+	t.again.Stop()
+	switch {
+	case t.over:
+	case t.program == alive:
+		t.suspending = true
+		t.w.change(func(s *Status) { s.State = StateStopping })
+		t.order(order{Op: opStop, Deadline: boottime.Now() + t.w.suspendTimeout(), Why: errSuspended.Error()})
+	default:
+		t.begin()
+	}
+}
+
+// begin orders the shim to start the program or, during a suspension, records that it is stopped.
 func (t *tenure) begin() {
 	if t.over || t.program == alive {
+		return
+	}
+	t.suspending = false
+	if t.w.Suspended() {
+		t.program = ended
+		t.w.change(func(s *Status) { s.State = StateSuspended })
 		return
 	}
 	until, _ := t.until()
@@ -233,6 +264,8 @@ func (t *tenure) report(err error) {
 func (t *tenure) notStarted(e event) {
 	t.program = ended
 	switch {
+	case t.suspending:
+		t.begin()
 	case e.Short && !t.over:
 		// Not the program's fault: it is started with the next renewal.
 		t.program = awaitsLease
@@ -271,6 +304,10 @@ func (t *tenure) ended(e event) {
 	} else {
 		t.w.log.Info("the program has ended", "reason", e.Text)
 	}
+	if t.suspending {
+		t.begin()
+		return
+	}
 	if t.over || t.program == awaitsLease {
 		return
 	}
@@ -295,7 +332,6 @@ func (t *tenure) judge(how exit, text string) {
 		}
 		t.fail(v.failed)
 	default:
-		t.over = true
 		t.w.change(func(s *Status) { s.State = StateFinished })
 		t.w.log.Info("the program's work is done: it is not started again in this term", "how", text)
 	}

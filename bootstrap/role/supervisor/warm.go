@@ -28,6 +28,8 @@ const retryInterval = 100 * time.Millisecond
 //
 // Init, Start and Stop are called for each term by one goroutine, and Close last. Status may be called at any time.
 type Warm struct {
+	// A suspension outlasts the term.
+	*suspension
 	opt Options
 	log *slog.Logger
 	// unready is given the reason why the program cannot be promoted, or "" when it can.
@@ -57,7 +59,7 @@ type Warm struct {
 // NewWarm returns a Warm that has started nothing.
 func NewWarm(opt Options, unready func(reason string)) *Warm {
 	return &Warm{
-		opt: opt, log: opt.Log.With("program", opt.Config.Name()), unready: unready,
+		suspension: newSuspension(), opt: opt, log: opt.Log.With("program", opt.Config.Name()), unready: unready,
 		status: Status{Command: opt.Config.Command, State: StateIdle}, changed: make(chan struct{}),
 	}
 }
@@ -93,10 +95,19 @@ func (w *Warm) environment(mark string) []string {
 func (w *Warm) keepRunning(ctx context.Context) {
 	budget := newRestarts(w.opt.Config)
 	for {
+		if w.Suspended() {
+			if !w.awaitResume(ctx) {
+				return
+			}
+			budget.forgive()
+		}
 		began := boottime.Now()
 		how, killed := w.runOnce(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+		if w.Suspended() {
+			continue
 		}
 		state, wait := StateRestarting, firstPause
 		if !killed { // a kill by this node does not count against the program
@@ -110,6 +121,7 @@ func (w *Warm) keepRunning(ctx context.Context) {
 		w.log.Warn("the program is started again", "how", how, "in", wait.Round(time.Millisecond).String())
 		select {
 		case <-time.After(wait):
+		case <-w.whenSuspended():
 		case <-ctx.Done():
 			return
 		}
@@ -130,6 +142,8 @@ func (w *Warm) runOnce(ctx context.Context) (how string, killed bool) {
 	case <-run.ctx.Done():
 		w.setReady(nil, StateStopping, "it has exited")
 		run.awaitEnd(w.opt.Config.StopTimeout)
+	case <-w.whenSuspended():
+		w.suspendRun(run)
 	case <-ctx.Done():
 		w.setReady(nil, StateStopping, "the node is stopping")
 		run.order(order{Op: opStop, Deadline: w.closing, Why: "the node stops it"})
@@ -244,6 +258,10 @@ func (w *Warm) Position(ctx context.Context) (uint64, error) {
 	if run == nil {
 		return 0, errNotReady
 	}
+	return w.measure(ctx, run)
+}
+
+func (w *Warm) measure(ctx context.Context, run *warmRun) (uint64, error) {
 	var output tail
 	if err := w.perform(ctx, run, w.opt.Config.Warm.Position, "GET", nil, &output); err != nil {
 		return 0, fmt.Errorf("workload.position: %w", err)
@@ -253,6 +271,7 @@ func (w *Warm) Position(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("workload.position: the result is %.40q; want one whole number that is not negative", text)
 	}
+	run.position.Store(position)
 	return position, nil
 }
 

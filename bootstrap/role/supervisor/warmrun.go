@@ -13,6 +13,9 @@ type warmRun struct {
 	// ctx ends when the first process has exited or could not be started. Its cause says how.
 	ctx    context.Context
 	exited context.CancelCauseFunc
+	// wanted ends when an operator stops this run. It is not promoted from then on.
+	wanted  context.Context
+	dismiss context.CancelFunc
 	// started is closed when pid is set.
 	started chan struct{}
 	pid     int
@@ -23,11 +26,14 @@ type warmRun struct {
 	confirmed chan uint64
 	limits    atomic.Uint64
 	killed    atomic.Bool
+	// position is the last result of workload.position.
+	position atomic.Uint64
 }
 
 func newWarmRun(shim *shimProcess) *warmRun {
 	run := &warmRun{shim: shim, started: make(chan struct{}), ended: make(chan struct{}), confirmed: make(chan uint64, 16)}
 	run.ctx, run.exited = context.WithCancelCause(context.Background())
+	run.wanted, run.dismiss = context.WithCancel(context.Background())
 	return run
 }
 

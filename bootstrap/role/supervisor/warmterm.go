@@ -30,6 +30,9 @@ type warmTerm struct {
 	// done is closed when the program is demoted or gone. stuck is set before, if it could not be killed.
 	done  chan struct{}
 	stuck error
+	// served is set after the first promotion. reached is the highest position that a run had at the end of a promotion.
+	served  bool
+	reached uint64
 }
 
 // Start promotes the program. With an election it fails if the program is not ready, and without one it waits for that.
@@ -69,6 +72,11 @@ func (t *warmTerm) run() {
 	defer close(t.done)
 	for {
 		err := t.promoteOnce()
+		if t.served && t.stuck == nil && errors.Is(err, errSuspended) {
+			if err = t.awaitRestart(); err == nil {
+				continue
+			}
+		}
 		switch {
 		case t.ctx.Err() != nil:
 			t.report(context.Cause(t.ctx))
@@ -99,10 +107,13 @@ func (t *warmTerm) acquire() (*warmRun, error) {
 		w.mu.Lock()
 		run, changed := w.ready, w.changed
 		w.mu.Unlock()
-		if run != nil && run.ctx.Err() == nil {
+		if run.isUsable() {
 			return run, nil
 		}
 		w.busy.Unlock()
+		if t.served && w.Suspended() {
+			return nil, errSuspended
+		}
 		if t.m.Lease != nil {
 			return nil, errNotReady
 		}
@@ -131,6 +142,7 @@ func (t *warmTerm) promoteOnce() error {
 	active, deactivate := context.WithCancelCause(t.ctx)
 	defer deactivate(nil)
 	defer context.AfterFunc(run.ctx, func() { deactivate(fmt.Errorf("%s: %w", cfg.Name(), context.Cause(run.ctx))) })()
+	defer context.AfterFunc(run.wanted, func() { deactivate(errSuspended) })()
 	var renewing sync.WaitGroup
 	passive := make(chan struct{})
 	defer func() {
@@ -148,13 +160,16 @@ func (t *warmTerm) promoteOnce() error {
 	if err != nil {
 		interrupted := context.Cause(active)
 		t.kill(run, "its promotion did not succeed: "+err.Error())
-		if errors.Is(interrupted, errLeaseEnding) {
+		if errors.Is(interrupted, errLeaseEnding) || errors.Is(interrupted, errSuspended) {
 			return interrupted
 		}
 		return &GaveUp{Err: fmt.Errorf("workload.promote: %w", err), Pause: cfg.CoolDown}
 	}
+	t.served = true
 	t.report(nil)
 	<-active.Done()
+	defer t.notePosition(run) // the final position, if the program survives its demotion
+	t.notePosition(run)
 	t.demote(run, context.Cause(active))
 	return context.Cause(active)
 }
@@ -222,7 +237,10 @@ func (t *warmTerm) demote(run *warmRun, reason error) {
 	// A handover may take stop.timeout, but only as long as this node has the role.
 	timeout := time.AfterFunc(forever, func() { cancel(errors.New("workload.stop.timeout has passed")) })
 	defer timeout.Stop()
-	if errors.Is(reason, errStopped) {
+	if errors.Is(reason, errSuspended) {
+		timeout.Reset(w.suspendTimeout())
+	}
+	if errors.Is(reason, errStopped) || errors.Is(reason, errSuspended) {
 		defer context.AfterFunc(t.m.Context, func() { timeout.Reset(cfg.StopTimeout) })()
 	} else {
 		timeout.Reset(cfg.StopTimeout)

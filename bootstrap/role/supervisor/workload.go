@@ -45,6 +45,7 @@ const (
 	StateLease      State = "stopped until the lease is renewed"
 	StateFinished   State = "finished"
 	StateStopping   State = "stopping"
+	StateSuspended  State = "stopped by an operator"
 	StateFailed     State = "failed"
 
 	// A warm program has these states as well.
@@ -85,6 +86,8 @@ func (g *GaveUp) CoolDown() time.Duration { return g.Pause }
 // Workload runs a program for one term at a time. Init, Start, Stop and Close are called in that order, by one goroutine; the other methods
 // may be called at any time.
 type Workload struct {
+	// A suspension ends with the term.
+	*suspension
 	opt     Options
 	log     *slog.Logger
 	program string
@@ -105,7 +108,7 @@ type stopRequest struct{ deadline time.Duration }
 // New returns a Workload that has started nothing.
 func New(opt Options) *Workload {
 	return &Workload{
-		opt: opt, log: opt.Log.With("program", opt.Config.Name()),
+		suspension: newSuspension(), opt: opt, log: opt.Log.With("program", opt.Config.Name()),
 		stop: make(chan stopRequest, 1), failed: make(chan error, 1),
 		status: Status{Command: opt.Config.Command, State: StateIdle},
 	}
@@ -151,6 +154,7 @@ func (w *Workload) Start(ctx context.Context, m Mastership) error {
 	if err := w.launch(ctx); err != nil {
 		return err
 	}
+	w.Resume()
 	w.tenure = newTenure(w, m)
 	go w.tenure.run() // Stop waits for it
 	select {

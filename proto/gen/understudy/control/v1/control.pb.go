@@ -51,6 +51,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_Handover
 	//	*ForwardedRequest_ControlWorkflows
 	//	*ForwardedRequest_WorkflowPosition
+	//	*ForwardedRequest_ControlProgram
 	//	*ForwardedRequest_AdoptFailed
 	//	*ForwardedRequest_RetryFailedBatch
 	//	*ForwardedRequest_EditFailed
@@ -257,6 +258,15 @@ func (x *ForwardedRequest) GetWorkflowPosition() *WorkflowPositionRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetControlProgram() *ControlProgramRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ControlProgram); ok {
+			return x.ControlProgram
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedRequest) GetAdoptFailed() *AdoptFailedRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_AdoptFailed); ok {
@@ -442,6 +452,10 @@ type ForwardedRequest_WorkflowPosition struct {
 	WorkflowPosition *WorkflowPositionRequest `protobuf:"bytes,61,opt,name=workflow_position,json=workflowPosition,proto3,oneof"`
 }
 
+type ForwardedRequest_ControlProgram struct {
+	ControlProgram *ControlProgramRequest `protobuf:"bytes,110,opt,name=control_program,json=controlProgram,proto3,oneof"`
+}
+
 type ForwardedRequest_AdoptFailed struct {
 	AdoptFailed *AdoptFailedRequest `protobuf:"bytes,13,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
@@ -526,6 +540,8 @@ func (*ForwardedRequest_ControlWorkflows) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_WorkflowPosition) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ControlProgram) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_AdoptFailed) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_RetryFailedBatch) isForwardedRequest_Request() {}
@@ -575,6 +591,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_Handover
 	//	*ForwardedResponse_ControlWorkflows
 	//	*ForwardedResponse_WorkflowPosition
+	//	*ForwardedResponse_ControlProgram
 	//	*ForwardedResponse_AdoptFailed
 	//	*ForwardedResponse_RetryFailedBatch
 	//	*ForwardedResponse_EditFailed
@@ -788,6 +805,15 @@ func (x *ForwardedResponse) GetWorkflowPosition() *WorkflowPositionResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetControlProgram() *ControlProgramResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ControlProgram); ok {
+			return x.ControlProgram
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedResponse) GetAdoptFailed() *AdoptFailedResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_AdoptFailed); ok {
@@ -973,6 +999,10 @@ type ForwardedResponse_WorkflowPosition struct {
 	WorkflowPosition *WorkflowPositionResponse `protobuf:"bytes,61,opt,name=workflow_position,json=workflowPosition,proto3,oneof"`
 }
 
+type ForwardedResponse_ControlProgram struct {
+	ControlProgram *ControlProgramResponse `protobuf:"bytes,110,opt,name=control_program,json=controlProgram,proto3,oneof"`
+}
+
 type ForwardedResponse_AdoptFailed struct {
 	AdoptFailed *AdoptFailedResponse `protobuf:"bytes,15,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
@@ -1056,6 +1086,8 @@ func (*ForwardedResponse_Handover) isForwardedResponse_Response() {}
 func (*ForwardedResponse_ControlWorkflows) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_WorkflowPosition) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ControlProgram) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_AdoptFailed) isForwardedResponse_Response() {}
 
@@ -7043,6 +7075,121 @@ func (x *ProgramStatus) GetContainedBy() string {
 	return ""
 }
 
+type ControlProgramRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// stop, start or restart.
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	// As in HandoverRequest.
+	OfMaster bool `protobuf:"varint,2,opt,name=of_master,json=ofMaster,proto3" json:"of_master,omitempty"`
+	// Who asks, for the log.
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ControlProgramRequest) Reset() {
+	*x = ControlProgramRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ControlProgramRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ControlProgramRequest) ProtoMessage() {}
+
+func (x *ControlProgramRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ControlProgramRequest.ProtoReflect.Descriptor instead.
+func (*ControlProgramRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *ControlProgramRequest) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *ControlProgramRequest) GetOfMaster() bool {
+	if x != nil {
+		return x.OfMaster
+	}
+	return false
+}
+
+func (x *ControlProgramRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type ControlProgramResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Program       *ProgramStatus         `protobuf:"bytes,2,opt,name=program,proto3" json:"program,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ControlProgramResponse) Reset() {
+	*x = ControlProgramResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ControlProgramResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ControlProgramResponse) ProtoMessage() {}
+
+func (x *ControlProgramResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ControlProgramResponse.ProtoReflect.Descriptor instead.
+func (*ControlProgramResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *ControlProgramResponse) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *ControlProgramResponse) GetProgram() *ProgramStatus {
+	if x != nil {
+		return x.Program
+	}
+	return nil
+}
+
 // The value of a metric processor.
 type Figure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7060,7 +7207,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7072,7 +7219,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[80]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7085,7 +7232,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{80}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Figure) GetName() string {
@@ -7198,7 +7345,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7357,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[81]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7370,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{81}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -7561,7 +7708,7 @@ type QueueStatus struct {
 
 func (x *QueueStatus) Reset() {
 	*x = QueueStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7573,7 +7720,7 @@ func (x *QueueStatus) String() string {
 func (*QueueStatus) ProtoMessage() {}
 
 func (x *QueueStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[82]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7586,7 +7733,7 @@ func (x *QueueStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueStatus.ProtoReflect.Descriptor instead.
 func (*QueueStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{82}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *QueueStatus) GetName() string {
@@ -7646,7 +7793,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7658,7 +7805,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[83]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7671,7 +7818,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{83}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
 }
 
 type AspectsResponse struct {
@@ -7691,7 +7838,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7703,7 +7850,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[84]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7716,7 +7863,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{84}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -7782,7 +7929,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7794,7 +7941,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[85]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7807,7 +7954,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{85}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -7881,7 +8028,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +8040,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[86]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +8053,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{86}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -7948,7 +8095,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xeb\x12\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xc4\x13\n" +
 	"\x10ForwardedRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18d \x01(\x04R\n" +
@@ -7972,7 +8119,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	" \x01(\v2*.understudy.control.v1.ShowInflightRequestH\x00R\fshowInflight\x12D\n" +
 	"\bhandover\x18\v \x01(\v2&.understudy.control.v1.HandoverRequestH\x00R\bhandover\x12]\n" +
 	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflows\x12]\n" +
-	"\x11workflow_position\x18= \x01(\v2..understudy.control.v1.WorkflowPositionRequestH\x00R\x10workflowPosition\x12N\n" +
+	"\x11workflow_position\x18= \x01(\v2..understudy.control.v1.WorkflowPositionRequestH\x00R\x10workflowPosition\x12W\n" +
+	"\x0fcontrol_program\x18n \x01(\v2,.understudy.control.v1.ControlProgramRequestH\x00R\x0econtrolProgram\x12N\n" +
 	"\fadopt_failed\x18\r \x01(\v2).understudy.control.v1.AdoptFailedRequestH\x00R\vadoptFailed\x12^\n" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2..understudy.control.v1.RetryFailedBatchRequestH\x00R\x10retryFailedBatch\x12K\n" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
@@ -7987,7 +8135,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistory\x12R\n" +
 	"\x0eexchange_audit\x187 \x01(\v2).understudy.audit.v1.ExchangeAuditRequestH\x00R\rexchangeAuditB\t\n" +
-	"\arequest\"\x87\x13\n" +
+	"\arequest\"\xe1\x13\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -8010,7 +8158,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rshow_inflight\x18\f \x01(\v2+.understudy.control.v1.ShowInflightResponseH\x00R\fshowInflight\x12E\n" +
 	"\bhandover\x18\r \x01(\v2'.understudy.control.v1.HandoverResponseH\x00R\bhandover\x12^\n" +
 	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflows\x12^\n" +
-	"\x11workflow_position\x18= \x01(\v2/.understudy.control.v1.WorkflowPositionResponseH\x00R\x10workflowPosition\x12O\n" +
+	"\x11workflow_position\x18= \x01(\v2/.understudy.control.v1.WorkflowPositionResponseH\x00R\x10workflowPosition\x12X\n" +
+	"\x0fcontrol_program\x18n \x01(\v2-.understudy.control.v1.ControlProgramResponseH\x00R\x0econtrolProgram\x12O\n" +
 	"\fadopt_failed\x18\x0f \x01(\v2*.understudy.control.v1.AdoptFailedResponseH\x00R\vadoptFailed\x12_\n" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2/.understudy.control.v1.RetryFailedBatchResponseH\x00R\x10retryFailedBatch\x12L\n" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
@@ -8525,7 +8674,14 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bshim_pid\x18\x04 \x01(\x05R\ashimPid\x12\x1a\n" +
 	"\brestarts\x18\x05 \x01(\rR\brestarts\x12\x1b\n" +
 	"\tlast_exit\x18\x06 \x01(\tR\blastExit\x12!\n" +
-	"\fcontained_by\x18\a \x01(\tR\vcontainedBy\"\xda\x01\n" +
+	"\fcontained_by\x18\a \x01(\tR\vcontainedBy\"^\n" +
+	"\x15ControlProgramRequest\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x1b\n" +
+	"\tof_master\x18\x02 \x01(\bR\bofMaster\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"q\n" +
+	"\x16ControlProgramResponse\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12>\n" +
+	"\aprogram\x18\x02 \x01(\v2$.understudy.control.v1.ProgramStatusR\aprogram\"\xda\x01\n" +
 	"\x06Figure\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12A\n" +
@@ -8621,7 +8777,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xa1\x19\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\x90\x1a\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -8651,7 +8807,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\fEraseHistory\x12*.understudy.history.v1.EraseHistoryRequest\x1a+.understudy.history.v1.EraseHistoryResponse\x12Z\n" +
 	"\tListAudit\x12%.understudy.audit.v1.ListAuditRequest\x1a&.understudy.audit.v1.ListAuditResponse\x12s\n" +
 	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12s\n" +
-	"\x10WorkflowPosition\x12..understudy.control.v1.WorkflowPositionRequest\x1a/.understudy.control.v1.WorkflowPositionResponse\x12j\n" +
+	"\x10WorkflowPosition\x12..understudy.control.v1.WorkflowPositionRequest\x1a/.understudy.control.v1.WorkflowPositionResponse\x12m\n" +
+	"\x0eControlProgram\x12,.understudy.control.v1.ControlProgramRequest\x1a-.understudy.control.v1.ControlProgramResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
 	"\rReloadCluster\x12+.understudy.control.v1.ReloadClusterRequest\x1a,.understudy.control.v1.ReloadClusterResponse\x12U\n" +
@@ -8674,7 +8831,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),          // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),         // 1: understudy.control.v1.ForwardedResponse
@@ -8756,44 +8913,46 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*RestartPluginRequest)(nil),      // 77: understudy.control.v1.RestartPluginRequest
 	(*RestartPluginResponse)(nil),     // 78: understudy.control.v1.RestartPluginResponse
 	(*ProgramStatus)(nil),             // 79: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                    // 80: understudy.control.v1.Figure
-	(*StatusResponse)(nil),            // 81: understudy.control.v1.StatusResponse
-	(*QueueStatus)(nil),               // 82: understudy.control.v1.QueueStatus
-	(*AspectsRequest)(nil),            // 83: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),           // 84: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),            // 85: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),               // 86: understudy.control.v1.AgentEvents
-	nil,                               // 87: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                               // 88: understudy.control.v1.Figure.LabelsEntry
-	(*ProfileRequest)(nil),            // 89: understudy.control.v1.ProfileRequest
-	(*ActivityExchange)(nil),          // 90: understudy.control.v1.ActivityExchange
-	(*ExchangeHealthRequest)(nil),     // 91: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),        // 92: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),   // 93: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),  // 94: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),           // 95: understudy.control.v1.ProfileResponse
-	(*ExchangeHealthResponse)(nil),    // 96: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),       // 97: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),  // 98: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil), // 99: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                    // 100: understudy.history.v1.Key
-	(*v12.Position)(nil),              // 101: understudy.cluster.v1.Position
-	(*v12.Term)(nil),                  // 102: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),              // 103: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                     // 104: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),        // 105: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),        // 106: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                    // 107: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),   // 108: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),     // 109: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),    // 110: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),      // 111: understudy.audit.v1.ListAuditRequest
-	(*ActivityRequest)(nil),           // 112: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),  // 113: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),    // 114: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),   // 115: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),     // 116: understudy.audit.v1.ListAuditResponse
-	(*ActivityResponse)(nil),          // 117: understudy.control.v1.ActivityResponse
+	(*ControlProgramRequest)(nil),     // 80: understudy.control.v1.ControlProgramRequest
+	(*ControlProgramResponse)(nil),    // 81: understudy.control.v1.ControlProgramResponse
+	(*Figure)(nil),                    // 82: understudy.control.v1.Figure
+	(*StatusResponse)(nil),            // 83: understudy.control.v1.StatusResponse
+	(*QueueStatus)(nil),               // 84: understudy.control.v1.QueueStatus
+	(*AspectsRequest)(nil),            // 85: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),           // 86: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),            // 87: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),               // 88: understudy.control.v1.AgentEvents
+	nil,                               // 89: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                               // 90: understudy.control.v1.Figure.LabelsEntry
+	(*ProfileRequest)(nil),            // 91: understudy.control.v1.ProfileRequest
+	(*ActivityExchange)(nil),          // 92: understudy.control.v1.ActivityExchange
+	(*ExchangeHealthRequest)(nil),     // 93: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 94: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 95: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 96: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),           // 97: understudy.control.v1.ProfileResponse
+	(*ExchangeHealthResponse)(nil),    // 98: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 99: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 100: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 101: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 102: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 103: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 104: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 105: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 106: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 107: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 108: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 109: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 110: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 111: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 112: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 113: understudy.audit.v1.ListAuditRequest
+	(*ActivityRequest)(nil),           // 114: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),  // 115: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 116: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 117: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 118: understudy.audit.v1.ListAuditResponse
+	(*ActivityResponse)(nil),          // 119: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -8804,179 +8963,184 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	3,   // 5: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
 	25,  // 6: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
 	66,  // 7: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	89,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
-	90,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	91,  // 8: understudy.control.v1.ForwardedRequest.profile:type_name -> understudy.control.v1.ProfileRequest
+	92,  // 9: understudy.control.v1.ForwardedRequest.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
 	68,  // 10: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 11: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
 	27,  // 12: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
 	60,  // 13: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
 	38,  // 14: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
 	40,  // 15: understudy.control.v1.ForwardedRequest.workflow_position:type_name -> understudy.control.v1.WorkflowPositionRequest
-	18,  // 16: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	11,  // 17: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 18: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	43,  // 19: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	51,  // 20: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
-	56,  // 21: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
-	91,  // 22: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 23: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	62,  // 24: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	44,  // 25: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	92,  // 26: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	93,  // 27: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	94,  // 28: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
-	31,  // 29: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 30: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	35,  // 31: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
-	10,  // 32: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 33: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 34: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 35: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	81,  // 36: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	95,  // 37: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	90,  // 38: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	69,  // 39: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 40: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 41: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	61,  // 42: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	39,  // 43: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	41,  // 44: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
-	23,  // 45: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 46: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 47: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	47,  // 48: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	52,  // 49: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	57,  // 50: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
-	96,  // 51: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 52: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	63,  // 53: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	45,  // 54: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	97,  // 55: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	98,  // 56: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	99,  // 57: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	100, // 58: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 59: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 60: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	87,  // 61: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 62: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 63: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 64: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 65: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 66: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 67: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	101, // 68: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 69: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 70: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 71: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 72: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	70,  // 73: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	42,  // 74: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
-	42,  // 75: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
-	46,  // 76: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	47,  // 77: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	46,  // 78: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	53,  // 79: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	53,  // 80: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	47,  // 81: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	57,  // 82: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	102, // 83: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	102, // 84: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	103, // 85: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	81,  // 86: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	75,  // 87: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	74,  // 88: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	71,  // 89: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	42,  // 90: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
-	73,  // 91: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	76,  // 92: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	76,  // 93: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	88,  // 94: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	104, // 95: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	102, // 96: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	70,  // 97: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	76,  // 98: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	105, // 99: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	106, // 100: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	79,  // 101: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	50,  // 102: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	72,  // 103: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	72,  // 104: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	67,  // 105: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	80,  // 106: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	107, // 107: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 108: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	82,  // 109: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
-	85,  // 110: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	86,  // 111: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	66,  // 112: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	60,  // 113: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	62,  // 114: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	58,  // 115: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	64,  // 116: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 117: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 118: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 119: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 120: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 121: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 122: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 123: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 124: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 125: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 126: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 127: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 128: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	108, // 129: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	109, // 130: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	93,  // 131: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	110, // 132: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	111, // 133: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 134: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	40,  // 135: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	77,  // 136: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	43,  // 137: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	44,  // 138: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	48,  // 139: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	54,  // 140: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	89,  // 141: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	112, // 142: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	83,  // 143: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	81,  // 144: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	61,  // 145: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	63,  // 146: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	59,  // 147: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	65,  // 148: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 149: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 150: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 151: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 152: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 153: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 154: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 155: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 156: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 157: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 158: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 159: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 160: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	113, // 161: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	114, // 162: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	98,  // 163: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	115, // 164: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	116, // 165: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 166: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	41,  // 167: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	78,  // 168: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	47,  // 169: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	45,  // 170: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	49,  // 171: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	55,  // 172: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	95,  // 173: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	117, // 174: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	84,  // 175: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	144, // [144:176] is the sub-list for method output_type
-	112, // [112:144] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	80,  // 16: understudy.control.v1.ForwardedRequest.control_program:type_name -> understudy.control.v1.ControlProgramRequest
+	18,  // 17: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11,  // 18: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 19: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	43,  // 20: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	51,  // 21: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
+	56,  // 22: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
+	93,  // 23: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 24: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	62,  // 25: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	44,  // 26: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	94,  // 27: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	95,  // 28: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	96,  // 29: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	31,  // 30: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 31: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 32: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 33: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 34: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 35: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 36: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	83,  // 37: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	97,  // 38: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	92,  // 39: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	69,  // 40: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 41: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 42: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	61,  // 43: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 44: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 45: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
+	81,  // 46: understudy.control.v1.ForwardedResponse.control_program:type_name -> understudy.control.v1.ControlProgramResponse
+	23,  // 47: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 48: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 49: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	47,  // 50: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	52,  // 51: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	57,  // 52: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
+	98,  // 53: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 54: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	63,  // 55: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	45,  // 56: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	99,  // 57: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	100, // 58: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	101, // 59: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	102, // 60: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 61: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 62: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	89,  // 63: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 64: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 65: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 66: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 67: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 68: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 69: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	103, // 70: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 71: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 72: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 73: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 74: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	70,  // 75: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	42,  // 76: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
+	42,  // 77: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
+	46,  // 78: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	47,  // 79: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	46,  // 80: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	53,  // 81: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	53,  // 82: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	47,  // 83: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	57,  // 84: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
+	104, // 85: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	104, // 86: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	105, // 87: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	83,  // 88: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	75,  // 89: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	74,  // 90: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	71,  // 91: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	42,  // 92: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	73,  // 93: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	76,  // 94: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	76,  // 95: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	79,  // 96: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	90,  // 97: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	106, // 98: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	104, // 99: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	70,  // 100: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	76,  // 101: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	107, // 102: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	108, // 103: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	79,  // 104: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	50,  // 105: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	72,  // 106: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	72,  // 107: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	67,  // 108: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	82,  // 109: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	109, // 110: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 111: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	84,  // 112: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	87,  // 113: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	88,  // 114: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	66,  // 115: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	60,  // 116: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	62,  // 117: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	58,  // 118: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	64,  // 119: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 120: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 121: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 122: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 123: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 124: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 125: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 126: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 127: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 128: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 129: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 130: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 131: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	110, // 132: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	111, // 133: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	95,  // 134: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	112, // 135: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	113, // 136: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 137: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	40,  // 138: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	80,  // 139: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
+	77,  // 140: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	43,  // 141: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	44,  // 142: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	48,  // 143: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	54,  // 144: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	91,  // 145: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	114, // 146: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	85,  // 147: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	83,  // 148: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	61,  // 149: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	63,  // 150: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	59,  // 151: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	65,  // 152: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 153: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 154: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 155: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 156: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 157: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 158: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 159: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 160: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 161: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 162: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 163: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 164: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	115, // 165: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	116, // 166: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	100, // 167: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	117, // 168: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	118, // 169: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 170: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 171: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	81,  // 172: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
+	78,  // 173: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	47,  // 174: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	45,  // 175: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	49,  // 176: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	55,  // 177: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	97,  // 178: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	119, // 179: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	86,  // 180: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	148, // [148:181] is the sub-list for method output_type
+	115, // [115:148] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -9003,6 +9167,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_Handover)(nil),
 		(*ForwardedRequest_ControlWorkflows)(nil),
 		(*ForwardedRequest_WorkflowPosition)(nil),
+		(*ForwardedRequest_ControlProgram)(nil),
 		(*ForwardedRequest_AdoptFailed)(nil),
 		(*ForwardedRequest_RetryFailedBatch)(nil),
 		(*ForwardedRequest_EditFailed)(nil),
@@ -9034,6 +9199,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_Handover)(nil),
 		(*ForwardedResponse_ControlWorkflows)(nil),
 		(*ForwardedResponse_WorkflowPosition)(nil),
+		(*ForwardedResponse_ControlProgram)(nil),
 		(*ForwardedResponse_AdoptFailed)(nil),
 		(*ForwardedResponse_RetryFailedBatch)(nil),
 		(*ForwardedResponse_EditFailed)(nil),
@@ -9055,7 +9221,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   89,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

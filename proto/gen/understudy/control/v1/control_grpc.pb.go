@@ -47,6 +47,7 @@ const (
 	ControlService_ListAudit_FullMethodName        = "/understudy.control.v1.ControlService/ListAudit"
 	ControlService_ControlWorkflows_FullMethodName = "/understudy.control.v1.ControlService/ControlWorkflows"
 	ControlService_WorkflowPosition_FullMethodName = "/understudy.control.v1.ControlService/WorkflowPosition"
+	ControlService_ControlProgram_FullMethodName   = "/understudy.control.v1.ControlService/ControlProgram"
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
 	ControlService_ReloadCluster_FullMethodName    = "/understudy.control.v1.ControlService/ReloadCluster"
@@ -117,6 +118,8 @@ type ControlServiceClient interface {
 	ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error)
 	// WorkflowPosition shows or sets how far the consumer of a workflow has read, on the master as Handover.
 	WorkflowPosition(ctx context.Context, in *WorkflowPositionRequest, opts ...grpc.CallOption) (*WorkflowPositionResponse, error)
+	// ControlProgram stops, starts or restarts the program of workload.command, and returns when that is done. The node keeps its role.
+	ControlProgram(ctx context.Context, in *ControlProgramRequest, opts ...grpc.CallOption) (*ControlProgramResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
 	// refused (FAILED_PRECONDITION) where it would cost a takeover, unless that is forced.
 	RestartPlugin(ctx context.Context, in *RestartPluginRequest, opts ...grpc.CallOption) (*RestartPluginResponse, error)
@@ -393,6 +396,16 @@ func (c *controlServiceClient) WorkflowPosition(ctx context.Context, in *Workflo
 	return out, nil
 }
 
+func (c *controlServiceClient) ControlProgram(ctx context.Context, in *ControlProgramRequest, opts ...grpc.CallOption) (*ControlProgramResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlProgramResponse)
+	err := c.cc.Invoke(ctx, ControlService_ControlProgram_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) RestartPlugin(ctx context.Context, in *RestartPluginRequest, opts ...grpc.CallOption) (*RestartPluginResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RestartPluginResponse)
@@ -533,6 +546,8 @@ type ControlServiceServer interface {
 	ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error)
 	// WorkflowPosition shows or sets how far the consumer of a workflow has read, on the master as Handover.
 	WorkflowPosition(context.Context, *WorkflowPositionRequest) (*WorkflowPositionResponse, error)
+	// ControlProgram stops, starts or restarts the program of workload.command, and returns when that is done. The node keeps its role.
+	ControlProgram(context.Context, *ControlProgramRequest) (*ControlProgramResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
 	// refused (FAILED_PRECONDITION) where it would cost a takeover, unless that is forced.
 	RestartPlugin(context.Context, *RestartPluginRequest) (*RestartPluginResponse, error)
@@ -631,6 +646,9 @@ func (UnimplementedControlServiceServer) ControlWorkflows(context.Context, *Cont
 }
 func (UnimplementedControlServiceServer) WorkflowPosition(context.Context, *WorkflowPositionRequest) (*WorkflowPositionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WorkflowPosition not implemented")
+}
+func (UnimplementedControlServiceServer) ControlProgram(context.Context, *ControlProgramRequest) (*ControlProgramResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ControlProgram not implemented")
 }
 func (UnimplementedControlServiceServer) RestartPlugin(context.Context, *RestartPluginRequest) (*RestartPluginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RestartPlugin not implemented")
@@ -1102,6 +1120,24 @@ func _ControlService_WorkflowPosition_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_ControlProgram_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ControlProgramRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ControlProgram(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ControlProgram_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ControlProgram(ctx, req.(*ControlProgramRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_RestartPlugin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RestartPluginRequest)
 	if err := dec(in); err != nil {
@@ -1344,6 +1380,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WorkflowPosition",
 			Handler:    _ControlService_WorkflowPosition_Handler,
+		},
+		{
+			MethodName: "ControlProgram",
+			Handler:    _ControlService_ControlProgram_Handler,
 		},
 		{
 			MethodName: "RestartPlugin",
