@@ -52,14 +52,15 @@ func (r reference) lookUp(word string) (found reference, detailed bool, err erro
 	}
 	// Only the beginning of a word matches, so that "date" does not find "validate".
 	mentions := regexp.MustCompile(`(?i)(?:^|[^\pL\d])` + regexp.QuoteMeta(strings.ToValidUTF8(name, "?"))).MatchString
-	found = r.filter(func(t topic) bool { return !t.deprecated && mentions(t.name+" "+t.summary) })
-	if len(found.names()) == 0 {
-		found = r.filter(func(t topic) bool { return !t.deprecated && mentions(t.details) })
+	names := r.filter(func(t topic) bool { return !t.deprecated && mentions(t.name+" "+t.summary) }).names()
+	if len(names) == 0 {
+		names = r.filter(func(t topic) bool { return !t.deprecated && mentions(t.details) }).names()
 	}
-	if len(found.names()) == 0 {
+	if len(names) == 0 {
 		return found, false, usageError{fmt.Errorf("unknown component %q; %s", word, spelling.Allowed(name, r.names()))}
 	}
-	return found, false, nil
+	// What a consumer's summary mentions also applies to the producer and the service of that name.
+	return r.filter(func(t topic) bool { return !t.deprecated && slices.Contains(names, t.name) }), false, nil
 }
 
 func (r reference) filter(keep func(topic) bool) reference {

@@ -33,6 +33,7 @@ func TestComponents(t *testing.T) {
 		"--schema":     `"$schema": "http://json-schema.org/draft-07/schema#"`,
 		"jetstrem":     `exit code 2: bootstrap: unknown component "jetstrem"; did you mean "jetstream"?`,
 		"postgres":     "NAME KIND SUMMARY sql consumer",
+		"mysql":        "sql producer",
 		"RabbitMQ":     "amqp producer",
 		"excel --json": `"name": "xlsx"`,
 		"bloblang":     "round_to method Rounds a number",

@@ -146,7 +146,9 @@ func describe(environment *bloblang.Environment) map[string]*Function {
 
 func convert(kind string, data bloblang.TemplateMethodData) *Function {
 	for _, category := range data.Categories {
-		data.Description = cmp.Or(data.Description, category.Description)
+		if !strings.Contains(data.Description, category.Description) {
+			data.Description += " " + category.Description
+		}
 		data.Examples = append(data.Examples, category.Examples...)
 	}
 	f := &Function{

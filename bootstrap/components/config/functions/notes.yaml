@@ -147,3 +147,21 @@
   difference: A result above memory.max.result.size fails.
 - for: [count, counter]
   difference: The count is in the memory of one node, and is not mirrored.
+
+# Benthos has no description of these, or an example that does not hold here.
+- for: [.map_each]
+  description: Applies a query to each element of an array, or to each pair of key and value of an object.
+- for: [.replace]
+  description: An older name of replace_all.
+- for: [.replace_many]
+  description: An older name of replace_all_many.
+- for: [.re_replace]
+  description: An older name of re_replace_all.
+- for: [file]
+  example: {mapping: 'root.rates = file("rates.csv").parse_csv()'}
+- for: [file_rel]
+  example: {mapping: 'root.rates = file_rel("rates.csv").parse_csv()'}
+- for: [pi]
+  example: {mapping: 'root = pi().round_to(4)', output: '3.1416'}
+- for: [tracing_span]
+  example: {mapping: 'root.span = tracing_span()'}
