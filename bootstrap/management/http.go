@@ -208,6 +208,7 @@ func newRoutes(options HTTPOptions, source HTTPSource, log *slog.Logger) *routes
 	serveLogin(rs)
 	servePage(rs)
 	serveProfile(rs, source)
+	serveWorkflow(rs, source)
 	return rs
 }
 

@@ -42,6 +42,13 @@ func (guarded) Profile(context.Context, *controlv1.ProfileRequest) (*controlv1.P
 	return &controlv1.ProfileResponse{Workflows: []*controlv1.WorkflowProfile{{Steps: steps}}}, nil
 }
 
+func (guarded) ShowWorkflow(_ context.Context, request *controlv1.ShowWorkflowRequest) (*controlv1.ShowWorkflowResponse, error) {
+	if !request.WithWarnings {
+		return &controlv1.ShowWorkflowResponse{}, nil
+	}
+	return &controlv1.ShowWorkflowResponse{Warnings: []*controlv1.WorkflowWarning{{Text: "Smith"}}}, nil
+}
+
 func order() *historyv1.Summary {
 	return &historyv1.Summary{Keys: []*historyv1.Key{{Values: []string{"4711"}}}, Error: quotingError}
 }
@@ -105,13 +112,13 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		everybody: {
 			"GET /", "GET /openapi.json", "GET /ui/", "GET /login", "POST /login", "POST /logout", "GET /login/oidc", "GET /login/oidc/callback",
 			"GET /status", "GET /status?of=cluster", "GET /failed", "GET /inflight", "GET /inflight/active", "GET /takeovers",
-			"GET /history", "GET /history/show?id=m", "GET /profile", "GET /activity",
+			"GET /history", "GET /history/show?id=m", "GET /profile", "GET /activity", "GET /workflow?id=w",
 		},
 		viewersUp: {"GET /history?key=order=4711"},
 		operatorsUp: {
 			"GET /failed/list", "GET /failed/show", "GET /inflight/show", "GET /history/show?id=m&payload=true", "POST /history/resend",
 			"POST /failed/retry", "POST /failed/retry-batch", "POST /failed/edit", "POST /failed/drop",
-			"POST /inflight/release", "POST /inflight/fail", "POST /inflight/drop",
+			"POST /inflight/release", "POST /inflight/fail", "POST /inflight/drop", "GET /workflow/definition?id=w", "GET /releases",
 		},
 		administrators: {
 			"POST /handover", "POST /pause", "POST /resume", "POST /workflow/stop", "POST /workflow/start", "POST /history/erase", "GET /audit",

@@ -122,6 +122,8 @@ type releases struct {
 	store   release.Store
 	state   atomic.Pointer[release.State]
 	running *release.Loaded
+	// shown is a copy of running for queries, which must not wait for a reload.
+	shown atomic.Pointer[release.Loaded]
 	// files watches the files of running.
 	files atomic.Pointer[release.Watch]
 	// replaced are the versions before the latest reloads, the newest last. oldVariables is set while one of them overrides the files.
@@ -248,8 +250,12 @@ func (r *releases) status() *controlv1.ReleaseStatus {
 		return nil
 	}
 	state := r.state.Load()
-	out := &controlv1.ReleaseStatus{Digest: state.Current.Digest, SinceUnixNano: state.Since.UnixNano(), By: control.Text(state.Current.By), Origin: "reloaded"}
-	switch record := state.Current; {
+	return releaseStatus(state.Current, state.Since)
+}
+
+func releaseStatus(record rollout.Record, since time.Time) *controlv1.ReleaseStatus {
+	out := &controlv1.ReleaseStatus{Digest: record.Digest, SinceUnixNano: since.UnixNano(), By: control.Text(record.By), Origin: "reloaded"}
+	switch {
 	case record.Adopted():
 		out.Origin = "taken from the cluster"
 	case record.Deployed && record.Undone:

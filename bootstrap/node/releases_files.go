@@ -20,6 +20,7 @@ const filesInterval = 3 * time.Second
 // watchRunning is called at each activation. It also hides the private values in the node's own log, status and history.
 func (r *releases) watchRunning() {
 	r.files.Store(r.running.Watch())
+	r.shown.Store(new(*r.running))
 	r.setup.secrets.Add(r.running.Config.PrivateValues...)
 }
 

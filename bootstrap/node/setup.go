@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/node/recentlog"
 	"github.com/understudy-ha/understudy/bootstrap/replicated"
 	"github.com/understudy-ha/understudy/bootstrap/role/floating"
 	"github.com/understudy-ha/understudy/internal/privatefile"
@@ -59,6 +60,8 @@ type setup struct {
 	floating []floating.Address
 	weave    profiler.Weave
 	warnings []string
+	// recent keeps the warnings that the log has of workflows.
+	recent recentlog.Warnings
 	// releases is nil without an adapter.
 	releases *releases
 	// level is for an adapter file that sets no compatibility level.
@@ -190,7 +193,7 @@ func (s *setup) learnSecrets() {
 
 // logger returns the log of the node and its plugins.
 func (s *setup) logger(to io.Writer, attrs func() []slog.Attr) *slog.Logger {
-	return slog.New(s.secrets.Handler(newLogger(to, string(s.cfg.LogFormat), s.cfg.LogLevel, attrs).Handler()))
+	return slog.New(s.secrets.Handler(s.recent.Handler(newLogger(to, string(s.cfg.LogFormat), s.cfg.LogLevel, attrs).Handler())))
 }
 
 // discreetProbe hides them in the error of a health check, which becomes a reason in probes, reports and the status of other nodes.

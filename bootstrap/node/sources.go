@@ -12,11 +12,14 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/files/fs"
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // sources is what the node warns about in the consumers of one adapter file.
 type sources struct {
+	// schedules has an entry for each workflow, which is nil if its consumer works continuously.
+	schedules map[string]component.Schedule
 	// volatile warns of acknowledged messages and of state that are only in memory.
 	volatile []string
 	// inboxes belong to the goroutine of watchInboxes, which publishes a warning in stranded for each one with waiting files.
@@ -27,7 +30,7 @@ type sources struct {
 // surveySources replaces the sources by those of an adapter file.
 func (s *assembly) surveySources(cfg *spec.Config, factory *components.Factory) {
 	volatile := slices.DeleteFunc([]string{s.volatileWarning(cfg, factory), s.stateWarning(cfg, factory)}, func(w string) bool { return w == "" })
-	s.sources.Store(&sources{volatile: volatile, inboxes: factory.Inboxes(s.ownPart(cfg).Specs)})
+	s.sources.Store(&sources{schedules: schedulesOf(cfg, factory), volatile: volatile, inboxes: factory.Inboxes(s.ownPart(cfg).Specs)})
 }
 
 // sourceWarnings returns the current warnings about the sources.

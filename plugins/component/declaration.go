@@ -51,6 +51,8 @@ type Declaration struct {
 	ReadSample func(ctx context.Context, file string, most int) (messages []*Delivery, note string, err error)
 	// MakeSample returns a message of a consumer that needs no input, such as a clock.
 	MakeSample func() *Message
+	// Schedule returns the times at which the consumer reads or delivers, or nil if it works continuously. The console shows the next one.
+	Schedule func() Schedule
 
 	// The following are for a service.
 

@@ -257,6 +257,7 @@ var importRules = []importRule{
 			"bootstrap/adapter/...", "bootstrap/role/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 			"bootstrap/components", "bootstrap/components/config/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/config/interlok",
 			"bootstrap/components/trial", "profiler", "bootstrap/backup", "internal/durable", "bootstrap/management/profile",
+			"bootstrap/components/config/functions",
 			"cachesync/peer", // init asks the node that it joins for the name of the cluster
 		},
 		anyThird: true,
@@ -270,7 +271,7 @@ var importRules = []importRule{
 			"internal/privatefile", "internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/health/monitor", "bootstrap/health/notify/...",
 			"bootstrap/adapter/budget", "bootstrap/config/release/...", "bootstrap/components/...", "bootstrap/role/fitness", "bootstrap/role/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"bootstrap/history/...", "bootstrap/role/gate", "bootstrap/config/interlok", "internal/diskspace", "bootstrap/config/scaffold", "failover/multicast",
-			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property", "bootstrap/backup",
+			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property", "bootstrap/backup", "bootstrap/node/recentlog",
 		},
 		anyThird: true,
 		// Of failover only where the others reach this node; of cachesync only the files that users write, whose faults are named before a
@@ -282,6 +283,10 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/adapter/spec"},
 		third:    []string{"gopkg.in/yaml.v3"},
 		why:      "it sorts the errors of an adapter file, and builds no component",
+	},
+	{
+		packages: []string{"bootstrap/node/recentlog"},
+		why:      "it sees only the lines of the log",
 	},
 	{
 		packages: []string{"bootstrap/config/release/..."},
@@ -322,7 +327,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/management/control"},
 		ours: []string{
 			"bootstrap/management/profile",
-			"bootstrap/config/release/...", "bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
+			"bootstrap/config/release/...", "bootstrap/adapter/...", "bootstrap/adapter/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/role/supervisor", "bootstrap/role/host", "bootstrap/management", "plugins/contract",
 			"proto/gen/...", "bootstrap/audit", "plugins/contract/keyring",
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},

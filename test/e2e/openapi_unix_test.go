@@ -58,6 +58,7 @@ func TestOpenAPI(t *testing.T) {
 	dir := t.TempDir()
 	c := newManaged(t, cluster.Options{Dir: dir, Adapter: fmt.Sprintf(describedAdapter, filepath.Join(dir, "in"), shop.URL), Properties: map[string]string{
 		"management.oidc.issuer": trustingProvider(t), "management.oidc.client.id": "console", "management.oidc.viewers": "support",
+		"workload.command": "sleep 3600", "adapter.config": "adapter.yaml",
 	}})
 	master := c.start(t)
 	standby := others(c.Cluster, master)[0]
@@ -90,6 +91,9 @@ func TestOpenAPI(t *testing.T) {
 		`POST /failed/edit {"messageId": "ID", "part": 0, "content": "e30="}`)
 	api.expect(http.StatusOK, `POST /pause {}`, `POST /resume {}`, `POST /workflow/stop {"id": "tickets"}`,
 		`POST /workflow/position {"id": "tickets", "set": "5"}`, `POST /workflow/start {"id": "tickets"}`)
+	api.expect(http.StatusOK, `GET /workflow?id=orders`, `GET /workflow/definition?id=orders`, `GET /releases?index=99`, `POST /program {"action": "restart"}`)
+	api.expect(http.StatusBadRequest, `GET /releases?index=-1`, `POST /program {"action": "kill"}`)
+	api.expect(http.StatusNotFound, `GET /workflow?id=%FF`, `GET /workflow/definition?id=unknown`)
 	api.expect(http.StatusNotFound, `GET /failed/show?id=unknown`, `GET /ui/unknown.js`)
 	api.expect(http.StatusBadRequest, `POST /deploy {}`, `POST /deploy {"release": "e30="}`, `GET /audit?limit=many`)
 

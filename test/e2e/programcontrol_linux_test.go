@@ -18,7 +18,7 @@ func outputHas(t *testing.T, node *cluster.Node, want string, args ...string) {
 	}
 }
 
-// TestProgramStopKeepsTheRole stops a program whose check then fails, and starts it in the console of a standby. Later the check counts again.
+// TestProgramStopKeepsTheRole stops a program whose check then fails, and starts it in the console. Later the check counts again.
 func TestProgramStopKeepsTheRole(t *testing.T) {
 	t.Parallel()
 	e, browser, dir := newExclusive(t), newBrowser(t), t.TempDir()
@@ -53,7 +53,7 @@ func TestProgramStopKeepsTheRole(t *testing.T) {
 	failOrSkip(t, os.WriteFile(broken, nil, 0o600))
 	awaitChecks()
 
-	browser.open(logged(t, standby, "page", "probes are answered"))
+	browser.open(logged(t, master, "page", "probes are answered"))
 	browser.sees("[data-key=program]", "stopped by an operator")
 	browser.presses("[data-do=login]")
 	browser.types("input[name=token]", operatorToken+"\r")

@@ -38,16 +38,16 @@ var (
 
 // Diff returns how two releases differ, in the unified format. Settings have no comments, variables are not replaced, and
 // credentials are hidden.
-func Diff(old, next *Loaded) string {
+func Diff(old, next *Loaded) string { return LabelledDiff(old, next, "in use", "after the reload") }
+
+// LabelledDiff is Diff with other names for the two releases in its headers.
+func LabelledDiff(old, next *Loaded, oldLabel, nextLabel string) string {
 	before, after, oldFiles, files := old.Config.Sources, next.Config.Sources, old.Referred(), next.Referred()
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(oldFiles)), maps.Keys(files))
 	slices.Sort(paths)
 	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return bytes.Equal(oldFiles[path], files[path]) })
-	hide := hider{values: map[string]bool{}}
-	hide.add(slices.Concat(old.Config.PrivateValues, next.Config.PrivateValues))
-	for _, source := range slices.Concat(before, after) {
-		hide.learn(source)
-	}
+	hide := newHider(old, next)
+	hide.oldLabel, hide.nextLabel = oldLabel, nextLabel
 	var out strings.Builder
 	out.WriteString(hide.diff(after[0].Path, before[0], after[0]))
 	for _, source := range after[1:] {
@@ -61,7 +61,7 @@ func Diff(old, next *Loaded) string {
 	wasPrivate, private := old.privateFiles(), next.privateFiles()
 	for _, path := range paths {
 		if wasPrivate[path].Private || private[path].Private {
-			out.WriteString(header(path) + "(the file differs, and is not shown because only its owner can read it)\n")
+			out.WriteString(hide.header(path) + "(the file differs, and is not shown because only its owner can read it)\n")
 		} else {
 			out.WriteString(hide.diffText(path, oldFiles[path], files[path]))
 		}
@@ -87,6 +87,19 @@ type hider struct {
 	secrets secrets.Secrets
 	// values are those of secret settings. Unlike secrets they include short ones, which an alias may repeat under another key.
 	values map[string]bool
+	// oldLabel and nextLabel name the versions in the headers of a diff.
+	oldLabel, nextLabel string
+}
+
+func newHider(releases ...*Loaded) *hider {
+	h := &hider{values: map[string]bool{}}
+	for _, l := range releases {
+		h.add(slices.Clone(l.Config.PrivateValues))
+		for _, source := range l.Config.Sources {
+			h.learn(source)
+		}
+	}
+	return h
 }
 
 func (h *hider) learn(source spec.Source) {
@@ -126,15 +139,15 @@ func (h *hider) learnText(text string) {
 
 func (h *hider) diffText(path string, before, after []byte) string {
 	if both := string(before) + "\n" + string(after); len(both) > 2*maxDiff || strings.Contains(both, "\x00") {
-		return header(path) + "(the file differs, and is not shown because it is large or not UTF-8)\n"
+		return h.header(path) + "(the file differs, and is not shown because it is large or not UTF-8)\n"
 	}
 	h.learnText(string(before))
 	h.learnText(string(after))
-	return unified(path, []byte(h.hide(string(before))), []byte(h.hide(string(after))))
+	return h.unified(path, []byte(h.hide(string(before))), []byte(h.hide(string(after))))
 }
 
-func header(path string) string {
-	return fmt.Sprintf("--- %s (in use)\n+++ %s (after the reload)\n", path, path)
+func (h *hider) header(path string) string {
+	return fmt.Sprintf("--- %s (%s)\n+++ %s (%s)\n", path, h.oldLabel, path, h.nextLabel)
 }
 
 func (h *hider) add(found []string) {
@@ -148,18 +161,18 @@ func (h *hider) diff(path string, before, after spec.Source) string {
 	old, oldParses := h.render(before)
 	now, nowParses := h.render(after)
 	if !oldParses || !nowParses {
-		return header(path) + "(the file differs, and is not shown because it is not YAML until its variables are replaced)\n"
+		return h.header(path) + "(the file differs, and is not shown because it is not YAML until its variables are replaced)\n"
 	}
-	return unified(path, old, now)
+	return h.unified(path, old, now)
 }
 
-func unified(path string, old, now []byte) string {
+func (h *hider) unified(path string, old, now []byte) string {
 	text := string(diff.Diff("", old, "", now))
 	at := hunkHeader.FindStringIndex(text)
 	if at == nil {
-		return header(path) + "(only comments or the layout differ)\n"
+		return h.header(path) + "(only comments or the layout differ)\n"
 	}
-	return header(path) + changeMark.ReplaceAllString(hunkHeader.ReplaceAllString(text[at[0]:], "@@"), "")
+	return h.header(path) + changeMark.ReplaceAllString(hunkHeader.ReplaceAllString(text[at[0]:], "@@"), "")
 }
 
 // render returns a file in block style, with one setting on each line.
@@ -167,7 +180,11 @@ func (h *hider) render(source spec.Source) (text []byte, ok bool) {
 	if source.Text == nil {
 		return nil, true
 	}
-	root := source.Tree()
+	return h.renderTree(source, source.Tree())
+}
+
+// renderTree is render for a part of the file. It changes root.
+func (h *hider) renderTree(source spec.Source, root *yaml.Node) (text []byte, ok bool) {
 	if root == nil {
 		return nil, false
 	}

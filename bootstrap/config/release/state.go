@@ -31,6 +31,8 @@ type State struct {
 	Since   time.Time      `json:"since"`
 	// Earlier are digests, the newest first.
 	Earlier []string `json:"earlier,omitempty"`
+	// Past has the last activation of each of them, unless this node has missed it or ran a version up to 0.5.0.
+	Past map[string]Activation `json:"past,omitempty"`
 	// InsteadOf is the fingerprint of the node's own files while it runs another release. They are not used until they change.
 	InsteadOf string `json:"instead_of,omitempty"`
 	// Matched are the digests, among Current and Earlier, that the node's own files have had. Later edits are taken to build on them.
@@ -42,6 +44,25 @@ type State struct {
 
 	// imported are the releases of legacyFolder, until they are saved.
 	imported []*Release
+}
+
+// Activation records how and when a release came into use.
+type Activation struct {
+	Record rollout.Record `json:"record"`
+	Since  time.Time      `json:"since"`
+}
+
+// activations returns what is known of some releases.
+func (s State) activations(digests []string) map[string]Activation {
+	known := map[string]Activation{}
+	for _, digest := range digests {
+		if digest == s.Current.Digest {
+			known[digest] = Activation{s.Current, s.Since}
+		} else if past, found := s.Past[digest]; found {
+			known[digest] = past
+		}
+	}
+	return known
 }
 
 // anyFiles is the InsteadOf of a state that was restored from a backup.
@@ -63,6 +84,7 @@ func (s State) MayRevert(own *Loaded) bool {
 // With returns the state after an activation. own are the node's files at that time.
 func (s State) With(r rollout.Record, own *Loaded, now time.Time) State {
 	if r.Digest != s.Current.Digest {
+		before := s
 		s.Since, s.Amended = now.UTC(), false
 		switch i := slices.Index(s.Earlier, r.Digest); {
 		case s.Current.Back && r == s.Current.Undo(s.Current.Replaces): // a rollback has failed, and can be tried again
@@ -76,6 +98,7 @@ func (s State) With(r rollout.Record, own *Loaded, now time.Time) State {
 		case s.Current.Digest != "":
 			s.Earlier = slices.Concat([]string{s.Current.Digest}, s.Earlier[:min(len(s.Earlier), Kept-2)])
 		}
+		s.Past = before.activations(s.Earlier)
 	}
 	s.Matched = slices.DeleteFunc(slices.Clone(s.Matched), func(digest string) bool { return digest != r.Digest && !slices.Contains(s.Earlier, digest) })
 	if own != nil && own.Config.Digest == r.Digest && !slices.Contains(s.Matched, r.Digest) {

@@ -61,6 +61,8 @@ type Engine interface {
 	Adapter() *adapter.Adapter
 	// FailedStore returns this node's store of failed messages, or ErrNoAdapter.
 	FailedStore() (*failedstore.Store, error)
+	// Describer returns ErrNoAdapter on a node without one.
+	Describer() (Describer, error)
 	// Stranded returns the messages of that store which the master has not taken, or nil.
 	Stranded() *adapter.Stranded
 	Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error)
@@ -78,6 +80,7 @@ type Service struct {
 	*router
 	backupHandler
 	*deployHandler
+	describeHandler
 	*electionHandler
 	*failedHandler
 	*historyHandler
@@ -100,6 +103,7 @@ func New(nodeID string, cfg *config.Config, node Node, engine Engine, log *slog.
 	s.backupHandler = backupHandler{r}
 	s.electionHandler = &electionHandler{r, cfg}
 	s.historyHandler = &historyHandler{router: r, patience: cfg.FailoverPatience()}
+	s.describeHandler = describeHandler{r, s.HistoryPeers}
 	s.failedHandler = &failedHandler{r, s.historyHandler, s.offerHandler}
 	s.inflightHandler = &inflightHandler{r, s.historyHandler}
 	s.keysHandler = &keysHandler{router: r, keyFile: cfg.FailoverKeyFile, live: !Legacy(cfg, nil).RotationNeedsRestart, distributes: cfg.Deploy && !cfg.NATSMirror}

@@ -9,6 +9,7 @@ import { failedView } from './failed.js';
 import { historyView } from './history.js';
 import { inflightView } from './inflight.js';
 import { overview } from './overview.js';
+import { releasesView } from './release.js';
 import { address, currentRoute, followForms } from './route.js';
 import { takeoversView } from './takeovers.js';
 import { duration, millis, moment, visible } from './text.js';
@@ -20,7 +21,8 @@ const statusInterval = 2000; // milliseconds
 const listInterval = 6000; // lists cost the nodes more
 
 // A view has load(context), which fetches its data, and draw(context, data). The context has cluster, at, operator and parameters.
-const views = new Map([['', overview], ['workflow', workflowView], ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView], ['audit', auditView]]);
+const views = new Map([['', overview], ['workflow', workflowView], ['releases', releasesView],
+  ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView], ['audit', auditView]]);
 
 let status = null; // cluster and at, of the last response
 let loaded = null; // the data of a view: hash, operator, at, clusterState, and data or fault

@@ -3,6 +3,7 @@ import { isAdministrator } from './account.js';
 import { get } from './api.js';
 import { activitySection } from './chart.js';
 import { waitingCount } from './cluster.js';
+import { descriptionSections, loadDescription, nextRun } from './definition.js';
 import { action, badge, clipped, element, empty, facts, heading, name, names, paragraph, row, section, styled, table } from './elements.js';
 import { turnTotals } from './order.js';
 import { link } from './route.js';
@@ -69,7 +70,7 @@ function positionLine({ position: p }) {
   return paragraph('quiet', parts.join(' · '));
 }
 
-function card(flow, operator) {
+function card(flow, operator, schedule) {
   const { w, load } = flow;
   const stopped = w.state === 'stopped' || w.state === 'failed';
   return element('article', { class: 'workflow', 'data-key': `workflow-${w.id}` },
@@ -78,7 +79,7 @@ function card(flow, operator) {
         load && load.nodes.length > 1 && [' ', badge('info', `on ${load.nodes.length} nodes`)]),
       element('div', { class: 'tools' },
         link('history', { workflow: w.id }, 'History'), operator && (stopped ? action('Start …', 'start', { id: w.id }) : action('Stop …', 'stop', { id: w.id })))),
-    paragraph('totals', totals(flow)), positionLine(w), stepTree(flow), w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
+    paragraph('totals', totals(flow)), schedule, positionLine(w), stepTree(flow), w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
 }
 
 function list(flows) {
@@ -110,17 +111,20 @@ export function workflowsSection({ cluster, operator, parameters }, measures, ca
 }
 
 export const workflowView = {
-  async load({ cluster, parameters }) {
-    const [measures, failed] = await Promise.all([loadMeasures(cluster, parameters.id), waitingCount(cluster) > 0 && optional(get('failed', { of: 'cluster' }))]);
-    return { measures, causes: failed ? failed.causes : [] };
+  async load(context) {
+    const { cluster, parameters } = context;
+    const [measures, description, failed] = await Promise.all([loadMeasures(cluster, parameters.id), loadDescription(context),
+      waitingCount(cluster) > 0 && optional(get('failed', { of: 'cluster' }))]);
+    return { measures, description, causes: failed ? failed.causes : [] };
   },
-  draw({ cluster, operator, parameters }, { measures, causes }) {
+  draw(context, { measures, description, causes }) {
+    const { cluster, operator, parameters } = context;
     const w = (cluster.leader || cluster.own).workflows.find((other) => other.id === parameters.id);
     if (!w) return section('work', empty('There is no workflow ', name(parameters.id)));
     const flow = flowOf(w, cluster.own.health, measures, causes);
     const account = w.account && fates.filter(([key], i) => i < 2 || count(w.account[key]) > 0).map(([key, label]) => `${number(w.account[key])} ${label}`);
-    return [section('work', flow.reasons.map((r) => paragraph(`notice ${flow.tone}`, r.text)), card(flow, operator), takeoverNote(measures.activity),
+    return [section('work', flow.reasons.map((r) => paragraph(`notice ${flow.tone}`, r.text)), card(flow, operator, nextRun(context, w, description)), takeoverNote(measures.activity),
       account && paragraph('quiet', `Parts on the master in this term: ${account.join(' · ')}`)),
-    measures.activity && activitySection('workflow', parameters, measures.activity)];
+    measures.activity && activitySection('workflow', parameters, measures.activity), descriptionSections(context, description)];
   },
 };

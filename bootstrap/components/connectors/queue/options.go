@@ -64,6 +64,7 @@ var producerSpec = component.Spec{
 func declareConsumer(options *component.Config, env component.Env) component.Declaration {
 	return component.Declaration{
 		NoClaim: "the check of the adapter file allows one consumer for each queue", AvoidsDatabases: true, Local: true, KeepsState: true,
+		Schedule: func() component.Schedule { return readSchedule(options) },
 		Origin: func(func(string) string) (file, source string) {
 			if name := options.String("name"); name != "" {
 				source = "queue " + name

@@ -49,10 +49,11 @@ func describeOptions() []component.Option {
 	return slices.Concat(client[:1], own, client[1:])
 }
 
-func declare(options *component.Config, _ component.Env) component.Declaration {
+func declare(options *component.Config, env component.Env) component.Declaration {
 	return component.Declaration{
 		NoClaim: "a request removes nothing from the server", KeepsState: true,
-		Origin: component.OriginOf([]component.OriginField{{Label: "item ", Metadata: metaID}, {Label: " at ", Metadata: metaPosition}}),
+		Schedule: func() component.Schedule { return readTiming(options, env).schedule },
+		Origin:   component.OriginOf([]component.OriginField{{Label: "item ", Metadata: metaID}, {Label: " at ", Metadata: metaPosition}}),
 		ReadSample: func(_ context.Context, file string, most int) ([]*component.Delivery, string, error) {
 			body, err := os.ReadFile(file)
 			if err != nil {

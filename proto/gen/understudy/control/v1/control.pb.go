@@ -52,6 +52,9 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_ControlWorkflows
 	//	*ForwardedRequest_WorkflowPosition
 	//	*ForwardedRequest_ControlProgram
+	//	*ForwardedRequest_ShowWorkflow
+	//	*ForwardedRequest_ShowDefinition
+	//	*ForwardedRequest_ListReleases
 	//	*ForwardedRequest_AdoptFailed
 	//	*ForwardedRequest_RetryFailedBatch
 	//	*ForwardedRequest_EditFailed
@@ -267,6 +270,33 @@ func (x *ForwardedRequest) GetControlProgram() *ControlProgramRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetShowWorkflow() *ShowWorkflowRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ShowWorkflow); ok {
+			return x.ShowWorkflow
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetShowDefinition() *ShowDefinitionRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ShowDefinition); ok {
+			return x.ShowDefinition
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetListReleases() *ListReleasesRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ListReleases); ok {
+			return x.ListReleases
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedRequest) GetAdoptFailed() *AdoptFailedRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_AdoptFailed); ok {
@@ -456,6 +486,18 @@ type ForwardedRequest_ControlProgram struct {
 	ControlProgram *ControlProgramRequest `protobuf:"bytes,110,opt,name=control_program,json=controlProgram,proto3,oneof"`
 }
 
+type ForwardedRequest_ShowWorkflow struct {
+	ShowWorkflow *ShowWorkflowRequest `protobuf:"bytes,111,opt,name=show_workflow,json=showWorkflow,proto3,oneof"`
+}
+
+type ForwardedRequest_ShowDefinition struct {
+	ShowDefinition *ShowDefinitionRequest `protobuf:"bytes,112,opt,name=show_definition,json=showDefinition,proto3,oneof"`
+}
+
+type ForwardedRequest_ListReleases struct {
+	ListReleases *ListReleasesRequest `protobuf:"bytes,113,opt,name=list_releases,json=listReleases,proto3,oneof"`
+}
+
 type ForwardedRequest_AdoptFailed struct {
 	AdoptFailed *AdoptFailedRequest `protobuf:"bytes,13,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
@@ -542,6 +584,12 @@ func (*ForwardedRequest_WorkflowPosition) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ControlProgram) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ShowWorkflow) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_ShowDefinition) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_ListReleases) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_AdoptFailed) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_RetryFailedBatch) isForwardedRequest_Request() {}
@@ -592,6 +640,9 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_ControlWorkflows
 	//	*ForwardedResponse_WorkflowPosition
 	//	*ForwardedResponse_ControlProgram
+	//	*ForwardedResponse_ShowWorkflow
+	//	*ForwardedResponse_ShowDefinition
+	//	*ForwardedResponse_ListReleases
 	//	*ForwardedResponse_AdoptFailed
 	//	*ForwardedResponse_RetryFailedBatch
 	//	*ForwardedResponse_EditFailed
@@ -814,6 +865,33 @@ func (x *ForwardedResponse) GetControlProgram() *ControlProgramResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetShowWorkflow() *ShowWorkflowResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ShowWorkflow); ok {
+			return x.ShowWorkflow
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetShowDefinition() *ShowDefinitionResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ShowDefinition); ok {
+			return x.ShowDefinition
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetListReleases() *ListReleasesResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ListReleases); ok {
+			return x.ListReleases
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedResponse) GetAdoptFailed() *AdoptFailedResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_AdoptFailed); ok {
@@ -1003,6 +1081,18 @@ type ForwardedResponse_ControlProgram struct {
 	ControlProgram *ControlProgramResponse `protobuf:"bytes,110,opt,name=control_program,json=controlProgram,proto3,oneof"`
 }
 
+type ForwardedResponse_ShowWorkflow struct {
+	ShowWorkflow *ShowWorkflowResponse `protobuf:"bytes,111,opt,name=show_workflow,json=showWorkflow,proto3,oneof"`
+}
+
+type ForwardedResponse_ShowDefinition struct {
+	ShowDefinition *ShowDefinitionResponse `protobuf:"bytes,112,opt,name=show_definition,json=showDefinition,proto3,oneof"`
+}
+
+type ForwardedResponse_ListReleases struct {
+	ListReleases *ListReleasesResponse `protobuf:"bytes,113,opt,name=list_releases,json=listReleases,proto3,oneof"`
+}
+
 type ForwardedResponse_AdoptFailed struct {
 	AdoptFailed *AdoptFailedResponse `protobuf:"bytes,15,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
@@ -1088,6 +1178,12 @@ func (*ForwardedResponse_ControlWorkflows) isForwardedResponse_Response() {}
 func (*ForwardedResponse_WorkflowPosition) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ControlProgram) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ShowWorkflow) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ShowDefinition) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ListReleases) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_AdoptFailed) isForwardedResponse_Response() {}
 
@@ -8095,7 +8191,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xc4\x13\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a\x1funderstudy/audit/v1/audit.proto\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a#understudy/control/v1/profile.proto\x1a$understudy/control/v1/workflow.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xc3\x15\n" +
 	"\x10ForwardedRequest\x12\x1e\n" +
 	"\n" +
 	"generation\x18d \x01(\x04R\n" +
@@ -8120,7 +8216,10 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bhandover\x18\v \x01(\v2&.understudy.control.v1.HandoverRequestH\x00R\bhandover\x12]\n" +
 	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflows\x12]\n" +
 	"\x11workflow_position\x18= \x01(\v2..understudy.control.v1.WorkflowPositionRequestH\x00R\x10workflowPosition\x12W\n" +
-	"\x0fcontrol_program\x18n \x01(\v2,.understudy.control.v1.ControlProgramRequestH\x00R\x0econtrolProgram\x12N\n" +
+	"\x0fcontrol_program\x18n \x01(\v2,.understudy.control.v1.ControlProgramRequestH\x00R\x0econtrolProgram\x12Q\n" +
+	"\rshow_workflow\x18o \x01(\v2*.understudy.control.v1.ShowWorkflowRequestH\x00R\fshowWorkflow\x12W\n" +
+	"\x0fshow_definition\x18p \x01(\v2,.understudy.control.v1.ShowDefinitionRequestH\x00R\x0eshowDefinition\x12Q\n" +
+	"\rlist_releases\x18q \x01(\v2*.understudy.control.v1.ListReleasesRequestH\x00R\flistReleases\x12N\n" +
 	"\fadopt_failed\x18\r \x01(\v2).understudy.control.v1.AdoptFailedRequestH\x00R\vadoptFailed\x12^\n" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2..understudy.control.v1.RetryFailedBatchRequestH\x00R\x10retryFailedBatch\x12K\n" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
@@ -8135,7 +8234,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistory\x12R\n" +
 	"\x0eexchange_audit\x187 \x01(\v2).understudy.audit.v1.ExchangeAuditRequestH\x00R\rexchangeAuditB\t\n" +
-	"\arequest\"\xe1\x13\n" +
+	"\arequest\"\xe3\x15\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -8159,7 +8258,10 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bhandover\x18\r \x01(\v2'.understudy.control.v1.HandoverResponseH\x00R\bhandover\x12^\n" +
 	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflows\x12^\n" +
 	"\x11workflow_position\x18= \x01(\v2/.understudy.control.v1.WorkflowPositionResponseH\x00R\x10workflowPosition\x12X\n" +
-	"\x0fcontrol_program\x18n \x01(\v2-.understudy.control.v1.ControlProgramResponseH\x00R\x0econtrolProgram\x12O\n" +
+	"\x0fcontrol_program\x18n \x01(\v2-.understudy.control.v1.ControlProgramResponseH\x00R\x0econtrolProgram\x12R\n" +
+	"\rshow_workflow\x18o \x01(\v2+.understudy.control.v1.ShowWorkflowResponseH\x00R\fshowWorkflow\x12X\n" +
+	"\x0fshow_definition\x18p \x01(\v2-.understudy.control.v1.ShowDefinitionResponseH\x00R\x0eshowDefinition\x12R\n" +
+	"\rlist_releases\x18q \x01(\v2+.understudy.control.v1.ListReleasesResponseH\x00R\flistReleases\x12O\n" +
 	"\fadopt_failed\x18\x0f \x01(\v2*.understudy.control.v1.AdoptFailedResponseH\x00R\vadoptFailed\x12_\n" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2/.understudy.control.v1.RetryFailedBatchResponseH\x00R\x10retryFailedBatch\x12L\n" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
@@ -8777,7 +8879,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\x90\x1a\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xd1\x1c\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -8807,7 +8909,10 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\fEraseHistory\x12*.understudy.history.v1.EraseHistoryRequest\x1a+.understudy.history.v1.EraseHistoryResponse\x12Z\n" +
 	"\tListAudit\x12%.understudy.audit.v1.ListAuditRequest\x1a&.understudy.audit.v1.ListAuditResponse\x12s\n" +
 	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12s\n" +
-	"\x10WorkflowPosition\x12..understudy.control.v1.WorkflowPositionRequest\x1a/.understudy.control.v1.WorkflowPositionResponse\x12m\n" +
+	"\x10WorkflowPosition\x12..understudy.control.v1.WorkflowPositionRequest\x1a/.understudy.control.v1.WorkflowPositionResponse\x12g\n" +
+	"\fShowWorkflow\x12*.understudy.control.v1.ShowWorkflowRequest\x1a+.understudy.control.v1.ShowWorkflowResponse\x12m\n" +
+	"\x0eShowDefinition\x12,.understudy.control.v1.ShowDefinitionRequest\x1a-.understudy.control.v1.ShowDefinitionResponse\x12g\n" +
+	"\fListReleases\x12*.understudy.control.v1.ListReleasesRequest\x1a+.understudy.control.v1.ListReleasesResponse\x12m\n" +
 	"\x0eControlProgram\x12,.understudy.control.v1.ControlProgramRequest\x1a-.understudy.control.v1.ControlProgramResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
@@ -8926,33 +9031,39 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	nil,                               // 90: understudy.control.v1.Figure.LabelsEntry
 	(*ProfileRequest)(nil),            // 91: understudy.control.v1.ProfileRequest
 	(*ActivityExchange)(nil),          // 92: understudy.control.v1.ActivityExchange
-	(*ExchangeHealthRequest)(nil),     // 93: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),        // 94: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),   // 95: understudy.history.v1.ResendHistoryRequest
-	(*v11.ExchangeAuditRequest)(nil),  // 96: understudy.audit.v1.ExchangeAuditRequest
-	(*ProfileResponse)(nil),           // 97: understudy.control.v1.ProfileResponse
-	(*ExchangeHealthResponse)(nil),    // 98: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),       // 99: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil),  // 100: understudy.history.v1.ResendHistoryResponse
-	(*v11.ExchangeAuditResponse)(nil), // 101: understudy.audit.v1.ExchangeAuditResponse
-	(*v1.Key)(nil),                    // 102: understudy.history.v1.Key
-	(*v12.Position)(nil),              // 103: understudy.cluster.v1.Position
-	(*v12.Term)(nil),                  // 104: understudy.cluster.v1.Term
-	(*v13.HeardAge)(nil),              // 105: understudy.failover.v1.HeardAge
-	(v13.Role)(0),                     // 106: understudy.failover.v1.Role
-	(*v13.StatusResponse)(nil),        // 107: understudy.failover.v1.StatusResponse
-	(*v14.StatusResponse)(nil),        // 108: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                    // 109: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),   // 110: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),     // 111: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),    // 112: understudy.history.v1.EraseHistoryRequest
-	(*v11.ListAuditRequest)(nil),      // 113: understudy.audit.v1.ListAuditRequest
-	(*ActivityRequest)(nil),           // 114: understudy.control.v1.ActivityRequest
-	(*v1.SearchHistoryResponse)(nil),  // 115: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),    // 116: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),   // 117: understudy.history.v1.EraseHistoryResponse
-	(*v11.ListAuditResponse)(nil),     // 118: understudy.audit.v1.ListAuditResponse
-	(*ActivityResponse)(nil),          // 119: understudy.control.v1.ActivityResponse
+	(*ShowWorkflowRequest)(nil),       // 93: understudy.control.v1.ShowWorkflowRequest
+	(*ShowDefinitionRequest)(nil),     // 94: understudy.control.v1.ShowDefinitionRequest
+	(*ListReleasesRequest)(nil),       // 95: understudy.control.v1.ListReleasesRequest
+	(*ExchangeHealthRequest)(nil),     // 96: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),        // 97: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),   // 98: understudy.history.v1.ResendHistoryRequest
+	(*v11.ExchangeAuditRequest)(nil),  // 99: understudy.audit.v1.ExchangeAuditRequest
+	(*ProfileResponse)(nil),           // 100: understudy.control.v1.ProfileResponse
+	(*ShowWorkflowResponse)(nil),      // 101: understudy.control.v1.ShowWorkflowResponse
+	(*ShowDefinitionResponse)(nil),    // 102: understudy.control.v1.ShowDefinitionResponse
+	(*ListReleasesResponse)(nil),      // 103: understudy.control.v1.ListReleasesResponse
+	(*ExchangeHealthResponse)(nil),    // 104: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),       // 105: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil),  // 106: understudy.history.v1.ResendHistoryResponse
+	(*v11.ExchangeAuditResponse)(nil), // 107: understudy.audit.v1.ExchangeAuditResponse
+	(*v1.Key)(nil),                    // 108: understudy.history.v1.Key
+	(*v12.Position)(nil),              // 109: understudy.cluster.v1.Position
+	(*v12.Term)(nil),                  // 110: understudy.cluster.v1.Term
+	(*v13.HeardAge)(nil),              // 111: understudy.failover.v1.HeardAge
+	(v13.Role)(0),                     // 112: understudy.failover.v1.Role
+	(*v13.StatusResponse)(nil),        // 113: understudy.failover.v1.StatusResponse
+	(*v14.StatusResponse)(nil),        // 114: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                    // 115: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),   // 116: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),     // 117: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),    // 118: understudy.history.v1.EraseHistoryRequest
+	(*v11.ListAuditRequest)(nil),      // 119: understudy.audit.v1.ListAuditRequest
+	(*ActivityRequest)(nil),           // 120: understudy.control.v1.ActivityRequest
+	(*v1.SearchHistoryResponse)(nil),  // 121: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),    // 122: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),   // 123: understudy.history.v1.EraseHistoryResponse
+	(*v11.ListAuditResponse)(nil),     // 124: understudy.audit.v1.ListAuditResponse
+	(*ActivityResponse)(nil),          // 125: understudy.control.v1.ActivityResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -8972,175 +9083,187 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	38,  // 14: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
 	40,  // 15: understudy.control.v1.ForwardedRequest.workflow_position:type_name -> understudy.control.v1.WorkflowPositionRequest
 	80,  // 16: understudy.control.v1.ForwardedRequest.control_program:type_name -> understudy.control.v1.ControlProgramRequest
-	18,  // 17: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	11,  // 18: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 19: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	43,  // 20: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	51,  // 21: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
-	56,  // 22: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
-	93,  // 23: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	21,  // 24: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	62,  // 25: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
-	44,  // 26: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
-	94,  // 27: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	95,  // 28: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	96,  // 29: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
-	31,  // 30: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 31: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	35,  // 32: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
-	10,  // 33: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 34: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 35: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 36: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	83,  // 37: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	97,  // 38: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
-	92,  // 39: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
-	69,  // 40: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 41: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 42: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	61,  // 43: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	39,  // 44: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	41,  // 45: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
-	81,  // 46: understudy.control.v1.ForwardedResponse.control_program:type_name -> understudy.control.v1.ControlProgramResponse
-	23,  // 47: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 48: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 49: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	47,  // 50: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	52,  // 51: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
-	57,  // 52: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
-	98,  // 53: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 54: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	63,  // 55: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
-	45,  // 56: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
-	99,  // 57: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	100, // 58: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	101, // 59: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
-	102, // 60: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 61: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 62: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	89,  // 63: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 64: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 65: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 66: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 67: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 68: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 69: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	103, // 70: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 71: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 72: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 73: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 74: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	70,  // 75: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	42,  // 76: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
-	42,  // 77: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
-	46,  // 78: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	47,  // 79: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	46,  // 80: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	53,  // 81: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
-	53,  // 82: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
-	47,  // 83: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	57,  // 84: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
-	104, // 85: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	104, // 86: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	105, // 87: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	83,  // 88: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	75,  // 89: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	74,  // 90: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	71,  // 91: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	42,  // 92: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
-	73,  // 93: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	76,  // 94: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	76,  // 95: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	79,  // 96: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	90,  // 97: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	106, // 98: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	104, // 99: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	70,  // 100: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	76,  // 101: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	107, // 102: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	108, // 103: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	79,  // 104: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	50,  // 105: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
-	72,  // 106: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	72,  // 107: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
-	67,  // 108: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	82,  // 109: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	109, // 110: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 111: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	84,  // 112: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
-	87,  // 113: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	88,  // 114: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	66,  // 115: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	60,  // 116: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	62,  // 117: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	58,  // 118: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
-	64,  // 119: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 120: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 121: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 122: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 123: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 124: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 125: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 126: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 127: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 128: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 129: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	34,  // 130: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
-	36,  // 131: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
-	110, // 132: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	111, // 133: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	95,  // 134: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	112, // 135: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	113, // 136: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
-	38,  // 137: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	40,  // 138: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
-	80,  // 139: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
-	77,  // 140: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	43,  // 141: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	44,  // 142: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	48,  // 143: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
-	54,  // 144: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
-	91,  // 145: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
-	114, // 146: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
-	85,  // 147: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	83,  // 148: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	61,  // 149: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	63,  // 150: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	59,  // 151: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
-	65,  // 152: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 153: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 154: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 155: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 156: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 157: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 158: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 159: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 160: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 161: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 162: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	35,  // 163: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
-	37,  // 164: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
-	115, // 165: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	116, // 166: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	100, // 167: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	117, // 168: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	118, // 169: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
-	39,  // 170: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	41,  // 171: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
-	81,  // 172: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
-	78,  // 173: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	47,  // 174: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	45,  // 175: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	49,  // 176: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
-	55,  // 177: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
-	97,  // 178: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
-	119, // 179: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
-	86,  // 180: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	148, // [148:181] is the sub-list for method output_type
-	115, // [115:148] is the sub-list for method input_type
-	115, // [115:115] is the sub-list for extension type_name
-	115, // [115:115] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	93,  // 17: understudy.control.v1.ForwardedRequest.show_workflow:type_name -> understudy.control.v1.ShowWorkflowRequest
+	94,  // 18: understudy.control.v1.ForwardedRequest.show_definition:type_name -> understudy.control.v1.ShowDefinitionRequest
+	95,  // 19: understudy.control.v1.ForwardedRequest.list_releases:type_name -> understudy.control.v1.ListReleasesRequest
+	18,  // 20: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11,  // 21: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 22: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	43,  // 23: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	51,  // 24: understudy.control.v1.ForwardedRequest.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseRequest
+	56,  // 25: understudy.control.v1.ForwardedRequest.exchange_keys:type_name -> understudy.control.v1.ExchangeKeysRequest
+	96,  // 26: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 27: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	62,  // 28: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	44,  // 29: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	97,  // 30: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	98,  // 31: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	99,  // 32: understudy.control.v1.ForwardedRequest.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditRequest
+	31,  // 33: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 34: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	35,  // 35: understudy.control.v1.ForwardedResponse.fail_inflight:type_name -> understudy.control.v1.FailInflightResponse
+	10,  // 36: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 37: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 38: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 39: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	83,  // 40: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	100, // 41: understudy.control.v1.ForwardedResponse.profile:type_name -> understudy.control.v1.ProfileResponse
+	92,  // 42: understudy.control.v1.ForwardedResponse.exchange_activity:type_name -> understudy.control.v1.ActivityExchange
+	69,  // 43: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 44: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 45: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	61,  // 46: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	39,  // 47: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 48: understudy.control.v1.ForwardedResponse.workflow_position:type_name -> understudy.control.v1.WorkflowPositionResponse
+	81,  // 49: understudy.control.v1.ForwardedResponse.control_program:type_name -> understudy.control.v1.ControlProgramResponse
+	101, // 50: understudy.control.v1.ForwardedResponse.show_workflow:type_name -> understudy.control.v1.ShowWorkflowResponse
+	102, // 51: understudy.control.v1.ForwardedResponse.show_definition:type_name -> understudy.control.v1.ShowDefinitionResponse
+	103, // 52: understudy.control.v1.ForwardedResponse.list_releases:type_name -> understudy.control.v1.ListReleasesResponse
+	23,  // 53: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 54: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 55: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	47,  // 56: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	52,  // 57: understudy.control.v1.ForwardedResponse.exchange_release:type_name -> understudy.control.v1.ExchangeReleaseResponse
+	57,  // 58: understudy.control.v1.ForwardedResponse.exchange_keys:type_name -> understudy.control.v1.NodeKeys
+	104, // 59: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 60: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	63,  // 61: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	45,  // 62: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	105, // 63: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	106, // 64: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	107, // 65: understudy.control.v1.ForwardedResponse.exchange_audit:type_name -> understudy.audit.v1.ExchangeAuditResponse
+	108, // 66: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 67: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 68: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	89,  // 69: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 70: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 71: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 72: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 73: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 74: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 75: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	109, // 76: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 77: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 78: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 79: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 80: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	70,  // 81: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	42,  // 82: understudy.control.v1.WorkflowPositionResponse.position:type_name -> understudy.control.v1.ReadPosition
+	42,  // 83: understudy.control.v1.WorkflowPositionResponse.before:type_name -> understudy.control.v1.ReadPosition
+	46,  // 84: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	47,  // 85: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	46,  // 86: understudy.control.v1.DeployResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	53,  // 87: understudy.control.v1.ExchangeReleaseRequest.activate:type_name -> understudy.control.v1.ReleaseRecord
+	53,  // 88: understudy.control.v1.ExchangeReleaseResponse.record:type_name -> understudy.control.v1.ReleaseRecord
+	47,  // 89: understudy.control.v1.ExchangeReleaseResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	57,  // 90: understudy.control.v1.ShareKeysResponse.nodes:type_name -> understudy.control.v1.NodeKeys
+	110, // 91: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	110, // 92: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	111, // 93: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	83,  // 94: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	75,  // 95: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	74,  // 96: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	71,  // 97: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	42,  // 98: understudy.control.v1.WorkflowStatus.position:type_name -> understudy.control.v1.ReadPosition
+	73,  // 99: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	76,  // 100: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	76,  // 101: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	79,  // 102: understudy.control.v1.ControlProgramResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	90,  // 103: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	112, // 104: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	110, // 105: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	70,  // 106: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	76,  // 107: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	113, // 108: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	114, // 109: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	79,  // 110: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	50,  // 111: understudy.control.v1.StatusResponse.release:type_name -> understudy.control.v1.ReleaseStatus
+	72,  // 112: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	72,  // 113: understudy.control.v1.StatusResponse.nested_steps:type_name -> understudy.control.v1.StepTotals
+	67,  // 114: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	82,  // 115: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	115, // 116: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 117: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	84,  // 118: understudy.control.v1.StatusResponse.queues:type_name -> understudy.control.v1.QueueStatus
+	87,  // 119: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	88,  // 120: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	66,  // 121: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	60,  // 122: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	62,  // 123: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	58,  // 124: understudy.control.v1.ControlService.AcceptLoss:input_type -> understudy.control.v1.AcceptLossRequest
+	64,  // 125: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 126: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 127: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 128: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 129: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 130: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 131: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 132: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 133: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 134: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 135: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	34,  // 136: understudy.control.v1.ControlService.FailInflight:input_type -> understudy.control.v1.FailInflightRequest
+	36,  // 137: understudy.control.v1.ControlService.Backup:input_type -> understudy.control.v1.BackupRequest
+	116, // 138: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	117, // 139: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	98,  // 140: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	118, // 141: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	119, // 142: understudy.control.v1.ControlService.ListAudit:input_type -> understudy.audit.v1.ListAuditRequest
+	38,  // 143: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	40,  // 144: understudy.control.v1.ControlService.WorkflowPosition:input_type -> understudy.control.v1.WorkflowPositionRequest
+	93,  // 145: understudy.control.v1.ControlService.ShowWorkflow:input_type -> understudy.control.v1.ShowWorkflowRequest
+	94,  // 146: understudy.control.v1.ControlService.ShowDefinition:input_type -> understudy.control.v1.ShowDefinitionRequest
+	95,  // 147: understudy.control.v1.ControlService.ListReleases:input_type -> understudy.control.v1.ListReleasesRequest
+	80,  // 148: understudy.control.v1.ControlService.ControlProgram:input_type -> understudy.control.v1.ControlProgramRequest
+	77,  // 149: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	43,  // 150: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	44,  // 151: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	48,  // 152: understudy.control.v1.ControlService.Deploy:input_type -> understudy.control.v1.DeployRequest
+	54,  // 153: understudy.control.v1.ControlService.ShareKeys:input_type -> understudy.control.v1.ShareKeysRequest
+	91,  // 154: understudy.control.v1.ControlService.Profile:input_type -> understudy.control.v1.ProfileRequest
+	120, // 155: understudy.control.v1.ControlService.Activity:input_type -> understudy.control.v1.ActivityRequest
+	85,  // 156: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	83,  // 157: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	61,  // 158: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	63,  // 159: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	59,  // 160: understudy.control.v1.ControlService.AcceptLoss:output_type -> understudy.control.v1.AcceptLossResponse
+	65,  // 161: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 162: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 163: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 164: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 165: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 166: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 167: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 168: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 169: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 170: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 171: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	35,  // 172: understudy.control.v1.ControlService.FailInflight:output_type -> understudy.control.v1.FailInflightResponse
+	37,  // 173: understudy.control.v1.ControlService.Backup:output_type -> understudy.control.v1.BackupResponse
+	121, // 174: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	122, // 175: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	106, // 176: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	123, // 177: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	124, // 178: understudy.control.v1.ControlService.ListAudit:output_type -> understudy.audit.v1.ListAuditResponse
+	39,  // 179: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	41,  // 180: understudy.control.v1.ControlService.WorkflowPosition:output_type -> understudy.control.v1.WorkflowPositionResponse
+	101, // 181: understudy.control.v1.ControlService.ShowWorkflow:output_type -> understudy.control.v1.ShowWorkflowResponse
+	102, // 182: understudy.control.v1.ControlService.ShowDefinition:output_type -> understudy.control.v1.ShowDefinitionResponse
+	103, // 183: understudy.control.v1.ControlService.ListReleases:output_type -> understudy.control.v1.ListReleasesResponse
+	81,  // 184: understudy.control.v1.ControlService.ControlProgram:output_type -> understudy.control.v1.ControlProgramResponse
+	78,  // 185: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	47,  // 186: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	45,  // 187: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	49,  // 188: understudy.control.v1.ControlService.Deploy:output_type -> understudy.control.v1.DeployResponse
+	55,  // 189: understudy.control.v1.ControlService.ShareKeys:output_type -> understudy.control.v1.ShareKeysResponse
+	100, // 190: understudy.control.v1.ControlService.Profile:output_type -> understudy.control.v1.ProfileResponse
+	125, // 191: understudy.control.v1.ControlService.Activity:output_type -> understudy.control.v1.ActivityResponse
+	86,  // 192: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	157, // [157:193] is the sub-list for method output_type
+	121, // [121:157] is the sub-list for method input_type
+	121, // [121:121] is the sub-list for extension type_name
+	121, // [121:121] is the sub-list for extension extendee
+	0,   // [0:121] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -9150,6 +9273,7 @@ func file_understudy_control_v1_control_proto_init() {
 	}
 	file_understudy_control_v1_health_proto_init()
 	file_understudy_control_v1_profile_proto_init()
+	file_understudy_control_v1_workflow_proto_init()
 	file_understudy_control_v1_control_proto_msgTypes[0].OneofWrappers = []any{
 		(*ForwardedRequest_ReleaseInflight)(nil),
 		(*ForwardedRequest_DropInflight)(nil),
@@ -9168,6 +9292,9 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_ControlWorkflows)(nil),
 		(*ForwardedRequest_WorkflowPosition)(nil),
 		(*ForwardedRequest_ControlProgram)(nil),
+		(*ForwardedRequest_ShowWorkflow)(nil),
+		(*ForwardedRequest_ShowDefinition)(nil),
+		(*ForwardedRequest_ListReleases)(nil),
 		(*ForwardedRequest_AdoptFailed)(nil),
 		(*ForwardedRequest_RetryFailedBatch)(nil),
 		(*ForwardedRequest_EditFailed)(nil),
@@ -9200,6 +9327,9 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_ControlWorkflows)(nil),
 		(*ForwardedResponse_WorkflowPosition)(nil),
 		(*ForwardedResponse_ControlProgram)(nil),
+		(*ForwardedResponse_ShowWorkflow)(nil),
+		(*ForwardedResponse_ShowDefinition)(nil),
+		(*ForwardedResponse_ListReleases)(nil),
 		(*ForwardedResponse_AdoptFailed)(nil),
 		(*ForwardedResponse_RetryFailedBatch)(nil),
 		(*ForwardedResponse_EditFailed)(nil),

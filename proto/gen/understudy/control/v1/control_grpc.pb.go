@@ -47,6 +47,9 @@ const (
 	ControlService_ListAudit_FullMethodName        = "/understudy.control.v1.ControlService/ListAudit"
 	ControlService_ControlWorkflows_FullMethodName = "/understudy.control.v1.ControlService/ControlWorkflows"
 	ControlService_WorkflowPosition_FullMethodName = "/understudy.control.v1.ControlService/WorkflowPosition"
+	ControlService_ShowWorkflow_FullMethodName     = "/understudy.control.v1.ControlService/ShowWorkflow"
+	ControlService_ShowDefinition_FullMethodName   = "/understudy.control.v1.ControlService/ShowDefinition"
+	ControlService_ListReleases_FullMethodName     = "/understudy.control.v1.ControlService/ListReleases"
 	ControlService_ControlProgram_FullMethodName   = "/understudy.control.v1.ControlService/ControlProgram"
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
@@ -118,6 +121,12 @@ type ControlServiceClient interface {
 	ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error)
 	// WorkflowPosition shows or sets how far the consumer of a workflow has read, on the master as Handover.
 	WorkflowPosition(ctx context.Context, in *WorkflowPositionRequest, opts ...grpc.CallOption) (*WorkflowPositionResponse, error)
+	// ShowWorkflow returns the next scheduled run of a workflow, and its recent warnings on all nodes (NOT_FOUND).
+	ShowWorkflow(ctx context.Context, in *ShowWorkflowRequest, opts ...grpc.CallOption) (*ShowWorkflowResponse, error)
+	// ShowDefinition returns the files of a workflow (NOT_FOUND). A standby asks the master, and answers itself if that fails.
+	ShowDefinition(ctx context.Context, in *ShowDefinitionRequest, opts ...grpc.CallOption) (*ShowDefinitionResponse, error)
+	// ListReleases lists the kept releases, from the same node as ShowDefinition.
+	ListReleases(ctx context.Context, in *ListReleasesRequest, opts ...grpc.CallOption) (*ListReleasesResponse, error)
 	// ControlProgram stops, starts or restarts the program of workload.command, and returns when that is done. The node keeps its role.
 	ControlProgram(ctx context.Context, in *ControlProgramRequest, opts ...grpc.CallOption) (*ControlProgramResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
@@ -396,6 +405,36 @@ func (c *controlServiceClient) WorkflowPosition(ctx context.Context, in *Workflo
 	return out, nil
 }
 
+func (c *controlServiceClient) ShowWorkflow(ctx context.Context, in *ShowWorkflowRequest, opts ...grpc.CallOption) (*ShowWorkflowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShowWorkflowResponse)
+	err := c.cc.Invoke(ctx, ControlService_ShowWorkflow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) ShowDefinition(ctx context.Context, in *ShowDefinitionRequest, opts ...grpc.CallOption) (*ShowDefinitionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShowDefinitionResponse)
+	err := c.cc.Invoke(ctx, ControlService_ShowDefinition_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) ListReleases(ctx context.Context, in *ListReleasesRequest, opts ...grpc.CallOption) (*ListReleasesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListReleasesResponse)
+	err := c.cc.Invoke(ctx, ControlService_ListReleases_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) ControlProgram(ctx context.Context, in *ControlProgramRequest, opts ...grpc.CallOption) (*ControlProgramResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlProgramResponse)
@@ -546,6 +585,12 @@ type ControlServiceServer interface {
 	ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error)
 	// WorkflowPosition shows or sets how far the consumer of a workflow has read, on the master as Handover.
 	WorkflowPosition(context.Context, *WorkflowPositionRequest) (*WorkflowPositionResponse, error)
+	// ShowWorkflow returns the next scheduled run of a workflow, and its recent warnings on all nodes (NOT_FOUND).
+	ShowWorkflow(context.Context, *ShowWorkflowRequest) (*ShowWorkflowResponse, error)
+	// ShowDefinition returns the files of a workflow (NOT_FOUND). A standby asks the master, and answers itself if that fails.
+	ShowDefinition(context.Context, *ShowDefinitionRequest) (*ShowDefinitionResponse, error)
+	// ListReleases lists the kept releases, from the same node as ShowDefinition.
+	ListReleases(context.Context, *ListReleasesRequest) (*ListReleasesResponse, error)
 	// ControlProgram stops, starts or restarts the program of workload.command, and returns when that is done. The node keeps its role.
 	ControlProgram(context.Context, *ControlProgramRequest) (*ControlProgramResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
@@ -646,6 +691,15 @@ func (UnimplementedControlServiceServer) ControlWorkflows(context.Context, *Cont
 }
 func (UnimplementedControlServiceServer) WorkflowPosition(context.Context, *WorkflowPositionRequest) (*WorkflowPositionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WorkflowPosition not implemented")
+}
+func (UnimplementedControlServiceServer) ShowWorkflow(context.Context, *ShowWorkflowRequest) (*ShowWorkflowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShowWorkflow not implemented")
+}
+func (UnimplementedControlServiceServer) ShowDefinition(context.Context, *ShowDefinitionRequest) (*ShowDefinitionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShowDefinition not implemented")
+}
+func (UnimplementedControlServiceServer) ListReleases(context.Context, *ListReleasesRequest) (*ListReleasesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListReleases not implemented")
 }
 func (UnimplementedControlServiceServer) ControlProgram(context.Context, *ControlProgramRequest) (*ControlProgramResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ControlProgram not implemented")
@@ -1120,6 +1174,60 @@ func _ControlService_WorkflowPosition_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_ShowWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShowWorkflowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ShowWorkflow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ShowWorkflow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ShowWorkflow(ctx, req.(*ShowWorkflowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_ShowDefinition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShowDefinitionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ShowDefinition(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ShowDefinition_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ShowDefinition(ctx, req.(*ShowDefinitionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_ListReleases_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListReleasesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ListReleases(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ListReleases_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ListReleases(ctx, req.(*ListReleasesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_ControlProgram_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ControlProgramRequest)
 	if err := dec(in); err != nil {
@@ -1380,6 +1488,18 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WorkflowPosition",
 			Handler:    _ControlService_WorkflowPosition_Handler,
+		},
+		{
+			MethodName: "ShowWorkflow",
+			Handler:    _ControlService_ShowWorkflow_Handler,
+		},
+		{
+			MethodName: "ShowDefinition",
+			Handler:    _ControlService_ShowDefinition_Handler,
+		},
+		{
+			MethodName: "ListReleases",
+			Handler:    _ControlService_ListReleases_Handler,
 		},
 		{
 			MethodName: "ControlProgram",

@@ -1,0 +1,53 @@
+package release
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+func TestDefinition(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("PARTNER", "hunter2-environment")
+	for name, text := range map[string]string{
+		"adapter.yaml": `adapter:
+  id: shop
+  channels:
+    - id: web
+      workflows:
+        - id: first
+          consumer: &in {sftp: {password: &word hunter2-literal, user: "${PARTNER}"}} # hunter2-comment
+          services: [{mapping: 'from "sign.blobl"'}, {mapping: 'from "private.blobl"'}]
+          producer: {sql: {url: "postgres://me:hunter2-url@db/orders"}}
+        - consumer: *in
+          producer: {http: {headers: {Note: *word, Other: hunter2-key, Authorization: "Bearer ${API_TOKEN:hunter2-default}"}}}
+        - {id: third, benthos: pipeline.yaml}
+`,
+		"sign.blobl":    `root = content().hash("hmac_sha256", "hunter2-key")`,
+		"private.blobl": `root = "confidential"`,
+		"pipeline.yaml": "input: {stdin: {}}\noutput: {http_client: {basic_auth: {password: hunter2-benthos}}}",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Chmod("sign.blobl", 0o644); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := spec.Load("adapter.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded := Capture(cfg)
+	for id, want := range map[string]string{"first": `hash("hmac_sha256", "***")`, "workflow-2": "user: ${PARTNER}", "third": "basic_auth:", "none": "[]"} {
+		got := fmt.Sprint(loaded.Definition(id))
+		leaks := strings.Contains(got, "hunter2") || strings.Contains(got, "_hidden_") || runtime.GOOS != "windows" && strings.Contains(got, "confidential")
+		if leaks || !strings.Contains(got, want) || strings.Contains(got, "sign.blobl") != (id == "first") {
+			t.Errorf("%s: want %q, its own files and no secret in %s", id, want, got)
+		}
+	}
+}
