@@ -1,16 +1,20 @@
 package cachesync
 
-import "github.com/understudy-ha/understudy/cachesync/ledger"
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/cachesync/ledger"
+)
 
 // backlog is the tail of the log that some standby has not acknowledged yet. It is stored in fixed-size blocks: a joining standby needs a
 // long tail, and growing or clearing one large slice would block every commit.
 type backlog struct {
 	blocks fifo[[]logged]
-	spare  []logged // an unused block, kept for reuse
-	head   int      // number of dropped entries in the first block
-	count  int      // number of retained entries
-	before uint64   // index before the first retained entry
-	size   int      // total size of all entries pushed in this term
+	spare  [][]logged // unused blocks, kept for reuse
+	head   int        // number of dropped entries in the first block
+	count  int        // number of retained entries
+	before uint64     // index before the first retained entry
+	size   int        // total size of all entries pushed in this term
 }
 
 // logged is a log entry with the cumulative size of the log up to and including it.
@@ -24,6 +28,9 @@ type logged struct {
 // blockEntries is how many entries a block has.
 const blockEntries = 256
 
+// spareBlocks is enough for the entries of the largest group.
+const spareBlocks = 8
+
 func (b *backlog) last() uint64 { return b.before + uint64(b.count) }
 
 // at returns the entry at index+1, which must be retained.
@@ -35,14 +42,20 @@ func (b *backlog) at(index uint64) *logged {
 func (b *backlog) push(e ledger.LogEntry) {
 	b.size += e.Size()
 	if b.head+b.count == b.blocks.len()*blockEntries {
-		if b.spare == nil {
-			b.spare = make([]logged, blockEntries)
-		}
-		b.blocks.push(b.spare)
-		b.spare = nil
+		b.blocks.push(b.newBlock())
 	}
 	b.count++
 	*b.at(b.last() - 1) = logged{LogEntry: e, size: b.size}
+}
+
+func (b *backlog) newBlock() []logged {
+	last := len(b.spare) - 1
+	if last < 0 {
+		return make([]logged, blockEntries)
+	}
+	block := b.spare[last]
+	b.spare = slices.Delete(b.spare, last, last+1)
+	return block
 }
 
 // join keeps the entries from index to the end of the log in one batch.
@@ -66,15 +79,15 @@ func (b *backlog) dropTo(index uint64) {
 	for index = min(index, b.last()); b.before < index; {
 		block := b.blocks.all()[0]
 		n := min(int(index-b.before), blockEntries-b.head)
-		if n < blockEntries || b.spare == nil { // otherwise the whole block becomes garbage
+		if n < blockEntries || len(b.spare) < spareBlocks { // otherwise the whole block becomes garbage
 			clear(block[b.head : b.head+n])
 		}
 		b.head, b.count, b.before = b.head+n, b.count-n, b.before+uint64(n)
 		if b.head == blockEntries {
 			b.head = 0
 			b.blocks.drop(1)
-			if b.spare == nil {
-				b.spare = block
+			if len(b.spare) < spareBlocks {
+				b.spare = append(b.spare, block)
 			}
 		}
 	}

@@ -48,7 +48,7 @@ func TestBacklogKeepsWhatIsNeeded(t *testing.T) {
 	if b.dropTo(b.last()); b.after(b.before) != 0 {
 		t.Error("something is left")
 	}
-	for _, block := range append(b.blocks.all(), b.spare) {
+	for _, block := range append(b.blocks.all(), b.spare...) {
 		if slices.ContainsFunc(block, func(e logged) bool { return e.Op.Payload != nil }) {
 			t.Fatal("the payload of a forgotten entry is kept")
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 )
 
 // Settle is the callback that receives the result of a change. It must not wait for another commit.
@@ -114,12 +115,15 @@ func (r *Replicator) writeLocked(g *masterState, op cluster.Op, quiet bool, sett
 	switch verdict {
 	case ledger.Accept:
 		entry := ledger.LogEntry{Position: cluster.Position{Term: g.term, Index: r.table.Position().Index + 1}, Op: op}
+		if op.Kind == cluster.OpStepped {
+			entry.Excerpt = loggroup.FindOriginal(op.Payload, r.table.Payload(op.MessageID))
+		}
 		if err := r.table.Apply(&entry); err != nil {
 			// Unreachable: Decide accepted the change, and there is no other writer.
 			panic(fmt.Sprintf("cachesync: the ledger refuses what it has accepted: %v", err))
 		}
 		g.log.push(entry)
-		r.journal.changedLocked(r.table, &entry.Op)
+		r.journal.changedLocked(r.table, &entry)
 	case ledger.InFlight:
 	case ledger.DoneBefore:
 		w.result = cluster.DoneBefore

@@ -16,3 +16,10 @@ func (r *Replicator) Table() ledger.Chunk {
 	}
 	return all
 }
+
+// Payload returns that of a message in flight.
+func (r *Replicator) Payload(messageID string) []byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.table.Payload(messageID)
+}

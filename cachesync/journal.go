@@ -21,6 +21,8 @@ type journal struct {
 	store Store
 	wake  chan struct{}
 	ended chan struct{} // closed when run has returned
+	// changes is the memory for one write, which belongs to the writer.
+	changes []ledger.Change
 
 	// The fields below are guarded by Replicator.mu.
 
@@ -97,12 +99,13 @@ func (j *journal) wakeUp() {
 	}
 }
 
-// changedLocked queues the change for an operation that the table has just applied.
-func (j *journal) changedLocked(table *ledger.Table, op *cluster.Op) {
+// changedLocked queues the change for a log entry that the table has just applied.
+func (j *journal) changedLocked(table *ledger.Table, e *ledger.LogEntry) {
 	if j.store == nil || j.replacing {
 		return
 	}
-	change := table.Changed(op)
+	change := table.Changed(&e.Op)
+	change.Excerpt = e.Excerpt
 	j.bytes += change.Size()
 	j.addLocked(journalItem{change: change}) // goLocked starts the write
 }
@@ -244,7 +247,7 @@ func (j *journal) write(items []journalItem) (int, error) {
 	case first.promise != nil:
 		return 1, j.store.Keep(*first.promise)
 	}
-	changes, size := make([]ledger.Change, 0, len(items)), 0
+	changes, size := j.changes[:0], 0
 	for i := range items {
 		if !items[i].isChange() {
 			break
@@ -256,6 +259,8 @@ func (j *journal) write(items []journalItem) (int, error) {
 		}
 		changes, size = append(changes, *change), size+n
 	}
+	j.changes = changes
+	defer clear(changes)
 	return len(changes), j.store.Append(changes)
 }
 

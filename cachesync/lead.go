@@ -378,7 +378,7 @@ func (r *Replicator) open(g *masterState, offers []offer) error {
 	r.table = table
 	g.log.push(begun)
 	if g.exchange == nil {
-		r.journal.changedLocked(r.table, &begun.Op)
+		r.journal.changedLocked(r.table, &begun)
 		r.journal.goLocked()
 	}
 	members, last := r.firstSetLocked(offers)

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
@@ -554,10 +555,26 @@ func (s *memStream) SendChunk(c *ledger.Chunk) error {
 // socketBytes is what the send buffer of a new TCP connection holds, on Linux and Ethernet.
 const socketBytes = 46 << 10
 
+// throughGroup returns entries as a standby receives them, without their excerpts.
+func throughGroup(entries []ledger.LogEntry) []ledger.LogEntry {
+	if len(entries) == 0 {
+		return nil
+	}
+	var packer loggroup.Packer
+	for i := range entries {
+		packer.Add(&entries[i].Op, entries[i].Excerpt)
+	}
+	received, err := new(loggroup.Expander).Expand(packer.Pack(), entries[0].Position)
+	if err != nil {
+		panic(err)
+	}
+	return received
+}
+
 // SendBatch implements cachesync.Stream.
 func (s *memStream) SendBatch(b *cachesync.Batch) error {
 	batch := *b
-	batch.Entries = slices.Clone(b.Entries)
+	batch.Entries = throughGroup(b.Entries)
 	size := 0
 	for i := range b.Entries {
 		size += b.Entries[i].Size()

@@ -1,6 +1,7 @@
 package cachesync_test
 
 import (
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -77,6 +78,12 @@ func seeds(t *testing.T, schedule func(t *testing.T, w *world)) {
 // changes are those of a message in flight.
 var changes = [...]cluster.OpKind{cluster.OpStepped, cluster.OpProducing, cluster.OpDone, cluster.OpReleased, cluster.OpHeld, cluster.OpResumed}
 
+// resultWithOriginal returns a payload of which the standbys get only a part.
+func resultWithOriginal(original []byte) []byte {
+	const tagOfOriginal = 3<<3 | 2
+	return append(binary.AppendUvarint([]byte{tagOfOriginal}, uint64(len(original))), original...)
+}
+
 // write begins a few random changes on the master.
 func (w *world) write() {
 	p := w.master
@@ -86,6 +93,9 @@ func (w *world) write() {
 		if w.next > 0 && w.random.IntN(2) == 0 {
 			op = cluster.Op{
 				Kind: changes[w.random.IntN(len(changes))], MessageID: fmt.Sprint("m", w.random.IntN(w.next)), Step: "s",
+			}
+			if op.Kind == cluster.OpStepped {
+				op.Payload = resultWithOriginal(p.Payload(op.MessageID))
 			}
 		} else {
 			w.next++

@@ -12,7 +12,8 @@ import (
 type Store interface {
 	// Load passes the stored table to chunk, in chunks, and returns the stored promise. It does not call chunk if there is no table.
 	Load(chunk func(*ledger.Chunk) error) (Promise, error)
-	// Append writes changes to the stored table. It blocks while Fault is not nil. After an error the store is unusable.
+	// Append writes changes to the stored table. It blocks while Fault is not nil. After an error the store is unusable. The caller
+	// reuses the slice.
 	Append(changes []ledger.Change) error
 	// Replace writes one chunk of a replacement table; chunks must come in order. The stored table is unchanged until the last chunk
 	// replaces it durably. A first chunk discards any incomplete replacement.

@@ -49,7 +49,7 @@ func (r *Replicator) applyLocked(entries []ledger.LogEntry, term cluster.Term) e
 			return err
 		}
 		r.tail.push(e)
-		r.journal.changedLocked(r.table, &e.Op)
+		r.journal.changedLocked(r.table, e)
 		r.movedLocked()
 	}
 	return nil

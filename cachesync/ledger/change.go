@@ -1,10 +1,16 @@
 package ledger
 
-import "github.com/understudy-ha/understudy/internal/cluster"
+import (
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
+)
 
 // Change is the effect of one log entry on its message. It is all that a store needs to stay equal to the table.
 type Change struct {
 	Position cluster.Position
+	// Op and Excerpt are those of the log entry.
+	Op      cluster.Op
+	Excerpt logentry.Excerpt
 	// MessageID is empty if the entry concerns no message.
 	MessageID string
 	// Entry is the message's new state, or nil if it is no longer in flight. It must not be modified.
@@ -41,7 +47,7 @@ func (c *Change) Size() int {
 
 // Changed returns the effect of op, which must be the operation applied last.
 func (t *Table) Changed(op *cluster.Op) Change {
-	c := Change{Position: t.position, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len()}
+	c := Change{Position: t.position, Op: *op, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len()}
 	switch op.Kind {
 	case cluster.OpTermBegun:
 		seals := t.seals

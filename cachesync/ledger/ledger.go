@@ -5,7 +5,10 @@
 // what makes a Snapshot cheap.
 package ledger
 
-import "github.com/understudy-ha/understudy/internal/cluster"
+import (
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
+)
 
 // Size limits of one operation, in bytes. An operation that exceeds them is Invalid.
 const (
@@ -16,13 +19,7 @@ const (
 )
 
 // LogEntry is one operation and its position in the log.
-type LogEntry struct {
-	Position cluster.Position
-	Op       cluster.Op
-}
-
-// Size returns the approximate size of the entry in memory and on the wire, in bytes.
-func (e *LogEntry) Size() int { return e.Op.Size() }
+type LogEntry = logentry.Entry
 
 // Finished is one id of the dedupe window.
 type Finished struct {

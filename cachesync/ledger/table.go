@@ -109,6 +109,14 @@ func (t *Table) Entry(messageID string) (cluster.Entry, bool) {
 	return *e, true
 }
 
+// Payload returns the payload of a message in flight, or nil.
+func (t *Table) Payload(messageID string) []byte {
+	if e := t.entries.get(messageID); e != nil {
+		return e.Payload
+	}
+	return nil
+}
+
 // Entries returns the messages in flight in the order in which they were received.
 func (t *Table) Entries() []cluster.Entry { return t.Snapshot().Entries() }
 
@@ -154,6 +162,11 @@ func (t *Table) Apply(e *LogEntry) error {
 		return invalid(&e.Op, "term %v has begun before", e.Position.Term)
 	case order > 0 && e.Op.Kind != cluster.OpTermBegun:
 		return invalid(&e.Op, "term %v has not begun", e.Position.Term)
+	}
+	if e.Excerpt.Omitted {
+		if err := t.insertExcerpt(e); err != nil {
+			return err
+		}
 	}
 	if err := t.check(&e.Op); err != nil {
 		return err

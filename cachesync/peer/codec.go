@@ -6,6 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -15,21 +16,17 @@ type batchEncoder struct {
 	request mirrorv1.ReplicateRequest
 	body    mirrorv1.ReplicateRequest_Batch
 	batch   mirrorv1.Batch
-	entries []*mirrorv1.LogEntry
+	packer  loggroup.Packer
+	// takesGroups is set unless the standby is of a version up to 0.5.0.
+	takesGroups bool
 }
 
 func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
-	for len(e.entries) < len(b.Entries) {
-		e.entries = append(e.entries, &mirrorv1.LogEntry{Op: &mirrorv1.Op{}})
-	}
 	e.batch.FirstIndex = 0
-	for i := range b.Entries {
-		clusterproto.FromOp(&b.Entries[i].Op, e.entries[i].Op)
-	}
 	if len(b.Entries) > 0 {
 		e.batch.FirstIndex = b.Entries[0].Position.Index
+		e.setEntries(b.Entries)
 	}
-	e.batch.Entries = e.entries[:len(b.Entries)]
 	e.batch.Tail, e.batch.Committed = tailToProto(b.Tail), nil
 	if b.Member {
 		e.batch.Committed = b.Committed.Proto()
@@ -43,21 +40,36 @@ func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
 	return &e.request
 }
 
-// release drops the references to the last batch's payloads.
-func (e *batchEncoder) release() {
-	for _, entry := range e.batch.Entries {
-		entry.Op.Payload = nil
+func (e *batchEncoder) setEntries(entries []ledger.LogEntry) {
+	if e.takesGroups {
+		for i := range entries {
+			e.packer.Add(&entries[i].Op, entries[i].Excerpt)
+		}
+		e.batch.Group = e.packer.Pack()
+		return
+	}
+	e.batch.Entries = make([]*mirrorv1.LogEntry, len(entries))
+	for i := range entries {
+		e.batch.Entries[i] = &mirrorv1.LogEntry{Op: &mirrorv1.Op{}}
+		clusterproto.FromOp(&entries[i].Op, e.batch.Entries[i].Op)
 	}
 }
 
-func batchFromProto(from *mirrorv1.Batch, term cluster.Term) *cachesync.Batch {
+// release drops the last batch's entries. It must follow each encode.
+func (e *batchEncoder) release() { e.batch.Entries, e.batch.Group = nil, nil }
+
+func batchFromProto(from *mirrorv1.Batch, term cluster.Term, expander *loggroup.Expander) (*cachesync.Batch, error) {
 	b := &cachesync.Batch{Member: from.Committed != nil, Committed: clusterproto.ToPosition(from.Committed)}
 	if from.InSyncSet != nil {
 		record := translate.ToRecord(from.InSyncSet)
 		b.Record = &record
 	}
 	b.Entries, b.Tail = translate.ToEntries(from, term), tailFromProto(from.Tail)
-	return b
+	var err error
+	if from.Group != nil {
+		b.Entries, err = expander.Expand(from.Group, cluster.Position{Term: term, Index: from.FirstIndex})
+	}
+	return b, err
 }
 
 func tailToProto(entries []ledger.LogEntry) (tail []*mirrorv1.LogEntry) {

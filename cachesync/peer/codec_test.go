@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -80,12 +81,17 @@ func TestBatchesSurviveTheWire(t *testing.T) {
 		Member: true, Committed: at(2),
 		Record: &cachesync.Record{InSyncSet: cluster.InSyncSet{Term: term, Version: 3, Members: []string{"a", "b"}}, AloneAfter: time.Second},
 	}
-	var encoder batchEncoder // one for all, as in a stream
-	for _, want := range []cachesync.Batch{large, {}, {Member: true}, {Entries: large.Entries[1:2]}, large} {
-		got := batchFromProto(travel(t, encoder.encode(&want), &mirrorv1.ReplicateRequest{}).GetBatch(), term)
-		encoder.release()
-		if !reflect.DeepEqual(*got, want) {
-			t.Errorf("got  %+v\nwant %+v", *got, want)
+	for _, takesGroups := range []bool{true, false} {
+		encoder, expander := batchEncoder{takesGroups: takesGroups}, &loggroup.Expander{} // one for all, as in a stream
+		for _, want := range []cachesync.Batch{large, {}, {Member: true}, {Entries: large.Entries[1:2]}, large} {
+			sent := travel(t, encoder.encode(&want), &mirrorv1.ReplicateRequest{}).GetBatch()
+			encoder.release()
+			if got, err := batchFromProto(sent, term, expander); err != nil || !reflect.DeepEqual(*got, want) {
+				t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
+			}
+			if grouped := sent.GetGroup() != nil; len(want.Entries) > 0 && grouped != takesGroups {
+				t.Errorf("the standby takes groups: %t; it gets one: %t", takesGroups, grouped)
+			}
 		}
 	}
 }
@@ -195,7 +201,7 @@ func FuzzAnnouncement(f *testing.F) {
 
 // FuzzReplicateRequest does with any bytes what the server does with a stream's messages.
 func FuzzReplicateRequest(f *testing.F) {
-	var encoder batchEncoder
+	encoder := batchEncoder{takesGroups: true}
 	at := cluster.Position{Term: cluster.Term{Number: 1, Node: "a"}, Index: 1}
 	for _, request := range []*mirrorv1.ReplicateRequest{
 		encoder.encode(&cachesync.Batch{Entries: []ledger.LogEntry{{Position: at, Op: cluster.Op{Kind: cluster.OpTermBegun}}}}),
@@ -218,7 +224,11 @@ func FuzzReplicateRequest(f *testing.F) {
 		}
 		switch body := request.GetBody().(type) {
 		case *mirrorv1.ReplicateRequest_Batch:
-			batch, table := batchFromProto(body.Batch, at.Term), ledger.New(limits)
+			batch, err := batchFromProto(body.Batch, at.Term, &loggroup.Expander{})
+			if err != nil {
+				return
+			}
+			table := ledger.New(limits)
 			for i := range batch.Entries {
 				if table.Apply(&batch.Entries[i]) != nil {
 					return

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -64,18 +65,19 @@ func (s *service) replicate(call *lineServe) error {
 	defer session.Close()
 	err = call.Send(&mirrorv1.ReplicateResponse{Body: &mirrorv1.ReplicateResponse_Hello{Hello: &mirrorv1.HelloReply{
 		NodeId: s.hub.config.NodeID, Position: session.Answer().Position.Proto(), InSyncSet: translate.FromRecord(session.Answer().Record), FirstIndex: true,
-		Tail: tailToProto(session.Answer().Tail), TakesTail: true,
+		Tail: tailToProto(session.Answer().Tail), TakesTail: true, TakesGroups: true,
 	}}})
 	if err != nil {
 		return err
 	}
 	term := clusterproto.ToTerm(hello.GetTerm())
+	var expander loggroup.Expander
 	for {
 		request, err := call.Recv()
 		if err != nil {
 			return err
 		}
-		position, err := apply(session, request, term)
+		position, err := apply(session, request, term, &expander)
 		if err != nil {
 			return s.refuse(call, err)
 		}
@@ -100,12 +102,16 @@ func (s *service) accept(hello *mirrorv1.Hello) (*cachesync.Session, error) {
 }
 
 // apply hands one message to the session and returns the position to acknowledge.
-func apply(session *cachesync.Session, request *mirrorv1.ReplicateRequest, term cluster.Term) (cluster.Position, error) {
+func apply(session *cachesync.Session, request *mirrorv1.ReplicateRequest, term cluster.Term, expander *loggroup.Expander) (cluster.Position, error) {
 	switch body := request.GetBody().(type) {
 	case *mirrorv1.ReplicateRequest_Snapshot:
 		return session.Chunk(translate.ToChunk(body.Snapshot))
 	case *mirrorv1.ReplicateRequest_Batch:
-		return session.Batch(batchFromProto(body.Batch, term))
+		batch, err := batchFromProto(body.Batch, term, expander)
+		if err != nil {
+			return cluster.Position{}, err
+		}
+		return session.Batch(batch)
 	}
 	return cluster.Position{}, errors.New("neither a snapshot nor a batch")
 }

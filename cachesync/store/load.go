@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -29,12 +28,12 @@ func (s *Store) Load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error)
 
 func (s *Store) load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error) {
 	stored := &mirrorv1.StoredPromise{}
-	if _, err := s.read(keyPromise, stored); err != nil {
+	if _, err := s.read([]byte{keyPromise}, stored); err != nil {
 		return cachesync.Promise{}, err
 	}
 	promise := promiseFromProto(stored)
 	table := &mirrorv1.StoredTable{}
-	found, err := s.read(keyTable, table)
+	found, err := s.read([]byte{keyTable}, table)
 	if err != nil || !found {
 		return promise, err
 	}
@@ -44,6 +43,9 @@ func (s *Store) load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error)
 		c.First, first = first, false
 		return chunk(c)
 	}
+	if err := s.replayLog(); err != nil {
+		return promise, err
+	}
 	if err := s.loadEntries(pass); err != nil {
 		return promise, err
 	}
@@ -51,15 +53,15 @@ func (s *Store) load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error)
 		return promise, err
 	}
 	seals := &mirrorv1.Seals{}
-	if _, err := s.read(keySeals, seals); err != nil {
+	if _, err := s.read([]byte{keySeals}, seals); err != nil {
 		return promise, err
 	}
-	return promise, pass(&ledger.Chunk{Last: true, Position: s.position, Seals: translate.ToSeals(seals, s.position)})
+	return promise, pass(s.pending.lastChunk(s.position, translate.ToSeals(seals, s.position)))
 }
 
 // read reads a single record.
-func (s *Store) read(key byte, into proto.Message) (found bool, err error) {
-	value, closer, err := s.db.Get([]byte{key})
+func (s *Store) read(key []byte, into proto.Message) (found bool, err error) {
+	value, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return false, nil
 	}
@@ -73,14 +75,16 @@ func (s *Store) read(key byte, into proto.Message) (found bool, err error) {
 	return true, nil
 }
 
-// loadEntries walks over the messages and their payloads at the same time: both are sorted by id.
+// loadEntries walks over the messages and their payloads at the same time: both are sorted by id. It leaves out the messages that
+// the log has changed.
 func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 	entries, err := s.walk(keyEntry)
 	if err != nil {
 		return err
 	}
 	defer entries.Close()
-	payloads, err := s.walk(keyPayload)
+	log, _ := logRange(s.generation)
+	payloads, err := s.db.NewIter(&pebble.IterOptions{LowerBound: prefix(keyPayload, s.generation), UpperBound: log})
 	if err != nil {
 		return err
 	}
@@ -107,8 +111,11 @@ func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 		}
 		e.Payload = append([]byte{}, value...)
 		payloads.Next()
-		chunk.Entries = append(chunk.Entries, e)
 		count++
+		if _, changed := s.pending.messages[e.MessageID]; changed {
+			continue
+		}
+		chunk.Entries = append(chunk.Entries, e)
 		if size += e.Size(); size >= chunkBytes {
 			if err := pass(chunk); err != nil {
 				return err
@@ -132,33 +139,23 @@ func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 }
 
 func (s *Store) loadFinished(pass func(*ledger.Chunk) error) error {
-	walk, err := s.walk(keyFinished)
-	if err != nil {
-		return err
-	}
-	defer walk.Close()
 	const chunkIDs = 10_000
 	chunk := &ledger.Chunk{}
 	s.finished = finishedKeys{}
-	for walk.First(); walk.Valid(); walk.Next() {
-		stored := &mirrorv1.Done{}
-		if err := stored.UnmarshalVT(walk.Value()); err != nil {
-			return fmt.Errorf("a finished id: %w", err)
+	err := s.walkFinished(func(first uint64, ids []*mirrorv1.Done) error {
+		s.finished.next = first
+		for _, id := range ids {
+			s.finished.add(id.GetWorkflowId())
+			chunk.Finished = append(chunk.Finished, translate.ToFinished(id))
 		}
-		if len(walk.Key()) != 17 {
-			return fmt.Errorf("a finished id under the key %q", walk.Key())
+		if len(chunk.Finished) < chunkIDs {
+			return nil
 		}
-		s.finished.next = binary.BigEndian.Uint64(walk.Key()[9:])
-		s.finished.add(stored.GetWorkflowId())
-		chunk.Finished = append(chunk.Finished, translate.ToFinished(stored))
-		if len(chunk.Finished) >= chunkIDs {
-			if err := pass(chunk); err != nil {
-				return err
-			}
-			chunk = &ledger.Chunk{}
-		}
-	}
-	if err := walk.Error(); err != nil || len(chunk.Finished) == 0 {
+		full := chunk
+		chunk = &ledger.Chunk{}
+		return pass(full)
+	})
+	if err != nil || len(chunk.Finished) == 0 {
 		return err
 	}
 	return pass(chunk)

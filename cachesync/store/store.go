@@ -7,10 +7,14 @@
 //	c                     the number of commits, see counter
 //	e GENERATION ID       a message in flight, without its payload
 //	p GENERATION ID       its payload
-//	f GENERATION NUMBER   an id of the dedupe window, in the order of finishing
+//	p GENERATION FF INDEX a record of the log: a group of changes after the position in m
+//	f GENERATION NUMBER   an id of the dedupe window or a block of them, in the order of finishing
 //
-// Each write of changes is one atomic batch that includes the new position, so recovery after a crash finds the table as it was at one
-// position. A replacement table is written beside the old one under the next generation, and becomes valid with the batch that updates m.
+// Each write of changes is one atomic batch, so recovery after a crash finds the table as it was at one position. Most writes append one
+// record to the log. When the log is full, a checkpoint updates the table and deletes the log; most messages have finished by then. Before
+// format version 6, every write is a checkpoint.
+//
+// A replacement table is written beside the old one under the next generation, and becomes valid with the batch that updates m.
 package store
 
 import (
@@ -33,6 +37,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -49,6 +54,8 @@ type Options struct {
 	Dir string
 	// DedupeCount is the most finished ids to keep of one workflow. More are stored until the next change that has ledger.Shares.
 	DedupeCount int
+	// LogBytes is the size of the changes in a full log. 0 means 16 MiB.
+	LogBytes int
 	// FS is the file system; nil is the real one.
 	FS vfs.FS
 	// Retry is how often a full disk is probed for space. 0 means half a second.
@@ -70,8 +77,14 @@ type Store struct {
 	closed  sync.Once
 	corrupt atomic.Bool
 
-	// The fields below are used only by the writing goroutine.
+	writing sync.Mutex // guards the fields below after Load
 
+	isClosed bool
+	grouping bool
+	// pending is what the stored table lacks. hasLog is set if the log has records.
+	pending    difference
+	hasLog     bool
+	packer     loggroup.Packer
 	counter    *counter
 	position   cluster.Position
 	generation uint64
@@ -187,6 +200,9 @@ func (s *Store) Close() error {
 		if s.Fault() != nil {
 			return // the next Open recovers
 		}
+		s.writing.Lock()
+		defer s.writing.Unlock()
+		s.isClosed = true
 		if err = errors.Join(s.db.Close(), s.counter.file.Close()); err != nil {
 			err = fmt.Errorf("close the mirror's store %s: %w", s.path, err)
 		}
@@ -217,71 +233,22 @@ func (s *Store) Append(changes []ledger.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	batch := s.db.NewBatch()
-	defer batch.Close()
-	// Pebble inserts a key several times faster beside the previous one, so the keys of each kind are written together.
-	states := lastStates(changes)
-	for _, put := range [...]func(*pebble.Batch, uint64, state) error{s.putEntry, s.putPayload} {
-		for _, message := range states {
-			if err := put(batch, s.generation, message); err != nil {
-				return err
-			}
-		}
-	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	for i := range changes {
-		if err := s.putEnd(batch, &changes[i]); err != nil {
-			return err
-		}
+		s.pending.add(&changes[i])
 	}
-	last := &changes[len(changes)-1]
-	s.position, s.entries = last.Position, last.InFlight
-	if err := s.putTable(batch); err != nil {
-		return err
+	hasTable := s.position.Index > 0
+	if s.grouping && hasTable && s.pending.bytes <= cmp.Or(s.options.LogBytes, defaultLogBytes) {
+		return s.appendLog(changes)
 	}
-	return s.commit(batch, true)
-}
-
-// state is what a write records of one message. entry is nil if the message is no longer in flight.
-type state struct {
-	id         string
-	entry      *cluster.Entry
-	newPayload bool
-}
-
-// lastStates merges consecutive changes of one message.
-func lastStates(changes []ledger.Change) []state {
-	states := make([]state, 0, len(changes))
-	for i := range changes {
-		switch c, last := &changes[i], len(states)-1; {
-		case c.MessageID == "":
-		case last >= 0 && states[last].id == c.MessageID:
-			states[last] = state{c.MessageID, c.Entry, c.Payload || states[last].newPayload}
-		default:
-			states = append(states, state{c.MessageID, c.Entry, c.Payload})
-		}
-	}
-	return states
-}
-
-// putEnd records the end of a term or of a message, if the change is one.
-func (s *Store) putEnd(batch *pebble.Batch, c *ledger.Change) error {
-	if c.Seals != nil {
-		return putSeals(batch, *c.Seals)
-	}
-	if !c.Finished {
-		return nil
-	}
-	err := s.putFinished(batch, s.generation, s.finished.add(c.WorkflowID), ledger.Finished{
-		MessageID: c.MessageID, WorkflowID: c.WorkflowID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere, Receipt: c.Receipt,
-	})
-	if c.Shares != nil {
-		deleteFinished(batch, s.generation, s.finished.trim(*c.Shares, s.options.DedupeCount))
-	}
-	return err
+	return s.checkpoint()
 }
 
 // Replace implements cachesync.Store.
 func (s *Store) Replace(part *ledger.Chunk) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	next := s.generation + 1
 	if part.First {
 		s.staged = staged{}
@@ -292,8 +259,8 @@ func (s *Store) Replace(part *ledger.Chunk) error {
 	batch := s.db.NewBatch()
 	defer batch.Close()
 	for i := range part.Entries {
-		message := state{part.Entries[i].MessageID, &part.Entries[i], true}
-		if err := errors.Join(s.putEntry(batch, next, message), s.putPayload(batch, next, message)); err != nil {
+		id, message := part.Entries[i].MessageID, state{entry: &part.Entries[i], newPayload: true}
+		if err := errors.Join(s.putEntry(batch, next, id, message), s.putPayload(batch, next, id, message)); err != nil {
 			return err
 		}
 	}
@@ -318,6 +285,7 @@ type staged struct {
 // exchange atomically makes the next generation the current one, and deletes the old one.
 func (s *Store) exchange(batch *pebble.Batch, last *ledger.Chunk, next uint64) error {
 	old := s.generation
+	s.pending, s.hasLog = difference{}, false
 	s.position, s.generation, s.entries, s.finished = last.Position, next, s.staged.entries, s.staged.finished
 	if err := s.putTable(batch); err != nil {
 		return err
@@ -352,6 +320,8 @@ func deleteGeneration(batch *pebble.Batch, generation uint64) error {
 
 // Keep implements cachesync.Store.
 func (s *Store) Keep(promise cachesync.Promise) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	value, err := promiseToProto(promise).MarshalVT()
 	if err != nil {
 		return fmt.Errorf("write the mirror's store %s: %w", s.path, err)
@@ -382,8 +352,8 @@ func putSeals(batch *pebble.Batch, seals ledger.Seals) error {
 	return batch.Set([]byte{keySeals}, value, nil)
 }
 
-func (s *Store) putEntry(batch *pebble.Batch, generation uint64, message state) error {
-	key := s.scratch.text(keyEntry, generation, message.id)
+func (s *Store) putEntry(batch *pebble.Batch, generation uint64, id string, message state) error {
+	key := s.scratch.text(keyEntry, generation, id)
 	if message.entry == nil {
 		return batch.Delete(key, nil)
 	}
@@ -394,8 +364,8 @@ func (s *Store) putEntry(batch *pebble.Batch, generation uint64, message state) 
 	return batch.Set(key, value, nil)
 }
 
-func (s *Store) putPayload(batch *pebble.Batch, generation uint64, message state) error {
-	switch key := s.scratch.text(keyPayload, generation, message.id); {
+func (s *Store) putPayload(batch *pebble.Batch, generation uint64, id string, message state) error {
+	switch key := s.scratch.text(keyPayload, generation, id); {
 	case message.entry == nil:
 		return batch.Delete(key, nil)
 	case message.newPayload:

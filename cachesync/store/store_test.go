@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/store"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/internal/loggroup"
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
 func TestMain(m *testing.M) {
@@ -41,7 +44,14 @@ func open(t testing.TB, fs vfs.FS) *store.Store {
 }
 
 func tryOpen(fs vfs.FS) (*store.Store, error) {
-	return store.Open(store.Options{Dir: dir, DedupeCount: limits().DedupeCount, FS: fs, Retry: time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+	const logBytes = 2000 // about every eighth write is a checkpoint
+	s, err := store.Open(store.Options{
+		Dir: dir, DedupeCount: limits().DedupeCount, LogBytes: logBytes, FS: fs, Retry: time.Millisecond, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s, s.SetGrouping(true)
 }
 
 func closeStore(t testing.TB, s *store.Store) {
@@ -108,8 +118,8 @@ func (w *writer) group(t testing.TB, n int) []ledger.Change {
 		op := cluster.Op{Kind: cluster.OpReceived, MessageID: fmt.Sprint("m", w.next), WorkflowID: "w", Time: time.UnixMilli(int64(w.next) + 1).UTC()}
 		position := w.table.Position()
 		switch {
-		case position.Index == 0:
-			op, position.Term = cluster.Op{Kind: cluster.OpTermBegun}, cluster.Term{Number: 1, Node: "a"}
+		case position.Index == 0, w.random.IntN(100) == 0:
+			op, position.Term = cluster.Op{Kind: cluster.OpTermBegun}, cluster.Term{Number: position.Term.Number + 1, Node: "a"}
 		case w.random.IntN(3) == 0:
 			w.next++
 			op.Payload = bytes.Repeat([]byte{byte(w.next)}, w.random.IntN(200))
@@ -118,12 +128,15 @@ func (w *writer) group(t testing.TB, n int) []ledger.Change {
 			op.Kind = kinds[w.random.IntN(len(kinds))]
 			op.MessageID, op.Step = fmt.Sprint("m", w.random.IntN(w.next+1)), "s"
 			if op.Kind == cluster.OpStepped && w.random.IntN(2) == 0 {
-				op.Payload = []byte("changed")
+				op.Payload, _ = proto.Marshal(&mirrorv1.Payload{Original: w.table.Payload(op.MessageID), Envelope: []byte("changed")})
 			}
 		}
 		position.Index++
+		excerpt := loggroup.FindOriginal(op.Payload, w.table.Payload(op.MessageID))
 		if w.table.Apply(&ledger.LogEntry{Position: position, Op: op}) == nil {
-			changes = append(changes, w.table.Changed(&op))
+			change := w.table.Changed(&op)
+			change.Excerpt = excerpt
+			changes = append(changes, change)
 		}
 	}
 	return changes

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
@@ -23,6 +24,7 @@ func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, commit commi
 	sending.Go(func() { out.send(ctx, stream) })
 	defer sending.Wait()
 	defer cancel()
+	var expander loggroup.Expander
 	for {
 		r, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -31,8 +33,12 @@ func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, commit commi
 		if err != nil {
 			return err
 		}
-		if len(r.GetGroup()) > 0 {
-			serveGroup(ctx, r, commit, out)
+		group, err := groupOf(r, &expander)
+		if err != nil {
+			return err
+		}
+		if len(group) > 0 {
+			serveGroup(ctx, r, group, commit, out)
 			continue
 		}
 		sequence, quiet := r.GetSequence(), r.GetQuiet()
@@ -40,7 +46,7 @@ func serveCommits(stream cachesyncv1.CacheSyncService_CommitServer, commit commi
 			if quiet && result == Committed && err == nil {
 				return
 			}
-			answer := &cachesyncv1.CommitResponse{Sequence: sequence, Result: cachesyncv1.CommitResult(result), TakesGroups: true}
+			answer := &cachesyncv1.CommitResponse{Sequence: sequence, Result: cachesyncv1.CommitResult(result), TakesGroups: true, TakesPacked: true}
 			if err != nil {
 				answer.Error = strings.ToValidUTF8(err.Error(), "\uFFFD")
 			}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
@@ -39,8 +40,11 @@ type commits struct {
 	current  *commitStream
 	sequence uint64
 
-	// takesGroups is set once the plugin has reported that it does.
-	takesGroups atomic.Bool
+	// takesGroups and takesPacked are set once the plugin has reported that it does.
+	takesGroups, takesPacked atomic.Bool
+
+	packing sync.Mutex // guards packer
+	packer  loggroup.Packer
 
 	running sync.WaitGroup // receivers, and sends that nobody waits for
 }
@@ -103,7 +107,7 @@ func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, sett
 			settle(c.outcome(r.GetResult(), r.GetError()))
 		}
 	}
-	if err := c.send(ctx, request, answer); err != nil && settle != nil {
+	if err := c.send(ctx, request, int64(len(op.Payload)+entryOverhead), answer); err != nil && settle != nil {
 		settle(0, err)
 	}
 }
@@ -125,7 +129,7 @@ func checkOp(op Op) error {
 
 // send puts a change onto the stream, or fails when ctx ends before its turn comes. An error means that it did not get there, and that
 // settle will not be called from here.
-func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, settle func(*cachesyncv1.CommitResponse, error)) error {
+func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, cost int64, settle func(*cachesyncv1.CommitResponse, error)) error {
 	select {
 	case c.turn <- struct{}{}: // A free lock is taken even if ctx has ended.
 	default:
@@ -145,10 +149,7 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 	if err != nil {
 		return err
 	}
-	change := unanswered{settle: settle, cost: int64(len(request.GetOp().GetPayload()) + entryOverhead)}
-	for _, op := range request.GetGroup() {
-		change.cost += int64(len(op.GetPayload()) + entryOverhead)
-	}
+	change := unanswered{settle: settle, cost: cost}
 	if settle != nil && !stream.await(ctx, change.cost) {
 		if ctx.Err() != nil {
 			return c.late(ctx)
@@ -231,6 +232,7 @@ func (c *commits) receive(s *commitStream) {
 			return
 		}
 		if r.GetTakesGroups() {
+			c.takesPacked.Store(r.GetTakesPacked())
 			c.takesGroups.Store(true)
 		}
 		if change, ok := s.answered(r.GetSequence()); ok {

@@ -3,10 +3,13 @@ package contract
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
+	"github.com/understudy-ha/understudy/internal/cluster/logentry"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
+	"github.com/understudy-ha/understudy/internal/loggroup"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -47,10 +50,14 @@ func fitInRequest(ops []Op) int {
 // commitGroup sends changes in one request.
 func (c *commits) commitGroup(ctx context.Context, term Term, ops []Op, more bool, settle func(int, CommitResult, error)) {
 	count := len(ops)
-	request, encoded := &cachesyncv1.CommitRequest{Term: term.Proto(), More: more, Group: make([]*mirrorv1.Op, count)}, make([]mirrorv1.Op, count)
+	request, cost := &cachesyncv1.CommitRequest{Term: term.Proto(), More: more}, 0
 	for i := range ops {
-		clusterproto.FromOp(&ops[i], &encoded[i])
-		request.Group[i], encoded[i].Reason = &encoded[i], strings.ToValidUTF8(ops[i].Reason, "\uFFFD")
+		cost += len(ops[i].Payload) + entryOverhead
+	}
+	if c.takesPacked.Load() {
+		request.Packed = c.pack(ops)
+	} else {
+		request.Group = listOps(ops)
 	}
 	answer := func(r *cachesyncv1.CommitResponse, err error) {
 		if err == nil && len(r.GetGroupResults()) != count {
@@ -65,19 +72,53 @@ func (c *commits) commitGroup(ctx context.Context, term Term, ops []Op, more boo
 			settle(i, result, err)
 		}
 	}
-	if err := c.send(ctx, request, answer); err != nil {
+	if err := c.send(ctx, request, int64(cost), answer); err != nil {
 		answer(nil, err)
 	}
 }
 
+func (c *commits) pack(ops []Op) *mirrorv1.Group {
+	c.packing.Lock()
+	defer c.packing.Unlock()
+	for _, op := range ops {
+		op.Reason = strings.ToValidUTF8(op.Reason, "\uFFFD")
+		c.packer.Add(&op, logentry.Excerpt{})
+	}
+	packed := c.packer.Pack()
+	packed.Rows = slices.Clone(packed.Rows) // another group may be packed before this one is sent
+	return packed
+}
+
+// listOps encodes a group for a plugin that does not take it packed.
+func listOps(ops []Op) []*mirrorv1.Op {
+	list, encoded := make([]*mirrorv1.Op, len(ops)), make([]mirrorv1.Op, len(ops))
+	for i := range ops {
+		clusterproto.FromOp(&ops[i], &encoded[i])
+		list[i], encoded[i].Reason = &encoded[i], strings.ToValidUTF8(ops[i].Reason, "\uFFFD")
+	}
+	return list
+}
+
+// groupOf returns the changes of a request, without positions. There are none if the request is for a single change.
+func groupOf(r *cachesyncv1.CommitRequest, expander *loggroup.Expander) ([]logentry.Entry, error) {
+	if r.GetPacked() != nil {
+		return expander.Expand(r.GetPacked(), Position{})
+	}
+	group := make([]logentry.Entry, len(r.GetGroup()))
+	for i, op := range r.GetGroup() {
+		group[i].Op = clusterproto.ToOp(op)
+	}
+	return group, nil
+}
+
 // serveGroup commits the changes of a request, and responds when all are settled.
-func serveGroup(ctx context.Context, r *cachesyncv1.CommitRequest, commit commitFunc, out *answers) {
-	term, open := clusterproto.ToTerm(r.GetTerm()), len(r.Group)
+func serveGroup(ctx context.Context, r *cachesyncv1.CommitRequest, group []logentry.Entry, commit commitFunc, out *answers) {
+	term, open := clusterproto.ToTerm(r.GetTerm()), len(group)
 	answer := &cachesyncv1.CommitResponse{Sequence: r.GetSequence(), GroupResults: make([]cachesyncv1.CommitResult, open), GroupErrors: map[uint32]string{}}
 	var mu sync.Mutex // guards open and answer
-	for i, encoded := range r.Group {
-		op := clusterproto.ToOp(encoded)
-		op.More = r.GetMore() || i < len(r.Group)-1
+	for i := range group {
+		op := group[i].Op
+		op.More = r.GetMore() || i < len(group)-1
 		commit(ctx, term, op, false, func(result CommitResult, err error) {
 			mu.Lock()
 			defer mu.Unlock()

@@ -73,6 +73,14 @@ var importRules = []importRule{
 		why:      "it turns these words into messages, and knows no part either",
 	},
 	{
+		packages: []string{"internal/loggroup"},
+		ours:     []string{"proto/gen/...", "internal/clusterproto"},
+		inTests:  []string{"cachesync/ledger"},
+		third:    []string{"google.golang.org/protobuf/...", "github.com/klauspost/compress/s2"},
+		std:      noIO,
+		why:      "the encoding of the log is pure, and serves the host, the peers and the store",
+	},
+	{
 		packages: []string{"internal/componentrpc"},
 		ours:     []string{"plugins/component", "proto/gen/..."},
 		third:    []string{"google.golang.org/..."},
@@ -158,12 +166,12 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"cachesync"},
-		ours:     []string{"cachesync/ledger", "internal/property"},
+		ours:     []string{"cachesync/ledger", "internal/loggroup", "internal/property"},
 		why:      "the replicator drives its core over Peers, and knows none of the transports, nor failover, nor the host",
 	},
 	{
 		packages: []string{"cachesync/*"},
-		ours:     []string{"cachesync", "cachesync/ledger", "cachesync/translate", "proto/gen/...", "internal/clusterproto", "internal/textfile"},
+		ours:     []string{"cachesync", "cachesync/ledger", "cachesync/translate", "proto/gen/...", "internal/clusterproto", "internal/loggroup", "internal/textfile"},
 		third:    []string{"google.golang.org/...", "golang.org/x/sys/...", "github.com/cockroachdb/pebble/v2/..."},
 		why:      "what connects peers knows cachesync's interfaces only",
 	},
@@ -175,7 +183,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"plugins/contract/..."},
-		ours:     []string{"plugins/contract/...", "proto/gen/...", "profiler", "internal/clusterproto", "internal/property", "internal/shimlock", "internal/textfile"},
+		ours:     []string{"plugins/contract/...", "proto/gen/...", "profiler", "internal/clusterproto", "internal/loggroup", "internal/property", "internal/shimlock", "internal/textfile"},
 		third:    []string{"github.com/hashicorp/...", "google.golang.org/...", "golang.org/x/sync/..."},
 		why:      "the border knows both sides' types and no side's implementation",
 	},

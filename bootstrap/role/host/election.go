@@ -34,6 +34,8 @@ type election struct {
 	wished chan struct{}
 	// recorded is signalled when a recorded in-sync set may need to be relayed to the mirror; capacity 1.
 	recorded chan struct{}
+	// formatChanged is signalled when the format version of the cluster has changed; capacity 1.
+	formatChanged chan struct{}
 	// answers counts the role reports of the plugin.
 	answers atomic.Uint64
 
@@ -83,7 +85,7 @@ func newElection(log *slog.Logger, clock gate.Clock, every time.Duration) *elect
 	return &election{
 		log: log, clock: clock, every: every,
 		link: newLink[contract.Failover](), kick: make(chan struct{}, 1),
-		wished: make(chan struct{}, 1), recorded: make(chan struct{}, 1), changed: make(chan struct{}),
+		wished: make(chan struct{}, 1), recorded: make(chan struct{}, 1), formatChanged: make(chan struct{}, 1), changed: make(chan struct{}),
 		health: health{reason: "starting", excluded: objections{}, avoided: objections{}}, mirrors: mirrorAddresses{changed: make(chan struct{})},
 	}
 }
@@ -145,6 +147,9 @@ func (e *election) noteLocked(r contract.RoleReport) {
 	e.mirrors.learn(r.Mirrors)
 	if old.Recorded != r.Recorded || old.Records != r.Records || old.Term != r.Term {
 		wake(e.recorded)
+	}
+	if old.Forms != r.Forms {
+		wake(e.formatChanged)
 	}
 	moved := old.Role != r.Role || old.Term != r.Term || old.MasterID != r.MasterID || old.MasterTerm != r.MasterTerm
 	confirmed := old.ConflictsWon != r.ConflictsWon

@@ -69,6 +69,7 @@ var (
 	_ contract.Adopter   = (*mirror)(nil)
 
 	_ contract.SetRecorder = (*mirror)(nil)
+	_ contract.FormatUser  = (*mirror)(nil)
 	_ contract.PeerLearner = (*mirror)(nil)
 )
 
@@ -285,6 +286,18 @@ func (m *mirror) Commit(_ context.Context, term contract.Term, op contract.Op, q
 		return
 	}
 	r.replicator.Commit(term, op, quiet, settle)
+}
+
+// groupedStoreVersion is the first format version whose store may have one record for a group.
+const groupedStoreVersion = 6
+
+// UseFormat implements contract.FormatUser.
+func (m *mirror) UseFormat(_ context.Context, version uint32) error {
+	r, err := m.current()
+	if err != nil || r.store == nil {
+		return err
+	}
+	return r.store.SetGrouping(version >= groupedStoreVersion)
 }
 
 // Watch implements contract.CacheSync.

@@ -234,6 +234,87 @@ func (x *ConfigureResponse) GetAddress() string {
 	return ""
 }
 
+type UseFormatRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Counted from 1.
+	Version       uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UseFormatRequest) Reset() {
+	*x = UseFormatRequest{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UseFormatRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UseFormatRequest) ProtoMessage() {}
+
+func (x *UseFormatRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UseFormatRequest.ProtoReflect.Descriptor instead.
+func (*UseFormatRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *UseFormatRequest) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+type UseFormatResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UseFormatResponse) Reset() {
+	*x = UseFormatResponse{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UseFormatResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UseFormatResponse) ProtoMessage() {}
+
+func (x *UseFormatResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UseFormatResponse.ProtoReflect.Descriptor instead.
+func (*UseFormatResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{3}
+}
+
 type LeadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Term  *v1.Term               `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
@@ -245,7 +326,7 @@ type LeadRequest struct {
 
 func (x *LeadRequest) Reset() {
 	*x = LeadRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[2]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -257,7 +338,7 @@ func (x *LeadRequest) String() string {
 func (*LeadRequest) ProtoMessage() {}
 
 func (x *LeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[2]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -270,7 +351,7 @@ func (x *LeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadRequest.ProtoReflect.Descriptor instead.
 func (*LeadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{2}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LeadRequest) GetTerm() *v1.Term {
@@ -304,7 +385,7 @@ type LeadResponse struct {
 
 func (x *LeadResponse) Reset() {
 	*x = LeadResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[3]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +397,7 @@ func (x *LeadResponse) String() string {
 func (*LeadResponse) ProtoMessage() {}
 
 func (x *LeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[3]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +410,7 @@ func (x *LeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadResponse.ProtoReflect.Descriptor instead.
 func (*LeadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{3}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LeadResponse) GetEntries() []*v11.Entry {
@@ -380,7 +461,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +473,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[4]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +486,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{4}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Backlog) GetFamilies() []uint64 {
@@ -430,7 +511,7 @@ type AdoptedRequest struct {
 
 func (x *AdoptedRequest) Reset() {
 	*x = AdoptedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +523,7 @@ func (x *AdoptedRequest) String() string {
 func (*AdoptedRequest) ProtoMessage() {}
 
 func (x *AdoptedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[5]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +536,7 @@ func (x *AdoptedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptedRequest.ProtoReflect.Descriptor instead.
 func (*AdoptedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{5}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{7}
 }
 
 type AdoptedResponse struct {
@@ -467,7 +548,7 @@ type AdoptedResponse struct {
 
 func (x *AdoptedResponse) Reset() {
 	*x = AdoptedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +560,7 @@ func (x *AdoptedResponse) String() string {
 func (*AdoptedResponse) ProtoMessage() {}
 
 func (x *AdoptedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[6]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +573,7 @@ func (x *AdoptedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptedResponse.ProtoReflect.Descriptor instead.
 func (*AdoptedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{6}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AdoptedResponse) GetEntries() []*v11.Entry {
@@ -510,7 +591,7 @@ type FinishedElsewhereRequest struct {
 
 func (x *FinishedElsewhereRequest) Reset() {
 	*x = FinishedElsewhereRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +603,7 @@ func (x *FinishedElsewhereRequest) String() string {
 func (*FinishedElsewhereRequest) ProtoMessage() {}
 
 func (x *FinishedElsewhereRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[7]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +616,7 @@ func (x *FinishedElsewhereRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedElsewhereRequest.ProtoReflect.Descriptor instead.
 func (*FinishedElsewhereRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{7}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{9}
 }
 
 // FinishedElsewhereResponse is what one returning node had finished, or a part of it.
@@ -556,7 +637,7 @@ type FinishedElsewhereResponse struct {
 
 func (x *FinishedElsewhereResponse) Reset() {
 	*x = FinishedElsewhereResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +649,7 @@ func (x *FinishedElsewhereResponse) String() string {
 func (*FinishedElsewhereResponse) ProtoMessage() {}
 
 func (x *FinishedElsewhereResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[8]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +662,7 @@ func (x *FinishedElsewhereResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedElsewhereResponse.ProtoReflect.Descriptor instead.
 func (*FinishedElsewhereResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{8}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FinishedElsewhereResponse) GetNodeId() string {
@@ -631,7 +712,7 @@ type FinishedMessage struct {
 
 func (x *FinishedMessage) Reset() {
 	*x = FinishedMessage{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +724,7 @@ func (x *FinishedMessage) String() string {
 func (*FinishedMessage) ProtoMessage() {}
 
 func (x *FinishedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[9]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +737,7 @@ func (x *FinishedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedMessage.ProtoReflect.Descriptor instead.
 func (*FinishedMessage) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{9}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FinishedMessage) GetMessageId() string {
@@ -688,7 +769,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +781,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[10]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +794,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{10}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{12}
 }
 
 type SnapshotResponse struct {
@@ -725,7 +806,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +818,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[11]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +831,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{11}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SnapshotResponse) GetChunk() *v11.SnapshotChunk {
@@ -770,7 +851,7 @@ type EntriesRequest struct {
 
 func (x *EntriesRequest) Reset() {
 	*x = EntriesRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +863,7 @@ func (x *EntriesRequest) String() string {
 func (*EntriesRequest) ProtoMessage() {}
 
 func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[12]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +876,7 @@ func (x *EntriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesRequest.ProtoReflect.Descriptor instead.
 func (*EntriesRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{12}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EntriesRequest) GetMessageId() string {
@@ -818,7 +899,7 @@ type EntriesResponse struct {
 
 func (x *EntriesResponse) Reset() {
 	*x = EntriesResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +911,7 @@ func (x *EntriesResponse) String() string {
 func (*EntriesResponse) ProtoMessage() {}
 
 func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[13]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +924,7 @@ func (x *EntriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesResponse.ProtoReflect.Descriptor instead.
 func (*EntriesResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{13}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EntriesResponse) GetEntries() []*ListedEntry {
@@ -878,7 +959,7 @@ type ListedEntry struct {
 
 func (x *ListedEntry) Reset() {
 	*x = ListedEntry{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +971,7 @@ func (x *ListedEntry) String() string {
 func (*ListedEntry) ProtoMessage() {}
 
 func (x *ListedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[14]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +984,7 @@ func (x *ListedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedEntry.ProtoReflect.Descriptor instead.
 func (*ListedEntry) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{14}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListedEntry) GetEntry() *v11.Entry {
@@ -931,7 +1012,7 @@ type HeldMessages struct {
 
 func (x *HeldMessages) Reset() {
 	*x = HeldMessages{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1024,7 @@ func (x *HeldMessages) String() string {
 func (*HeldMessages) ProtoMessage() {}
 
 func (x *HeldMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1037,7 @@ func (x *HeldMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldMessages.ProtoReflect.Descriptor instead.
 func (*HeldMessages) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HeldMessages) GetPosition() *v1.Position {
@@ -986,7 +1067,7 @@ type FinishedRequest struct {
 
 func (x *FinishedRequest) Reset() {
 	*x = FinishedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +1079,7 @@ func (x *FinishedRequest) String() string {
 func (*FinishedRequest) ProtoMessage() {}
 
 func (x *FinishedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +1092,7 @@ func (x *FinishedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedRequest.ProtoReflect.Descriptor instead.
 func (*FinishedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FinishedRequest) GetMessageIds() []string {
@@ -1039,7 +1120,7 @@ type FinishedResponse struct {
 
 func (x *FinishedResponse) Reset() {
 	*x = FinishedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1132,7 @@ func (x *FinishedResponse) String() string {
 func (*FinishedResponse) ProtoMessage() {}
 
 func (x *FinishedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1145,7 @@ func (x *FinishedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedResponse.ProtoReflect.Descriptor instead.
 func (*FinishedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FinishedResponse) GetFinished() []string {
@@ -1090,7 +1171,7 @@ type ReceiptRequest struct {
 
 func (x *ReceiptRequest) Reset() {
 	*x = ReceiptRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1183,7 @@ func (x *ReceiptRequest) String() string {
 func (*ReceiptRequest) ProtoMessage() {}
 
 func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1196,7 @@ func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
 func (*ReceiptRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReceiptRequest) GetMessageId() string {
@@ -1135,7 +1216,7 @@ type ReceiptResponse struct {
 
 func (x *ReceiptResponse) Reset() {
 	*x = ReceiptResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1228,7 @@ func (x *ReceiptResponse) String() string {
 func (*ReceiptResponse) ProtoMessage() {}
 
 func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1241,7 @@ func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
 func (*ReceiptResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReceiptResponse) GetReceipt() string {
@@ -1180,7 +1261,7 @@ type RecordedRequest struct {
 
 func (x *RecordedRequest) Reset() {
 	*x = RecordedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1273,7 @@ func (x *RecordedRequest) String() string {
 func (*RecordedRequest) ProtoMessage() {}
 
 func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1286,7 @@ func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedRequest.ProtoReflect.Descriptor instead.
 func (*RecordedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RecordedRequest) GetTerm() *v1.Term {
@@ -1230,7 +1311,7 @@ type RecordedResponse struct {
 
 func (x *RecordedResponse) Reset() {
 	*x = RecordedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1323,7 @@ func (x *RecordedResponse) String() string {
 func (*RecordedResponse) ProtoMessage() {}
 
 func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1336,7 @@ func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedResponse.ProtoReflect.Descriptor instead.
 func (*RecordedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
 }
 
 type AskRequest struct {
@@ -1268,7 +1349,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1361,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1374,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AskRequest) GetNodeId() string {
@@ -1319,7 +1400,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1412,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1425,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AskResponse) GetAnswer() []byte {
@@ -1364,7 +1445,7 @@ type QuestionsRequest struct {
 
 func (x *QuestionsRequest) Reset() {
 	*x = QuestionsRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1457,7 @@ func (x *QuestionsRequest) String() string {
 func (*QuestionsRequest) ProtoMessage() {}
 
 func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1470,7 @@ func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsRequest.ProtoReflect.Descriptor instead.
 func (*QuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *QuestionsRequest) GetNumber() uint64 {
@@ -1420,7 +1501,7 @@ type QuestionsResponse struct {
 
 func (x *QuestionsResponse) Reset() {
 	*x = QuestionsResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1513,7 @@ func (x *QuestionsResponse) String() string {
 func (*QuestionsResponse) ProtoMessage() {}
 
 func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1526,7 @@ func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsResponse.ProtoReflect.Descriptor instead.
 func (*QuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *QuestionsResponse) GetNumber() uint64 {
@@ -1486,7 +1567,7 @@ type LearnRequest struct {
 
 func (x *LearnRequest) Reset() {
 	*x = LearnRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1579,7 @@ func (x *LearnRequest) String() string {
 func (*LearnRequest) ProtoMessage() {}
 
 func (x *LearnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1592,7 @@ func (x *LearnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnRequest.ProtoReflect.Descriptor instead.
 func (*LearnRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LearnRequest) GetAddresses() []string {
@@ -1529,7 +1610,7 @@ type LearnResponse struct {
 
 func (x *LearnResponse) Reset() {
 	*x = LearnResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1622,7 @@ func (x *LearnResponse) String() string {
 func (*LearnResponse) ProtoMessage() {}
 
 func (x *LearnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1635,7 @@ func (x *LearnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnResponse.ProtoReflect.Descriptor instead.
 func (*LearnResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
 }
 
 type FollowRequest struct {
@@ -1565,7 +1646,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1658,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1671,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
 }
 
 type FollowResponse struct {
@@ -1603,7 +1684,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1696,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1709,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FollowResponse) GetRefusedBy() *v1.Term {
@@ -1651,14 +1732,16 @@ type CommitRequest struct {
 	More bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	// Several changes, in place of op. They are applied in order, and get one response when all are settled. The host sends them only
 	// after a response with takes_groups.
-	Group         []*v11.Op `protobuf:"bytes,6,rep,name=group,proto3" json:"group,omitempty"`
+	Group []*v11.Op `protobuf:"bytes,6,rep,name=group,proto3" json:"group,omitempty"`
+	// In place of group, after a response with takes_packed. It has no excerpts.
+	Packed        *v11.Group `protobuf:"bytes,7,opt,name=packed,proto3" json:"packed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1753,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +1766,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CommitRequest) GetSequence() uint64 {
@@ -1728,6 +1811,13 @@ func (x *CommitRequest) GetGroup() []*v11.Op {
 	return nil
 }
 
+func (x *CommitRequest) GetPacked() *v11.Group {
+	if x != nil {
+		return x.Packed
+	}
+	return nil
+}
+
 type CommitResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
@@ -1736,15 +1826,17 @@ type CommitResponse struct {
 	// The plugin supports CommitRequest.group.
 	TakesGroups bool `protobuf:"varint,4,opt,name=takes_groups,json=takesGroups,proto3" json:"takes_groups,omitempty"`
 	// For a group, in place of result and error: the result of each change, and the errors by the indexes of their changes.
-	GroupResults  []CommitResult    `protobuf:"varint,5,rep,packed,name=group_results,json=groupResults,proto3,enum=understudy.cachesync.v1.CommitResult" json:"group_results,omitempty"`
-	GroupErrors   map[uint32]string `protobuf:"bytes,6,rep,name=group_errors,json=groupErrors,proto3" json:"group_errors,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	GroupResults []CommitResult    `protobuf:"varint,5,rep,packed,name=group_results,json=groupResults,proto3,enum=understudy.cachesync.v1.CommitResult" json:"group_results,omitempty"`
+	GroupErrors  map[uint32]string `protobuf:"bytes,6,rep,name=group_errors,json=groupErrors,proto3" json:"group_errors,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The plugin supports CommitRequest.packed.
+	TakesPacked   bool `protobuf:"varint,7,opt,name=takes_packed,json=takesPacked,proto3" json:"takes_packed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1848,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1861,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommitResponse) GetSequence() uint64 {
@@ -1814,6 +1906,13 @@ func (x *CommitResponse) GetGroupErrors() map[uint32]string {
 	return nil
 }
 
+func (x *CommitResponse) GetTakesPacked() bool {
+	if x != nil {
+		return x.TakesPacked
+	}
+	return false
+}
+
 type WatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1822,7 +1921,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +1933,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +1946,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
 }
 
 // MirrorState is what the host must know at any time.
@@ -1888,7 +1987,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +1999,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2012,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MirrorState) GetPosition() *v1.Position {
@@ -2044,7 +2143,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2155,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2168,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchResponse) GetState() *MirrorState {
@@ -2087,7 +2186,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2198,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2211,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
 }
 
 // PeerStatus is another node, as the master sees it; on a standby as the election has heard of it.
@@ -2136,7 +2235,7 @@ type PeerStatus struct {
 
 func (x *PeerStatus) Reset() {
 	*x = PeerStatus{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2247,7 @@ func (x *PeerStatus) String() string {
 func (*PeerStatus) ProtoMessage() {}
 
 func (x *PeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2260,7 @@ func (x *PeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStatus.ProtoReflect.Descriptor instead.
 func (*PeerStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PeerStatus) GetNodeId() string {
@@ -2258,7 +2357,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2369,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[37]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2382,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{37}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -2427,7 +2526,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2538,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[38]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2551,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{38}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{40}
 }
 
 type ShutdownResponse struct {
@@ -2463,7 +2562,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2574,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[39]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2587,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{39}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{41}
 }
 
 var File_understudy_cachesync_v1_cachesync_proto protoreflect.FileDescriptor
@@ -2511,7 +2610,10 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x11ConfigureResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"e\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\",\n" +
+	"\x10UseFormatRequest\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\x13\n" +
+	"\x11UseFormatResponse\"e\n" +
 	"\vLeadRequest\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12%\n" +
 	"\x0ebacklog_reason\x18\x02 \x01(\tR\rbacklogReason\"\x8c\x02\n" +
@@ -2597,21 +2699,23 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\rFollowRequest\"L\n" +
 	"\x0eFollowResponse\x12:\n" +
 	"\n" +
-	"refused_by\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\trefusedBy\"\xe0\x01\n" +
+	"refused_by\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\trefusedBy\"\x95\x02\n" +
 	"\rCommitRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12/\n" +
 	"\x04term\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12(\n" +
 	"\x02op\x18\x03 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\x12\x14\n" +
 	"\x05quiet\x18\x04 \x01(\bR\x05quiet\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12.\n" +
-	"\x05group\x18\x06 \x03(\v2\x18.understudy.mirror.v1.OpR\x05group\"\x8d\x03\n" +
+	"\x05group\x18\x06 \x03(\v2\x18.understudy.mirror.v1.OpR\x05group\x123\n" +
+	"\x06packed\x18\a \x01(\v2\x1b.understudy.mirror.v1.GroupR\x06packed\"\xb0\x03\n" +
 	"\x0eCommitResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12=\n" +
 	"\x06result\x18\x02 \x01(\x0e2%.understudy.cachesync.v1.CommitResultR\x06result\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12!\n" +
 	"\ftakes_groups\x18\x04 \x01(\bR\vtakesGroups\x12J\n" +
 	"\rgroup_results\x18\x05 \x03(\x0e2%.understudy.cachesync.v1.CommitResultR\fgroupResults\x12[\n" +
-	"\fgroup_errors\x18\x06 \x03(\v28.understudy.cachesync.v1.CommitResponse.GroupErrorsEntryR\vgroupErrors\x1a>\n" +
+	"\fgroup_errors\x18\x06 \x03(\v28.understudy.cachesync.v1.CommitResponse.GroupErrorsEntryR\vgroupErrors\x12!\n" +
+	"\ftakes_packed\x18\a \x01(\bR\vtakesPacked\x1a>\n" +
 	"\x10GroupErrorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x0e\n" +
@@ -2693,7 +2797,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x19COMMIT_RESULT_DONE_BEFORE\x10\x02\x12\x1d\n" +
 	"\x19COMMIT_RESULT_NOT_LEADING\x10\x03\x12\x19\n" +
 	"\x15COMMIT_RESULT_INVALID\x10\x04\x12\x19\n" +
-	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\xf0\f\n" +
+	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\xd4\r\n" +
 	"\x10CacheSyncService\x12b\n" +
 	"\tConfigure\x12).understudy.cachesync.v1.ConfigureRequest\x1a*.understudy.cachesync.v1.ConfigureResponse\x12U\n" +
 	"\x04Lead\x12$.understudy.cachesync.v1.LeadRequest\x1a%.understudy.cachesync.v1.LeadResponse0\x01\x12Y\n" +
@@ -2710,7 +2814,8 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\bRecorded\x12(.understudy.cachesync.v1.RecordedRequest\x1a).understudy.cachesync.v1.RecordedResponse\x12P\n" +
 	"\x03Ask\x12#.understudy.cachesync.v1.AskRequest\x1a$.understudy.cachesync.v1.AskResponse\x12f\n" +
 	"\tQuestions\x12).understudy.cachesync.v1.QuestionsRequest\x1a*.understudy.cachesync.v1.QuestionsResponse(\x010\x01\x12V\n" +
-	"\x05Learn\x12%.understudy.cachesync.v1.LearnRequest\x1a&.understudy.cachesync.v1.LearnResponse\x12_\n" +
+	"\x05Learn\x12%.understudy.cachesync.v1.LearnRequest\x1a&.understudy.cachesync.v1.LearnResponse\x12b\n" +
+	"\tUseFormat\x12).understudy.cachesync.v1.UseFormatRequest\x1a*.understudy.cachesync.v1.UseFormatResponse\x12_\n" +
 	"\bShutdown\x12(.understudy.cachesync.v1.ShutdownRequest\x1a).understudy.cachesync.v1.ShutdownResponseB\xfe\x01\n" +
 	"\x1bcom.understudy.cachesync.v1B\x0eCachesyncProtoP\x01ZQgithub.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1;cachesyncv1\xa2\x02\x03UCX\xaa\x02\x17Understudy.Cachesync.V1\xca\x02\x17Understudy\\Cachesync\\V1\xe2\x02#Understudy\\Cachesync\\V1\\GPBMetadata\xea\x02\x19Understudy::Cachesync::V1b\x06proto3"
 
@@ -2727,135 +2832,141 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
 	(*ConfigureResponse)(nil),         // 2: understudy.cachesync.v1.ConfigureResponse
-	(*LeadRequest)(nil),               // 3: understudy.cachesync.v1.LeadRequest
-	(*LeadResponse)(nil),              // 4: understudy.cachesync.v1.LeadResponse
-	(*Backlog)(nil),                   // 5: understudy.cachesync.v1.Backlog
-	(*AdoptedRequest)(nil),            // 6: understudy.cachesync.v1.AdoptedRequest
-	(*AdoptedResponse)(nil),           // 7: understudy.cachesync.v1.AdoptedResponse
-	(*FinishedElsewhereRequest)(nil),  // 8: understudy.cachesync.v1.FinishedElsewhereRequest
-	(*FinishedElsewhereResponse)(nil), // 9: understudy.cachesync.v1.FinishedElsewhereResponse
-	(*FinishedMessage)(nil),           // 10: understudy.cachesync.v1.FinishedMessage
-	(*SnapshotRequest)(nil),           // 11: understudy.cachesync.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),          // 12: understudy.cachesync.v1.SnapshotResponse
-	(*EntriesRequest)(nil),            // 13: understudy.cachesync.v1.EntriesRequest
-	(*EntriesResponse)(nil),           // 14: understudy.cachesync.v1.EntriesResponse
-	(*ListedEntry)(nil),               // 15: understudy.cachesync.v1.ListedEntry
-	(*HeldMessages)(nil),              // 16: understudy.cachesync.v1.HeldMessages
-	(*FinishedRequest)(nil),           // 17: understudy.cachesync.v1.FinishedRequest
-	(*FinishedResponse)(nil),          // 18: understudy.cachesync.v1.FinishedResponse
-	(*ReceiptRequest)(nil),            // 19: understudy.cachesync.v1.ReceiptRequest
-	(*ReceiptResponse)(nil),           // 20: understudy.cachesync.v1.ReceiptResponse
-	(*RecordedRequest)(nil),           // 21: understudy.cachesync.v1.RecordedRequest
-	(*RecordedResponse)(nil),          // 22: understudy.cachesync.v1.RecordedResponse
-	(*AskRequest)(nil),                // 23: understudy.cachesync.v1.AskRequest
-	(*AskResponse)(nil),               // 24: understudy.cachesync.v1.AskResponse
-	(*QuestionsRequest)(nil),          // 25: understudy.cachesync.v1.QuestionsRequest
-	(*QuestionsResponse)(nil),         // 26: understudy.cachesync.v1.QuestionsResponse
-	(*LearnRequest)(nil),              // 27: understudy.cachesync.v1.LearnRequest
-	(*LearnResponse)(nil),             // 28: understudy.cachesync.v1.LearnResponse
-	(*FollowRequest)(nil),             // 29: understudy.cachesync.v1.FollowRequest
-	(*FollowResponse)(nil),            // 30: understudy.cachesync.v1.FollowResponse
-	(*CommitRequest)(nil),             // 31: understudy.cachesync.v1.CommitRequest
-	(*CommitResponse)(nil),            // 32: understudy.cachesync.v1.CommitResponse
-	(*WatchRequest)(nil),              // 33: understudy.cachesync.v1.WatchRequest
-	(*MirrorState)(nil),               // 34: understudy.cachesync.v1.MirrorState
-	(*WatchResponse)(nil),             // 35: understudy.cachesync.v1.WatchResponse
-	(*StatusRequest)(nil),             // 36: understudy.cachesync.v1.StatusRequest
-	(*PeerStatus)(nil),                // 37: understudy.cachesync.v1.PeerStatus
-	(*StatusResponse)(nil),            // 38: understudy.cachesync.v1.StatusResponse
-	(*ShutdownRequest)(nil),           // 39: understudy.cachesync.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),          // 40: understudy.cachesync.v1.ShutdownResponse
-	nil,                               // 41: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	nil,                               // 42: understudy.cachesync.v1.Backlog.CountsEntry
-	nil,                               // 43: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
-	nil,                               // 44: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	nil,                               // 45: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	(*v1.Term)(nil),                   // 46: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 47: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 48: understudy.cluster.v1.Position
-	(*v11.SnapshotChunk)(nil),         // 49: understudy.mirror.v1.SnapshotChunk
-	(*v11.Op)(nil),                    // 50: understudy.mirror.v1.Op
+	(*UseFormatRequest)(nil),          // 3: understudy.cachesync.v1.UseFormatRequest
+	(*UseFormatResponse)(nil),         // 4: understudy.cachesync.v1.UseFormatResponse
+	(*LeadRequest)(nil),               // 5: understudy.cachesync.v1.LeadRequest
+	(*LeadResponse)(nil),              // 6: understudy.cachesync.v1.LeadResponse
+	(*Backlog)(nil),                   // 7: understudy.cachesync.v1.Backlog
+	(*AdoptedRequest)(nil),            // 8: understudy.cachesync.v1.AdoptedRequest
+	(*AdoptedResponse)(nil),           // 9: understudy.cachesync.v1.AdoptedResponse
+	(*FinishedElsewhereRequest)(nil),  // 10: understudy.cachesync.v1.FinishedElsewhereRequest
+	(*FinishedElsewhereResponse)(nil), // 11: understudy.cachesync.v1.FinishedElsewhereResponse
+	(*FinishedMessage)(nil),           // 12: understudy.cachesync.v1.FinishedMessage
+	(*SnapshotRequest)(nil),           // 13: understudy.cachesync.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),          // 14: understudy.cachesync.v1.SnapshotResponse
+	(*EntriesRequest)(nil),            // 15: understudy.cachesync.v1.EntriesRequest
+	(*EntriesResponse)(nil),           // 16: understudy.cachesync.v1.EntriesResponse
+	(*ListedEntry)(nil),               // 17: understudy.cachesync.v1.ListedEntry
+	(*HeldMessages)(nil),              // 18: understudy.cachesync.v1.HeldMessages
+	(*FinishedRequest)(nil),           // 19: understudy.cachesync.v1.FinishedRequest
+	(*FinishedResponse)(nil),          // 20: understudy.cachesync.v1.FinishedResponse
+	(*ReceiptRequest)(nil),            // 21: understudy.cachesync.v1.ReceiptRequest
+	(*ReceiptResponse)(nil),           // 22: understudy.cachesync.v1.ReceiptResponse
+	(*RecordedRequest)(nil),           // 23: understudy.cachesync.v1.RecordedRequest
+	(*RecordedResponse)(nil),          // 24: understudy.cachesync.v1.RecordedResponse
+	(*AskRequest)(nil),                // 25: understudy.cachesync.v1.AskRequest
+	(*AskResponse)(nil),               // 26: understudy.cachesync.v1.AskResponse
+	(*QuestionsRequest)(nil),          // 27: understudy.cachesync.v1.QuestionsRequest
+	(*QuestionsResponse)(nil),         // 28: understudy.cachesync.v1.QuestionsResponse
+	(*LearnRequest)(nil),              // 29: understudy.cachesync.v1.LearnRequest
+	(*LearnResponse)(nil),             // 30: understudy.cachesync.v1.LearnResponse
+	(*FollowRequest)(nil),             // 31: understudy.cachesync.v1.FollowRequest
+	(*FollowResponse)(nil),            // 32: understudy.cachesync.v1.FollowResponse
+	(*CommitRequest)(nil),             // 33: understudy.cachesync.v1.CommitRequest
+	(*CommitResponse)(nil),            // 34: understudy.cachesync.v1.CommitResponse
+	(*WatchRequest)(nil),              // 35: understudy.cachesync.v1.WatchRequest
+	(*MirrorState)(nil),               // 36: understudy.cachesync.v1.MirrorState
+	(*WatchResponse)(nil),             // 37: understudy.cachesync.v1.WatchResponse
+	(*StatusRequest)(nil),             // 38: understudy.cachesync.v1.StatusRequest
+	(*PeerStatus)(nil),                // 39: understudy.cachesync.v1.PeerStatus
+	(*StatusResponse)(nil),            // 40: understudy.cachesync.v1.StatusResponse
+	(*ShutdownRequest)(nil),           // 41: understudy.cachesync.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),          // 42: understudy.cachesync.v1.ShutdownResponse
+	nil,                               // 43: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	nil,                               // 44: understudy.cachesync.v1.Backlog.CountsEntry
+	nil,                               // 45: understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	nil,                               // 46: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	nil,                               // 47: understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	(*v1.Term)(nil),                   // 48: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 49: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 50: understudy.cluster.v1.Position
+	(*v11.SnapshotChunk)(nil),         // 51: understudy.mirror.v1.SnapshotChunk
+	(*v11.Op)(nil),                    // 52: understudy.mirror.v1.Op
+	(*v11.Group)(nil),                 // 53: understudy.mirror.v1.Group
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
-	41, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	46, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	47, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	48, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	46, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
-	5,  // 5: understudy.cachesync.v1.LeadResponse.backlog:type_name -> understudy.cachesync.v1.Backlog
-	42, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
-	47, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
-	10, // 8: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
-	10, // 9: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	48, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
-	49, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
-	15, // 12: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
-	34, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	47, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	48, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
-	16, // 16: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
-	16, // 17: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	46, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	46, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	46, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	50, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
-	50, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
-	0,  // 23: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
-	0,  // 24: understudy.cachesync.v1.CommitResponse.group_results:type_name -> understudy.cachesync.v1.CommitResult
-	43, // 25: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
-	48, // 26: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	46, // 27: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	46, // 28: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	34, // 29: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	48, // 30: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	34, // 31: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	37, // 32: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	44, // 33: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
-	45, // 34: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
-	1,  // 35: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
-	3,  // 36: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
-	29, // 37: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
-	31, // 38: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	33, // 39: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	36, // 40: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
-	6,  // 41: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
-	8,  // 42: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
-	13, // 43: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
-	11, // 44: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
-	17, // 45: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	19, // 46: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
-	21, // 47: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	23, // 48: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	25, // 49: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	27, // 50: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	39, // 51: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 52: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	4,  // 53: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	30, // 54: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	32, // 55: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	35, // 56: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	38, // 57: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	7,  // 58: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	9,  // 59: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	14, // 60: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	12, // 61: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
-	18, // 62: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	20, // 63: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
-	22, // 64: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	24, // 65: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	26, // 66: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	28, // 67: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	40, // 68: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	52, // [52:69] is the sub-list for method output_type
-	35, // [35:52] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	43, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	48, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	49, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	50, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	48, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	7,  // 5: understudy.cachesync.v1.LeadResponse.backlog:type_name -> understudy.cachesync.v1.Backlog
+	44, // 6: understudy.cachesync.v1.Backlog.counts:type_name -> understudy.cachesync.v1.Backlog.CountsEntry
+	49, // 7: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	12, // 8: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
+	12, // 9: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
+	50, // 10: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	51, // 11: understudy.cachesync.v1.SnapshotResponse.chunk:type_name -> understudy.mirror.v1.SnapshotChunk
+	17, // 12: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
+	36, // 13: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	49, // 14: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	50, // 15: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	18, // 16: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
+	18, // 17: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
+	48, // 18: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	48, // 19: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	48, // 20: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	52, // 21: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	52, // 22: understudy.cachesync.v1.CommitRequest.group:type_name -> understudy.mirror.v1.Op
+	53, // 23: understudy.cachesync.v1.CommitRequest.packed:type_name -> understudy.mirror.v1.Group
+	0,  // 24: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
+	0,  // 25: understudy.cachesync.v1.CommitResponse.group_results:type_name -> understudy.cachesync.v1.CommitResult
+	45, // 26: understudy.cachesync.v1.CommitResponse.group_errors:type_name -> understudy.cachesync.v1.CommitResponse.GroupErrorsEntry
+	50, // 27: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	48, // 28: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	48, // 29: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	36, // 30: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	50, // 31: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	36, // 32: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	39, // 33: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	46, // 34: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	47, // 35: understudy.cachesync.v1.StatusResponse.dedupe_reach_nanos:type_name -> understudy.cachesync.v1.StatusResponse.DedupeReachNanosEntry
+	1,  // 36: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
+	5,  // 37: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
+	31, // 38: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
+	33, // 39: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
+	35, // 40: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	38, // 41: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	8,  // 42: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
+	10, // 43: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
+	15, // 44: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
+	13, // 45: understudy.cachesync.v1.CacheSyncService.Snapshot:input_type -> understudy.cachesync.v1.SnapshotRequest
+	19, // 46: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
+	21, // 47: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	23, // 48: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	25, // 49: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	27, // 50: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	29, // 51: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	3,  // 52: understudy.cachesync.v1.CacheSyncService.UseFormat:input_type -> understudy.cachesync.v1.UseFormatRequest
+	41, // 53: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 54: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	6,  // 55: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	32, // 56: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	34, // 57: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	37, // 58: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	40, // 59: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	9,  // 60: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	11, // 61: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	16, // 62: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	14, // 63: understudy.cachesync.v1.CacheSyncService.Snapshot:output_type -> understudy.cachesync.v1.SnapshotResponse
+	20, // 64: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	22, // 65: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	24, // 66: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	26, // 67: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	28, // 68: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	30, // 69: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	4,  // 70: understudy.cachesync.v1.CacheSyncService.UseFormat:output_type -> understudy.cachesync.v1.UseFormatResponse
+	42, // 71: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	54, // [54:72] is the sub-list for method output_type
+	36, // [36:54] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_understudy_cachesync_v1_cachesync_proto_init() }
@@ -2863,14 +2974,14 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 	if File_understudy_cachesync_v1_cachesync_proto != nil {
 		return
 	}
-	file_understudy_cachesync_v1_cachesync_proto_msgTypes[37].OneofWrappers = []any{}
+	file_understudy_cachesync_v1_cachesync_proto_msgTypes[39].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   45,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -37,6 +37,7 @@ const (
 	CacheSyncService_Ask_FullMethodName               = "/understudy.cachesync.v1.CacheSyncService/Ask"
 	CacheSyncService_Questions_FullMethodName         = "/understudy.cachesync.v1.CacheSyncService/Questions"
 	CacheSyncService_Learn_FullMethodName             = "/understudy.cachesync.v1.CacheSyncService/Learn"
+	CacheSyncService_UseFormat_FullMethodName         = "/understudy.cachesync.v1.CacheSyncService/UseFormat"
 	CacheSyncService_Shutdown_FullMethodName          = "/understudy.cachesync.v1.CacheSyncService/Shutdown"
 )
 
@@ -80,6 +81,8 @@ type CacheSyncServiceClient interface {
 	Questions(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[QuestionsRequest, QuestionsResponse], error)
 	// Learn tells a mirror that has an address in its state where the mirrors of the other nodes are.
 	Learn(ctx context.Context, in *LearnRequest, opts ...grpc.CallOption) (*LearnResponse, error)
+	// UseFormat reports the newest format version that all nodes support, and each change of it.
+	UseFormat(ctx context.Context, in *UseFormatRequest, opts ...grpc.CallOption) (*UseFormatResponse, error)
 	// Shutdown says goodbye to the peers and flushes. The process is ended after the answer.
 	Shutdown(ctx context.Context, in *ShutdownRequest, opts ...grpc.CallOption) (*ShutdownResponse, error)
 }
@@ -312,6 +315,16 @@ func (c *cacheSyncServiceClient) Learn(ctx context.Context, in *LearnRequest, op
 	return out, nil
 }
 
+func (c *cacheSyncServiceClient) UseFormat(ctx context.Context, in *UseFormatRequest, opts ...grpc.CallOption) (*UseFormatResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UseFormatResponse)
+	err := c.cc.Invoke(ctx, CacheSyncService_UseFormat_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *cacheSyncServiceClient) Shutdown(ctx context.Context, in *ShutdownRequest, opts ...grpc.CallOption) (*ShutdownResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ShutdownResponse)
@@ -362,6 +375,8 @@ type CacheSyncServiceServer interface {
 	Questions(grpc.BidiStreamingServer[QuestionsRequest, QuestionsResponse]) error
 	// Learn tells a mirror that has an address in its state where the mirrors of the other nodes are.
 	Learn(context.Context, *LearnRequest) (*LearnResponse, error)
+	// UseFormat reports the newest format version that all nodes support, and each change of it.
+	UseFormat(context.Context, *UseFormatRequest) (*UseFormatResponse, error)
 	// Shutdown says goodbye to the peers and flushes. The process is ended after the answer.
 	Shutdown(context.Context, *ShutdownRequest) (*ShutdownResponse, error)
 	mustEmbedUnimplementedCacheSyncServiceServer()
@@ -421,6 +436,9 @@ func (UnimplementedCacheSyncServiceServer) Questions(grpc.BidiStreamingServer[Qu
 }
 func (UnimplementedCacheSyncServiceServer) Learn(context.Context, *LearnRequest) (*LearnResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Learn not implemented")
+}
+func (UnimplementedCacheSyncServiceServer) UseFormat(context.Context, *UseFormatRequest) (*UseFormatResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UseFormat not implemented")
 }
 func (UnimplementedCacheSyncServiceServer) Shutdown(context.Context, *ShutdownRequest) (*ShutdownResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Shutdown not implemented")
@@ -670,6 +688,24 @@ func _CacheSyncService_Learn_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CacheSyncService_UseFormat_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UseFormatRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CacheSyncServiceServer).UseFormat(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CacheSyncService_UseFormat_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CacheSyncServiceServer).UseFormat(ctx, req.(*UseFormatRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _CacheSyncService_Shutdown_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ShutdownRequest)
 	if err := dec(in); err != nil {
@@ -726,6 +762,10 @@ var CacheSyncService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Learn",
 			Handler:    _CacheSyncService_Learn_Handler,
+		},
+		{
+			MethodName: "UseFormat",
+			Handler:    _CacheSyncService_UseFormat_Handler,
 		},
 		{
 			MethodName: "Shutdown",

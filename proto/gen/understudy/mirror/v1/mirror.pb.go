@@ -582,6 +582,83 @@ func (x *LogEntry) GetOp() *Op {
 	return nil
 }
 
+// Group is consecutive changes of one term, with their shared parts once. Package internal/loggroup writes and expands it.
+type Group struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Count uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The changes without their ids, receipts and payloads. Many share one header.
+	Headers []*Op `protobuf:"bytes,2,rep,name=headers,proto3" json:"headers,omitempty"`
+	// One block in the S2 format, with a row for each change. Numbers are varints, and a text follows its length:
+	//
+	//	row     = header's index, message id, receipt, [payload if the header has one]
+	//	payload = 0, piece
+	//	        | excerpt's length, its offset in the previous payload, its CRC-32 (4 bytes, lowest first), piece before, piece after
+	//	piece   = length + 1, bytes
+	//	        | 0, for the next of large_pieces
+	Rows          []byte   `protobuf:"bytes,3,opt,name=rows,proto3" json:"rows,omitempty"`
+	LargePieces   [][]byte `protobuf:"bytes,4,rep,name=large_pieces,json=largePieces,proto3" json:"large_pieces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Group) Reset() {
+	*x = Group{}
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Group) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Group) ProtoMessage() {}
+
+func (x *Group) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Group.ProtoReflect.Descriptor instead.
+func (*Group) Descriptor() ([]byte, []int) {
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Group) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Group) GetHeaders() []*Op {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *Group) GetRows() []byte {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *Group) GetLargePieces() [][]byte {
+	if x != nil {
+		return x.LargePieces
+	}
+	return nil
+}
+
 type Hello struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Cluster    string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -597,7 +674,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +686,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +699,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Hello) GetCluster() string {
@@ -678,14 +755,16 @@ type HelloReply struct {
 	// The entries from Hello.position to its own, if it has them all.
 	Tail []*LogEntry `protobuf:"bytes,5,rep,name=tail,proto3" json:"tail,omitempty"`
 	// It understands Batch.tail.
-	TakesTail     bool `protobuf:"varint,6,opt,name=takes_tail,json=takesTail,proto3" json:"takes_tail,omitempty"`
+	TakesTail bool `protobuf:"varint,6,opt,name=takes_tail,json=takesTail,proto3" json:"takes_tail,omitempty"`
+	// It understands Batch.group.
+	TakesGroups   bool `protobuf:"varint,7,opt,name=takes_groups,json=takesGroups,proto3" json:"takes_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HelloReply) Reset() {
 	*x = HelloReply{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +776,7 @@ func (x *HelloReply) String() string {
 func (*HelloReply) ProtoMessage() {}
 
 func (x *HelloReply) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +789,7 @@ func (x *HelloReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HelloReply.ProtoReflect.Descriptor instead.
 func (*HelloReply) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HelloReply) GetNodeId() string {
@@ -755,6 +834,13 @@ func (x *HelloReply) GetTakesTail() bool {
 	return false
 }
 
+func (x *HelloReply) GetTakesGroups() bool {
+	if x != nil {
+		return x.TakesGroups
+	}
+	return false
+}
+
 // InSyncSet is the recorded set of nodes that hold everything committed. Of two the one of the higher term, then
 // of the higher version, is valid.
 type InSyncSet struct {
@@ -771,7 +857,7 @@ type InSyncSet struct {
 
 func (x *InSyncSet) Reset() {
 	*x = InSyncSet{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +869,7 @@ func (x *InSyncSet) String() string {
 func (*InSyncSet) ProtoMessage() {}
 
 func (x *InSyncSet) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +882,7 @@ func (x *InSyncSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InSyncSet.ProtoReflect.Descriptor instead.
 func (*InSyncSet) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InSyncSet) GetTerm() *v1.Term {
@@ -838,7 +924,7 @@ type Seals struct {
 
 func (x *Seals) Reset() {
 	*x = Seals{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +936,7 @@ func (x *Seals) String() string {
 func (*Seals) ProtoMessage() {}
 
 func (x *Seals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +949,7 @@ func (x *Seals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seals.ProtoReflect.Descriptor instead.
 func (*Seals) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Seals) GetEnds() []*v1.Position {
@@ -899,7 +985,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +997,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1010,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Done) GetMessageId() string {
@@ -985,7 +1071,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1083,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1096,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotChunk) GetEntries() []*Entry {
@@ -1066,14 +1152,16 @@ type Batch struct {
 	// The index of the first entry. The entries have no positions: they follow one another in the term of the hello.
 	FirstIndex uint64 `protobuf:"varint,4,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
 	// Entries of the previous term, with their positions, in place of a snapshot. Such a batch has nothing else.
-	Tail          []*LogEntry `protobuf:"bytes,5,rep,name=tail,proto3" json:"tail,omitempty"`
+	Tail []*LogEntry `protobuf:"bytes,5,rep,name=tail,proto3" json:"tail,omitempty"`
+	// In place of entries, which only standbys up to 0.5.0 get.
+	Group         *Group `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[11]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1173,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[11]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1186,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Batch) GetEntries() []*LogEntry {
@@ -1136,6 +1224,13 @@ func (x *Batch) GetTail() []*LogEntry {
 	return nil
 }
 
+func (x *Batch) GetGroup() *Group {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
 type ReplicateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -1150,7 +1245,7 @@ type ReplicateRequest struct {
 
 func (x *ReplicateRequest) Reset() {
 	*x = ReplicateRequest{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[12]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1257,7 @@ func (x *ReplicateRequest) String() string {
 func (*ReplicateRequest) ProtoMessage() {}
 
 func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[12]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1270,7 @@ func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRequest.ProtoReflect.Descriptor instead.
 func (*ReplicateRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReplicateRequest) GetBody() isReplicateRequest_Body {
@@ -1244,7 +1339,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[13]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1351,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[13]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1364,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Ack) GetPosition() *v1.Position {
@@ -1290,7 +1385,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1397,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[14]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1410,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Refused) GetTerm() *v1.Term {
@@ -1346,7 +1441,7 @@ type ReplicateResponse struct {
 
 func (x *ReplicateResponse) Reset() {
 	*x = ReplicateResponse{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1453,7 @@ func (x *ReplicateResponse) String() string {
 func (*ReplicateResponse) ProtoMessage() {}
 
 func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[15]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1466,7 @@ func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateResponse.ProtoReflect.Descriptor instead.
 func (*ReplicateResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicateResponse) GetBody() isReplicateResponse_Body {
@@ -1446,7 +1541,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1553,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[16]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1566,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PullRequest) GetCluster() string {
@@ -1525,7 +1620,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1632,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[17]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1645,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PullResponse) GetSnapshot() *SnapshotChunk {
@@ -1570,7 +1665,7 @@ type AnnounceRequest struct {
 
 func (x *AnnounceRequest) Reset() {
 	*x = AnnounceRequest{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1677,7 @@ func (x *AnnounceRequest) String() string {
 func (*AnnounceRequest) ProtoMessage() {}
 
 func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[18]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1690,7 @@ func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceRequest.ProtoReflect.Descriptor instead.
 func (*AnnounceRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AnnounceRequest) GetDatagram() []byte {
@@ -1613,7 +1708,7 @@ type AnnounceResponse struct {
 
 func (x *AnnounceResponse) Reset() {
 	*x = AnnounceResponse{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1720,7 @@ func (x *AnnounceResponse) String() string {
 func (*AnnounceResponse) ProtoMessage() {}
 
 func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[19]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1733,7 @@ func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceResponse.ProtoReflect.Descriptor instead.
 func (*AnnounceResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 // Announcement is the datagram by which peers find each other.
@@ -1675,7 +1770,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1782,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[20]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1795,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Announcement) GetMagic() uint32 {
@@ -1819,7 +1914,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1926,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[21]
+	mi := &file_understudy_mirror_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1939,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{21}
+	return file_understudy_mirror_v1_mirror_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Answered) GetNodeId() string {
@@ -1906,7 +2001,12 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\areceipt\x18\x0e \x01(\tR\areceipt\"q\n" +
 	"\bLogEntry\x12;\n" +
 	"\bposition\x18\x01 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x12(\n" +
-	"\x02op\x18\x02 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\"\xe3\x01\n" +
+	"\x02op\x18\x02 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\"\x88\x01\n" +
+	"\x05Group\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x122\n" +
+	"\aheaders\x18\x02 \x03(\v2\x18.understudy.mirror.v1.OpR\aheaders\x12\x12\n" +
+	"\x04rows\x18\x03 \x01(\fR\x04rows\x12!\n" +
+	"\flarge_pieces\x18\x04 \x03(\fR\vlargePieces\"\xe3\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12/\n" +
@@ -1914,7 +2014,7 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12\x1f\n" +
 	"\vmin_version\x18\x05 \x01(\rR\n" +
 	"minVersion\x12;\n" +
-	"\bposition\x18\x06 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\"\x97\x02\n" +
+	"\bposition\x18\x06 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\"\xba\x02\n" +
 	"\n" +
 	"HelloReply\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12;\n" +
@@ -1924,7 +2024,8 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"firstIndex\x122\n" +
 	"\x04tail\x18\x05 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\x04tail\x12\x1d\n" +
 	"\n" +
-	"takes_tail\x18\x06 \x01(\bR\ttakesTail\"\x9c\x01\n" +
+	"takes_tail\x18\x06 \x01(\bR\ttakesTail\x12!\n" +
+	"\ftakes_groups\x18\a \x01(\bR\vtakesGroups\"\x9c\x01\n" +
 	"\tInSyncSet\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x18\n" +
@@ -1948,14 +2049,15 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x05first\x18\x03 \x01(\bR\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12;\n" +
 	"\bposition\x18\x05 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x121\n" +
-	"\x05seals\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\"\x96\x02\n" +
+	"\x05seals\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.SealsR\x05seals\"\xc9\x02\n" +
 	"\x05Batch\x128\n" +
 	"\aentries\x18\x01 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\aentries\x12=\n" +
 	"\tcommitted\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\tcommitted\x12?\n" +
 	"\vin_sync_set\x18\x03 \x01(\v2\x1f.understudy.mirror.v1.InSyncSetR\tinSyncSet\x12\x1f\n" +
 	"\vfirst_index\x18\x04 \x01(\x04R\n" +
 	"firstIndex\x122\n" +
-	"\x04tail\x18\x05 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\x04tail\"\xc7\x01\n" +
+	"\x04tail\x18\x05 \x03(\v2\x1e.understudy.mirror.v1.LogEntryR\x04tail\x121\n" +
+	"\x05group\x18\x06 \x01(\v2\x1b.understudy.mirror.v1.GroupR\x05group\"\xc7\x01\n" +
 	"\x10ReplicateRequest\x123\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1b.understudy.mirror.v1.HelloH\x00R\x05hello\x12A\n" +
 	"\bsnapshot\x18\x02 \x01(\v2#.understudy.mirror.v1.SnapshotChunkH\x00R\bsnapshot\x123\n" +
@@ -2042,7 +2144,7 @@ func file_understudy_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_understudy_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_understudy_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_understudy_mirror_v1_mirror_proto_goTypes = []any{
 	(OpKind)(0),               // 0: understudy.mirror.v1.OpKind
 	(EntryState)(0),           // 1: understudy.mirror.v1.EntryState
@@ -2051,77 +2153,80 @@ var file_understudy_mirror_v1_mirror_proto_goTypes = []any{
 	(*Op)(nil),                // 4: understudy.mirror.v1.Op
 	(*Entry)(nil),             // 5: understudy.mirror.v1.Entry
 	(*LogEntry)(nil),          // 6: understudy.mirror.v1.LogEntry
-	(*Hello)(nil),             // 7: understudy.mirror.v1.Hello
-	(*HelloReply)(nil),        // 8: understudy.mirror.v1.HelloReply
-	(*InSyncSet)(nil),         // 9: understudy.mirror.v1.InSyncSet
-	(*Seals)(nil),             // 10: understudy.mirror.v1.Seals
-	(*Done)(nil),              // 11: understudy.mirror.v1.Done
-	(*SnapshotChunk)(nil),     // 12: understudy.mirror.v1.SnapshotChunk
-	(*Batch)(nil),             // 13: understudy.mirror.v1.Batch
-	(*ReplicateRequest)(nil),  // 14: understudy.mirror.v1.ReplicateRequest
-	(*Ack)(nil),               // 15: understudy.mirror.v1.Ack
-	(*Refused)(nil),           // 16: understudy.mirror.v1.Refused
-	(*ReplicateResponse)(nil), // 17: understudy.mirror.v1.ReplicateResponse
-	(*PullRequest)(nil),       // 18: understudy.mirror.v1.PullRequest
-	(*PullResponse)(nil),      // 19: understudy.mirror.v1.PullResponse
-	(*AnnounceRequest)(nil),   // 20: understudy.mirror.v1.AnnounceRequest
-	(*AnnounceResponse)(nil),  // 21: understudy.mirror.v1.AnnounceResponse
-	(*Announcement)(nil),      // 22: understudy.mirror.v1.Announcement
-	(*Answered)(nil),          // 23: understudy.mirror.v1.Answered
-	(*v1.Position)(nil),       // 24: understudy.cluster.v1.Position
-	(*v1.Term)(nil),           // 25: understudy.cluster.v1.Term
+	(*Group)(nil),             // 7: understudy.mirror.v1.Group
+	(*Hello)(nil),             // 8: understudy.mirror.v1.Hello
+	(*HelloReply)(nil),        // 9: understudy.mirror.v1.HelloReply
+	(*InSyncSet)(nil),         // 10: understudy.mirror.v1.InSyncSet
+	(*Seals)(nil),             // 11: understudy.mirror.v1.Seals
+	(*Done)(nil),              // 12: understudy.mirror.v1.Done
+	(*SnapshotChunk)(nil),     // 13: understudy.mirror.v1.SnapshotChunk
+	(*Batch)(nil),             // 14: understudy.mirror.v1.Batch
+	(*ReplicateRequest)(nil),  // 15: understudy.mirror.v1.ReplicateRequest
+	(*Ack)(nil),               // 16: understudy.mirror.v1.Ack
+	(*Refused)(nil),           // 17: understudy.mirror.v1.Refused
+	(*ReplicateResponse)(nil), // 18: understudy.mirror.v1.ReplicateResponse
+	(*PullRequest)(nil),       // 19: understudy.mirror.v1.PullRequest
+	(*PullResponse)(nil),      // 20: understudy.mirror.v1.PullResponse
+	(*AnnounceRequest)(nil),   // 21: understudy.mirror.v1.AnnounceRequest
+	(*AnnounceResponse)(nil),  // 22: understudy.mirror.v1.AnnounceResponse
+	(*Announcement)(nil),      // 23: understudy.mirror.v1.Announcement
+	(*Answered)(nil),          // 24: understudy.mirror.v1.Answered
+	(*v1.Position)(nil),       // 25: understudy.cluster.v1.Position
+	(*v1.Term)(nil),           // 26: understudy.cluster.v1.Term
 }
 var file_understudy_mirror_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: understudy.mirror.v1.Op.kind:type_name -> understudy.mirror.v1.OpKind
 	1,  // 1: understudy.mirror.v1.Entry.state:type_name -> understudy.mirror.v1.EntryState
-	24, // 2: understudy.mirror.v1.Entry.position:type_name -> understudy.cluster.v1.Position
-	24, // 3: understudy.mirror.v1.Entry.arrival:type_name -> understudy.cluster.v1.Position
-	24, // 4: understudy.mirror.v1.LogEntry.position:type_name -> understudy.cluster.v1.Position
+	25, // 2: understudy.mirror.v1.Entry.position:type_name -> understudy.cluster.v1.Position
+	25, // 3: understudy.mirror.v1.Entry.arrival:type_name -> understudy.cluster.v1.Position
+	25, // 4: understudy.mirror.v1.LogEntry.position:type_name -> understudy.cluster.v1.Position
 	4,  // 5: understudy.mirror.v1.LogEntry.op:type_name -> understudy.mirror.v1.Op
-	25, // 6: understudy.mirror.v1.Hello.term:type_name -> understudy.cluster.v1.Term
-	24, // 7: understudy.mirror.v1.Hello.position:type_name -> understudy.cluster.v1.Position
-	24, // 8: understudy.mirror.v1.HelloReply.position:type_name -> understudy.cluster.v1.Position
-	9,  // 9: understudy.mirror.v1.HelloReply.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
-	6,  // 10: understudy.mirror.v1.HelloReply.tail:type_name -> understudy.mirror.v1.LogEntry
-	25, // 11: understudy.mirror.v1.InSyncSet.term:type_name -> understudy.cluster.v1.Term
-	24, // 12: understudy.mirror.v1.Seals.ends:type_name -> understudy.cluster.v1.Position
-	25, // 13: understudy.mirror.v1.Seals.from:type_name -> understudy.cluster.v1.Term
-	24, // 14: understudy.mirror.v1.Done.position:type_name -> understudy.cluster.v1.Position
-	5,  // 15: understudy.mirror.v1.SnapshotChunk.entries:type_name -> understudy.mirror.v1.Entry
-	11, // 16: understudy.mirror.v1.SnapshotChunk.done:type_name -> understudy.mirror.v1.Done
-	24, // 17: understudy.mirror.v1.SnapshotChunk.position:type_name -> understudy.cluster.v1.Position
-	10, // 18: understudy.mirror.v1.SnapshotChunk.seals:type_name -> understudy.mirror.v1.Seals
-	6,  // 19: understudy.mirror.v1.Batch.entries:type_name -> understudy.mirror.v1.LogEntry
-	24, // 20: understudy.mirror.v1.Batch.committed:type_name -> understudy.cluster.v1.Position
-	9,  // 21: understudy.mirror.v1.Batch.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
-	6,  // 22: understudy.mirror.v1.Batch.tail:type_name -> understudy.mirror.v1.LogEntry
-	7,  // 23: understudy.mirror.v1.ReplicateRequest.hello:type_name -> understudy.mirror.v1.Hello
-	12, // 24: understudy.mirror.v1.ReplicateRequest.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
-	13, // 25: understudy.mirror.v1.ReplicateRequest.batch:type_name -> understudy.mirror.v1.Batch
-	24, // 26: understudy.mirror.v1.Ack.position:type_name -> understudy.cluster.v1.Position
-	25, // 27: understudy.mirror.v1.Refused.term:type_name -> understudy.cluster.v1.Term
-	8,  // 28: understudy.mirror.v1.ReplicateResponse.hello:type_name -> understudy.mirror.v1.HelloReply
-	15, // 29: understudy.mirror.v1.ReplicateResponse.ack:type_name -> understudy.mirror.v1.Ack
-	16, // 30: understudy.mirror.v1.ReplicateResponse.refused:type_name -> understudy.mirror.v1.Refused
-	25, // 31: understudy.mirror.v1.PullRequest.term:type_name -> understudy.cluster.v1.Term
-	10, // 32: understudy.mirror.v1.PullRequest.seals:type_name -> understudy.mirror.v1.Seals
-	24, // 33: understudy.mirror.v1.PullRequest.position:type_name -> understudy.cluster.v1.Position
-	12, // 34: understudy.mirror.v1.PullResponse.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
-	25, // 35: understudy.mirror.v1.Announcement.set_term:type_name -> understudy.cluster.v1.Term
-	23, // 36: understudy.mirror.v1.Announcement.answers:type_name -> understudy.mirror.v1.Answered
-	14, // 37: understudy.mirror.v1.PeerService.Replicate:input_type -> understudy.mirror.v1.ReplicateRequest
-	18, // 38: understudy.mirror.v1.PeerService.Pull:input_type -> understudy.mirror.v1.PullRequest
-	20, // 39: understudy.mirror.v1.PeerService.Announce:input_type -> understudy.mirror.v1.AnnounceRequest
-	2,  // 40: understudy.mirror.v1.PeerService.Ask:input_type -> understudy.mirror.v1.AskRequest
-	17, // 41: understudy.mirror.v1.PeerService.Replicate:output_type -> understudy.mirror.v1.ReplicateResponse
-	19, // 42: understudy.mirror.v1.PeerService.Pull:output_type -> understudy.mirror.v1.PullResponse
-	21, // 43: understudy.mirror.v1.PeerService.Announce:output_type -> understudy.mirror.v1.AnnounceResponse
-	3,  // 44: understudy.mirror.v1.PeerService.Ask:output_type -> understudy.mirror.v1.AskResponse
-	41, // [41:45] is the sub-list for method output_type
-	37, // [37:41] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	4,  // 6: understudy.mirror.v1.Group.headers:type_name -> understudy.mirror.v1.Op
+	26, // 7: understudy.mirror.v1.Hello.term:type_name -> understudy.cluster.v1.Term
+	25, // 8: understudy.mirror.v1.Hello.position:type_name -> understudy.cluster.v1.Position
+	25, // 9: understudy.mirror.v1.HelloReply.position:type_name -> understudy.cluster.v1.Position
+	10, // 10: understudy.mirror.v1.HelloReply.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
+	6,  // 11: understudy.mirror.v1.HelloReply.tail:type_name -> understudy.mirror.v1.LogEntry
+	26, // 12: understudy.mirror.v1.InSyncSet.term:type_name -> understudy.cluster.v1.Term
+	25, // 13: understudy.mirror.v1.Seals.ends:type_name -> understudy.cluster.v1.Position
+	26, // 14: understudy.mirror.v1.Seals.from:type_name -> understudy.cluster.v1.Term
+	25, // 15: understudy.mirror.v1.Done.position:type_name -> understudy.cluster.v1.Position
+	5,  // 16: understudy.mirror.v1.SnapshotChunk.entries:type_name -> understudy.mirror.v1.Entry
+	12, // 17: understudy.mirror.v1.SnapshotChunk.done:type_name -> understudy.mirror.v1.Done
+	25, // 18: understudy.mirror.v1.SnapshotChunk.position:type_name -> understudy.cluster.v1.Position
+	11, // 19: understudy.mirror.v1.SnapshotChunk.seals:type_name -> understudy.mirror.v1.Seals
+	6,  // 20: understudy.mirror.v1.Batch.entries:type_name -> understudy.mirror.v1.LogEntry
+	25, // 21: understudy.mirror.v1.Batch.committed:type_name -> understudy.cluster.v1.Position
+	10, // 22: understudy.mirror.v1.Batch.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
+	6,  // 23: understudy.mirror.v1.Batch.tail:type_name -> understudy.mirror.v1.LogEntry
+	7,  // 24: understudy.mirror.v1.Batch.group:type_name -> understudy.mirror.v1.Group
+	8,  // 25: understudy.mirror.v1.ReplicateRequest.hello:type_name -> understudy.mirror.v1.Hello
+	13, // 26: understudy.mirror.v1.ReplicateRequest.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
+	14, // 27: understudy.mirror.v1.ReplicateRequest.batch:type_name -> understudy.mirror.v1.Batch
+	25, // 28: understudy.mirror.v1.Ack.position:type_name -> understudy.cluster.v1.Position
+	26, // 29: understudy.mirror.v1.Refused.term:type_name -> understudy.cluster.v1.Term
+	9,  // 30: understudy.mirror.v1.ReplicateResponse.hello:type_name -> understudy.mirror.v1.HelloReply
+	16, // 31: understudy.mirror.v1.ReplicateResponse.ack:type_name -> understudy.mirror.v1.Ack
+	17, // 32: understudy.mirror.v1.ReplicateResponse.refused:type_name -> understudy.mirror.v1.Refused
+	26, // 33: understudy.mirror.v1.PullRequest.term:type_name -> understudy.cluster.v1.Term
+	11, // 34: understudy.mirror.v1.PullRequest.seals:type_name -> understudy.mirror.v1.Seals
+	25, // 35: understudy.mirror.v1.PullRequest.position:type_name -> understudy.cluster.v1.Position
+	13, // 36: understudy.mirror.v1.PullResponse.snapshot:type_name -> understudy.mirror.v1.SnapshotChunk
+	26, // 37: understudy.mirror.v1.Announcement.set_term:type_name -> understudy.cluster.v1.Term
+	24, // 38: understudy.mirror.v1.Announcement.answers:type_name -> understudy.mirror.v1.Answered
+	15, // 39: understudy.mirror.v1.PeerService.Replicate:input_type -> understudy.mirror.v1.ReplicateRequest
+	19, // 40: understudy.mirror.v1.PeerService.Pull:input_type -> understudy.mirror.v1.PullRequest
+	21, // 41: understudy.mirror.v1.PeerService.Announce:input_type -> understudy.mirror.v1.AnnounceRequest
+	2,  // 42: understudy.mirror.v1.PeerService.Ask:input_type -> understudy.mirror.v1.AskRequest
+	18, // 43: understudy.mirror.v1.PeerService.Replicate:output_type -> understudy.mirror.v1.ReplicateResponse
+	20, // 44: understudy.mirror.v1.PeerService.Pull:output_type -> understudy.mirror.v1.PullResponse
+	22, // 45: understudy.mirror.v1.PeerService.Announce:output_type -> understudy.mirror.v1.AnnounceResponse
+	3,  // 46: understudy.mirror.v1.PeerService.Ask:output_type -> understudy.mirror.v1.AskResponse
+	43, // [43:47] is the sub-list for method output_type
+	39, // [39:43] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_understudy_mirror_v1_mirror_proto_init() }
@@ -2129,12 +2234,12 @@ func file_understudy_mirror_v1_mirror_proto_init() {
 	if File_understudy_mirror_v1_mirror_proto != nil {
 		return
 	}
-	file_understudy_mirror_v1_mirror_proto_msgTypes[12].OneofWrappers = []any{
+	file_understudy_mirror_v1_mirror_proto_msgTypes[13].OneofWrappers = []any{
 		(*ReplicateRequest_Hello)(nil),
 		(*ReplicateRequest_Snapshot)(nil),
 		(*ReplicateRequest_Batch)(nil),
 	}
-	file_understudy_mirror_v1_mirror_proto_msgTypes[15].OneofWrappers = []any{
+	file_understudy_mirror_v1_mirror_proto_msgTypes[16].OneofWrappers = []any{
 		(*ReplicateResponse_Hello)(nil),
 		(*ReplicateResponse_Ack)(nil),
 		(*ReplicateResponse_Refused)(nil),
@@ -2145,7 +2250,7 @@ func file_understudy_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_mirror_v1_mirror_proto_rawDesc), len(file_understudy_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -141,6 +141,104 @@ func (x *StoredPromise) GetInSyncSet() *InSyncSet {
 	return nil
 }
 
+// StoredGroup is one record of the log that continues the stored table.
+type StoredGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         *v1.Position           `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"`
+	Group         *Group                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredGroup) Reset() {
+	*x = StoredGroup{}
+	mi := &file_understudy_mirror_v1_store_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredGroup) ProtoMessage() {}
+
+func (x *StoredGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_mirror_v1_store_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredGroup.ProtoReflect.Descriptor instead.
+func (*StoredGroup) Descriptor() ([]byte, []int) {
+	return file_understudy_mirror_v1_store_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StoredGroup) GetFirst() *v1.Position {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *StoredGroup) GetGroup() *Group {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+// StoredBlock is consecutive ids of the dedupe window. It is stored in place of a Done, so the two share no field number.
+type StoredBlock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []*Done                `protobuf:"bytes,15,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredBlock) Reset() {
+	*x = StoredBlock{}
+	mi := &file_understudy_mirror_v1_store_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredBlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredBlock) ProtoMessage() {}
+
+func (x *StoredBlock) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_mirror_v1_store_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredBlock.ProtoReflect.Descriptor instead.
+func (*StoredBlock) Descriptor() ([]byte, []int) {
+	return file_understudy_mirror_v1_store_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StoredBlock) GetIds() []*Done {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 var File_understudy_mirror_v1_store_proto protoreflect.FileDescriptor
 
 const file_understudy_mirror_v1_store_proto_rawDesc = "" +
@@ -154,7 +252,12 @@ const file_understudy_mirror_v1_store_proto_rawDesc = "" +
 	"\aentries\x18\x03 \x01(\x04R\aentries\"\x89\x01\n" +
 	"\rStoredPromise\x127\n" +
 	"\bpromised\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\bpromised\x12?\n" +
-	"\vin_sync_set\x18\x02 \x01(\v2\x1f.understudy.mirror.v1.InSyncSetR\tinSyncSetB\xe5\x01\n" +
+	"\vin_sync_set\x18\x02 \x01(\v2\x1f.understudy.mirror.v1.InSyncSetR\tinSyncSet\"w\n" +
+	"\vStoredGroup\x125\n" +
+	"\x05first\x18\x01 \x01(\v2\x1f.understudy.cluster.v1.PositionR\x05first\x121\n" +
+	"\x05group\x18\x02 \x01(\v2\x1b.understudy.mirror.v1.GroupR\x05group\";\n" +
+	"\vStoredBlock\x12,\n" +
+	"\x03ids\x18\x0f \x03(\v2\x1a.understudy.mirror.v1.DoneR\x03idsB\xe5\x01\n" +
 	"\x18com.understudy.mirror.v1B\n" +
 	"StoreProtoP\x01ZKgithub.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1;mirrorv1\xa2\x02\x03UMX\xaa\x02\x14Understudy.Mirror.V1\xca\x02\x14Understudy\\Mirror\\V1\xe2\x02 Understudy\\Mirror\\V1\\GPBMetadata\xea\x02\x16Understudy::Mirror::V1b\x06proto3"
 
@@ -170,23 +273,30 @@ func file_understudy_mirror_v1_store_proto_rawDescGZIP() []byte {
 	return file_understudy_mirror_v1_store_proto_rawDescData
 }
 
-var file_understudy_mirror_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_understudy_mirror_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_understudy_mirror_v1_store_proto_goTypes = []any{
 	(*StoredTable)(nil),   // 0: understudy.mirror.v1.StoredTable
 	(*StoredPromise)(nil), // 1: understudy.mirror.v1.StoredPromise
-	(*v1.Position)(nil),   // 2: understudy.cluster.v1.Position
-	(*v1.Term)(nil),       // 3: understudy.cluster.v1.Term
-	(*InSyncSet)(nil),     // 4: understudy.mirror.v1.InSyncSet
+	(*StoredGroup)(nil),   // 2: understudy.mirror.v1.StoredGroup
+	(*StoredBlock)(nil),   // 3: understudy.mirror.v1.StoredBlock
+	(*v1.Position)(nil),   // 4: understudy.cluster.v1.Position
+	(*v1.Term)(nil),       // 5: understudy.cluster.v1.Term
+	(*InSyncSet)(nil),     // 6: understudy.mirror.v1.InSyncSet
+	(*Group)(nil),         // 7: understudy.mirror.v1.Group
+	(*Done)(nil),          // 8: understudy.mirror.v1.Done
 }
 var file_understudy_mirror_v1_store_proto_depIdxs = []int32{
-	2, // 0: understudy.mirror.v1.StoredTable.position:type_name -> understudy.cluster.v1.Position
-	3, // 1: understudy.mirror.v1.StoredPromise.promised:type_name -> understudy.cluster.v1.Term
-	4, // 2: understudy.mirror.v1.StoredPromise.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 0: understudy.mirror.v1.StoredTable.position:type_name -> understudy.cluster.v1.Position
+	5, // 1: understudy.mirror.v1.StoredPromise.promised:type_name -> understudy.cluster.v1.Term
+	6, // 2: understudy.mirror.v1.StoredPromise.in_sync_set:type_name -> understudy.mirror.v1.InSyncSet
+	4, // 3: understudy.mirror.v1.StoredGroup.first:type_name -> understudy.cluster.v1.Position
+	7, // 4: understudy.mirror.v1.StoredGroup.group:type_name -> understudy.mirror.v1.Group
+	8, // 5: understudy.mirror.v1.StoredBlock.ids:type_name -> understudy.mirror.v1.Done
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_understudy_mirror_v1_store_proto_init() }
@@ -201,7 +311,7 @@ func file_understudy_mirror_v1_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_mirror_v1_store_proto_rawDesc), len(file_understudy_mirror_v1_store_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

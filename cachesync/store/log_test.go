@@ -1,0 +1,63 @@
+package store_test
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
+)
+
+// groupedRecords counts the records of a closed store that version 0.5.0 cannot read.
+func groupedRecords(t *testing.T, fs vfs.FS) (log, blocks int) {
+	t.Helper()
+	db, err := pebble.Open(dir+"/v1", &pebble.Options{FS: fs, ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	records, err := db.NewIter(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer records.Close()
+	for records.First(); records.Valid(); records.Next() {
+		var id mirrorv1.Done
+		switch key := records.Key(); {
+		case key[0] == 'p' && key[9] == 0xff:
+			log++
+		case key[0] == 'f' && (id.UnmarshalVT(records.Value()) != nil || id.GetMessageId() == ""):
+			blocks++
+		}
+	}
+	return log, blocks
+}
+
+// The format version of a cluster falls when an older node returns. Each node can then be rolled back again.
+func TestGroupingFollowsTheFormatVersion(t *testing.T) {
+	fs, w := vfs.NewMem(), newWriter(8)
+	for round, grouping := range []bool{false, true, true, false, true, false, false} {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			s := open(t, fs)
+			table, _, err := load(s)
+			if err != nil || !reflect.DeepEqual(contents(table), contents(w.table)) {
+				t.Errorf("the loaded table differs: %v", err)
+			}
+			if err := s.SetGrouping(grouping); err != nil {
+				t.Error(err)
+			}
+			for _, size := range []int{3000, 2, 3} { // the first write is a checkpoint
+				if err := s.Append(w.group(t, size)); err != nil {
+					t.Error(err)
+				}
+			}
+			closeStore(t, s)
+			if log, blocks := groupedRecords(t, fs); log > 0 != grouping || blocks > 0 != grouping {
+				t.Errorf("with grouping %t, the store has %d records of the log and %d blocks", grouping, log, blocks)
+			}
+		})
+	}
+}

@@ -1,0 +1,34 @@
+// Package logentry has the entry of the mirror's log, which the ledger applies and package loggroup encodes.
+package logentry
+
+import (
+	"hash/crc32"
+
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// Entry is one operation and its position in the log.
+type Entry struct {
+	Position cluster.Position
+	Op       cluster.Op
+	Excerpt  Excerpt
+}
+
+// Size returns the approximate size of the entry in memory, in bytes.
+func (e *Entry) Size() int { return e.Op.Size() }
+
+// Excerpt is a range of an operation's payload that is also in the payload which it replaces. Every replica has those bytes, so they need
+// not be sent or stored again. There is no excerpt if Length is 0.
+type Excerpt struct {
+	// At is the offset in the new payload, and From the offset in the old one.
+	At, From, Length uint32
+	// Checksum is the CRC-32 of the bytes. It detects a replica whose payload differs from the writer's.
+	Checksum uint32
+	// Omitted is set while the new payload lacks the bytes. The ledger inserts them.
+	Omitted bool
+}
+
+// NewExcerpt returns the excerpt for content at these offsets.
+func NewExcerpt(content []byte, at, from int) Excerpt {
+	return Excerpt{At: uint32(at), From: uint32(from), Length: uint32(len(content)), Checksum: crc32.ChecksumIEEE(content)}
+}
