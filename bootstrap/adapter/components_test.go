@@ -438,7 +438,7 @@ func slowly(ctx context.Context, b *batch) ([]ports.Batch, error) {
 	return []ports.Batch{b}, nil
 }
 
-func (c codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64) ([]byte, error) {
+func (c codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64, _ int) ([]byte, error) {
 	payload, err := c.Marshal(batches, format)
 	if int64(len(payload)) > limit {
 		return nil, ports.ErrPayloadTooLarge

@@ -39,7 +39,7 @@ func TestOversizedSplitIsRefusedWithoutEncoding(t *testing.T) {
 	split := rows(count)
 	split.SetMeta("name", strings.Repeat("x", 100))
 	allocations := testing.AllocsPerRun(5, func() {
-		if _, err := (message.Codec{}).MarshalUpTo([]ports.Batch{split}, component.FormatNewest, count*100); !errors.Is(err, ports.ErrPayloadTooLarge) {
+		if _, err := (message.Codec{}).MarshalUpTo([]ports.Batch{split}, component.FormatNewest, count*100, 0); !errors.Is(err, ports.ErrPayloadTooLarge) {
 			t.Errorf("got %v, want ErrPayloadTooLarge", err)
 		}
 	})

@@ -131,7 +131,7 @@ func (fakeCodec) Marshal(batches []ports.Batch, _ ports.FormatVersion) ([]byte, 
 	return appendLine(nil, "b", text), err
 }
 
-func (c fakeCodec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, _ int64) ([]byte, error) {
+func (c fakeCodec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, _ int64, _ int) ([]byte, error) {
 	return c.Marshal(batches, format)
 }
 

@@ -41,6 +41,13 @@ func Decode(codec ports.Codec, encoded []byte) (batches []ports.Batch, err error
 	return batches, nil
 }
 
+const (
+	// framing is at least what the codec adds to an original and an envelope.
+	framing = 16
+	// maxSpare is the largest original for which memory is allocated before it is known to fit into the mirror.
+	maxSpare = 1 << 20
+)
+
 // encoder encodes the snapshots of one message. An encoded snapshot consists of the batches, optionally an original, and the envelope.
 type encoder struct {
 	*Options
@@ -63,8 +70,9 @@ func (e *encoder) encode(s Snapshot, envelope *record.Envelope) (encoded []byte,
 		return s.encoded, nil
 	}
 	defer ports.Recover("encoding for the mirror", &err)
-	encoded, err = e.Codec.Marshal(s.batches, e.format)
-	return e.complete(encoded, e.forOnError, envelope.Encode()), err
+	encodedEnvelope := envelope.Encode()
+	encoded, err = e.Codec.MarshalUpTo(s.batches, e.format, math.MaxInt64, len(e.forOnError)+len(encodedEnvelope)+framing)
+	return e.complete(encoded, e.forOnError, encodedEnvelope), err
 }
 
 // encodeResult returns the snapshot of the result of a service. original may be nil, and is added if there is room for it. If the batches
@@ -77,7 +85,11 @@ func (e *encoder) encodeResult(batches []ports.Batch, envelope *record.Envelope,
 	if awaited && len(envelope.Uncaught) > 0 { // complete leaves those out if necessary
 		room += int64(len(encodedEnvelope) - len(envelope.WithoutUncaught().Encode()))
 	}
-	encoded, err := e.Codec.MarshalUpTo(batches, e.format, room)
+	spare := len(e.forOnError)
+	if len(original) <= maxSpare {
+		spare = max(spare, len(original))
+	}
+	encoded, err := e.Codec.MarshalUpTo(batches, e.format, room, spare+len(encodedEnvelope)+framing)
 	if err != nil {
 		return Snapshot{batches: batches}, err
 	}
@@ -92,7 +104,6 @@ func (e *encoder) encodeResult(batches []ports.Batch, envelope *record.Envelope,
 // complete appends an original, unless that is nil, and the envelope to encoded batches. Envelope.Uncaught is left out if the mirror has
 // no room for it.
 func (e *encoder) complete(encoded, original, envelope []byte) []byte {
-	const framing = 16
 	if encoded == nil {
 		return nil
 	}

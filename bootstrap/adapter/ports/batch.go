@@ -69,8 +69,9 @@ type Codec interface {
 	Format(payload []byte) FormatVersion
 	// Parts counts the parts in a payload; 0 if the payload is not valid.
 	Parts(payload []byte) int
-	// MarshalUpTo is Marshal, but returns ErrPayloadTooLarge if the payload would have more than limit bytes.
-	MarshalUpTo(batches []Batch, format FormatVersion, limit int64) ([]byte, error)
+	// MarshalUpTo is Marshal, but returns ErrPayloadTooLarge if the payload would have more than limit bytes. The caller can append
+	// spare bytes without a copy.
+	MarshalUpTo(batches []Batch, format FormatVersion, limit int64, spare int) ([]byte, error)
 	// WithOriginal appends the payload of the message as it was received to one that has none. Unmarshal ignores it.
 	WithOriginal(payload, original []byte) []byte
 	// Original returns what WithOriginal has appended, or nil.

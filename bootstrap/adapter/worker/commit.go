@@ -46,7 +46,11 @@ func (t *task) reception() cluster.Op {
 
 // offer sends the changes of tasks in one commit, and returns the results of each. withProducing allows flow.Receive.Producing.
 func (l *Loop) offer(ctx context.Context, withProducing bool, tasks ...*task) [][]ports.CommitResult {
-	ops, counts := make([]cluster.Op, 0, len(tasks)), make([]int, len(tasks))
+	expected := len(tasks)
+	for _, t := range tasks {
+		expected += len(t.deferred)
+	}
+	ops, counts := make([]cluster.Op, 0, expected), make([]int, len(tasks))
 	for i, t := range tasks {
 		own := t.changes()
 		if !t.offered && t.delivery != nil && t.delivery.Persist != nil {

@@ -30,11 +30,16 @@ type noteSet struct {
 }
 
 // lineage returns the id of a message, followed by those of the messages that it was split off.
-func lineage(id string) []string {
-	if part, is := record.ParsePartID(id); is {
-		return append([]string{id}, lineage(part.Parent)...)
+func lineage(id string) []string { return appendAncestors([]string{id}) }
+
+func appendAncestors(ids []string) []string {
+	for {
+		part, is := record.ParsePartID(ids[len(ids)-1])
+		if !is {
+			return ids
+		}
+		ids = append(ids, part.Parent)
 	}
-	return []string{id}
 }
 
 // setLocked returns the notes of a message that is about to write one.

@@ -13,16 +13,13 @@ import (
 // would double its memory.
 const keptParts = 1024
 
-// Room between these bounds saves the copy of a payload when its envelope is appended.
-const leastEnvelopeRoom, envelopeRoom = 256, 2048
-
 // Marshal gives the payload of a message.
 func (c Codec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
-	return c.MarshalUpTo(batches, format, math.MaxInt64)
+	return c.MarshalUpTo(batches, format, math.MaxInt64, 0)
 }
 
 // MarshalUpTo implements ports.Codec. It measures the payload first, and then writes it into a buffer of that size.
-func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64) ([]byte, error) {
+func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64, spare int) ([]byte, error) {
 	type measured struct {
 		*Batch
 		size int
@@ -63,7 +60,7 @@ func (Codec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limi
 		return nil, ports.ErrPayloadTooLarge
 	}
 
-	payload := make([]byte, 0, total+min(max(total/4, leastEnvelopeRoom), envelopeRoom))
+	payload := make([]byte, 0, total+spare)
 	for _, batch := range all {
 		payload = appendLength(payload, fieldBatches, batch.size)
 		for _, message := range batch.messages {

@@ -62,15 +62,25 @@ func (m *encodedMeta) size() int { return sizeOfBytes(len(m.key)) + 2 + sizeOfBy
 
 // marshalMetadata returns the metadata in the order of its keys.
 func marshalMetadata(message *service.Message) ([]byte, error) {
-	all, size := make([]encodedMeta, 0, 16), 0
+	var first [16]encodedMeta // a slice to which the walk appends would be on the heap
+	var further []encodedMeta
+	count, size := 0, 0
 	err := message.MetaWalkMut(func(key string, value any) error {
 		if err := checkContainer(value); err != nil {
 			return err
 		}
 		meta := marshalMeta(message, key, value)
-		all, size = append(all, meta), size+sizeOfBytes(meta.size())
+		size += sizeOfBytes(meta.size())
+		if count < len(first) {
+			first[count] = meta
+			count++
+		} else {
+			further = append(further, meta)
+		}
 		return nil
 	})
+	all := slices.Grow(first[:count], len(further))
+	all = append(all, further...)
 	sorted := make([]*encodedMeta, 0, 16) // pointers are cheaper to move
 	for i := range all {
 		sorted = append(sorted, &all[i])

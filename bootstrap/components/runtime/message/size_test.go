@@ -121,9 +121,9 @@ func TestMarshalUpTo(t *testing.T) {
 		if !bytes.Equal(payload, again) || cap(payload) > len(payload)+4096 || string(parsed.GetBatches()[2].GetParts()[1499].GetMeta()[0].GetValue()) != "1499" {
 			t.Errorf("forms %d: %d bytes in a buffer of %d; package proto writes %d", forms, len(payload), cap(payload), len(again))
 		}
-		_, err = message.Codec{}.MarshalUpTo(batches, forms, int64(len(payload)))
+		_, err = message.Codec{}.MarshalUpTo(batches, forms, int64(len(payload)), 0)
 		must(t, err)
-		if _, err := (message.Codec{}).MarshalUpTo(batches, forms, int64(len(payload)-1)); !errors.Is(err, ports.ErrPayloadTooLarge) {
+		if _, err := (message.Codec{}).MarshalUpTo(batches, forms, int64(len(payload)-1), 0); !errors.Is(err, ports.ErrPayloadTooLarge) {
 			t.Errorf("one byte above the limit: %v", err)
 		}
 	}
