@@ -32,11 +32,16 @@ const uppercase = "[{mapping: root = content().uppercase()}]"
 // untuned starts the recommended set-up with one workflow, in which DIR is the folder of the cluster.
 func untuned(tb testing.TB, workflow string) *cluster.Cluster {
 	tb.Helper()
+	return untunedWith(tb, binaries(tb), workflow)
+}
+
+func untunedWith(tb testing.TB, programs cluster.Binaries, workflow string) *cluster.Cluster {
+	tb.Helper()
 	dir, err := os.MkdirTemp("", "us") //nolint:usetesting // that of the test is too long for the sockets
 	check(tb, err)
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
 	adapter := "adapter: {id: e2e, compatibility: '0.5', channels: [{workflows: [{" + strings.ReplaceAll(workflow, "DIR", dir) + "}]}]}"
-	c := newCluster(tb, cluster.Options{Dir: dir, Adapter: adapter}.Recommended())
+	c := newCluster(tb, cluster.Options{Binaries: programs, Dir: dir, Adapter: adapter}.Recommended())
 	up(tb, c)
 	return c
 }
@@ -112,9 +117,14 @@ func linesIn(file string) func() int {
 	}
 }
 
+const linesWorkflow = "consumer: {fs: {directory: DIR/in, records: lines}}, services: " + uppercase + ", producer: {file: {path: DIR/out.txt, codec: lines}}"
+
 func linesJob(tb testing.TB) job {
 	tb.Helper()
-	c := untuned(tb, "consumer: {fs: {directory: DIR/in, records: lines}}, services: "+uppercase+", producer: {file: {path: DIR/out.txt, codec: lines}}")
+	return linesJobOn(untuned(tb, linesWorkflow))
+}
+
+func linesJobOn(c *cluster.Cluster) job {
 	rest := strings.Repeat("x", *lineBytes-10)
 	return job{Cluster: c, record: func(n int) string { return fmt.Sprintf("%09d%s\n", n, rest) }, arrived: linesIn(filepath.Join(c.Dir, "out.txt"))}
 }
@@ -229,7 +239,9 @@ func BenchmarkEveryday(b *testing.B) {
 		rates func(*testing.B) (ours, baseline float64)
 	}{
 		{"lines", lineRates}, {"rows", rowRates(plainRows, 40_000)}, {"routed", rowRates(routedRows, 20_000)}, {"enriched", rowRates(enrichedRows, 10_000)},
-		{"split", rowRates(splitRows, 5000)}, {"files", fileRates}, {"posts", postRates}, {"receiver", receiverRates},
+		{"split", rowRates(splitRows, 5000)}, {"files", fileRates}, {"posts", postRates},
+		{"receiver", func(b *testing.B) (ours, benthos float64) { return receiverRates(b, 3000, 0) }},
+		{"slow-receiver", func(b *testing.B) (ours, benthos float64) { return receiverRates(b, 400, 20*time.Millisecond) }},
 	} {
 		b.Run(everyday.name, func(b *testing.B) {
 			ours, baseline := everyday.rates(b)
@@ -272,11 +284,13 @@ func rowRates(workflow string, rows int) func(*testing.B) (ours, psql float64) {
 	}
 }
 
-// receiverRates posts each line of a file, one at a time.
-func receiverRates(b *testing.B) (ours, benthos float64) {
-	const lines = 3000
+// receiverRates posts each line of a file, one at a time, to a receiver that responds after a delay.
+func receiverRates(b *testing.B, lines int, delay time.Duration) (ours, benthos float64) {
 	var received atomic.Int64
-	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		time.Sleep(delay)
+		received.Add(1)
+	}))
 	defer receiver.Close()
 	j := job{
 		Cluster: untuned(b, fmt.Sprintf("consumer: {fs: {directory: DIR/in, records: lines}}, producer: {http: {url: %q}}", receiver.URL)),
