@@ -17,6 +17,8 @@ type Change struct {
 	Entry *cluster.Entry
 	// Payload is set if the entry's payload has changed.
 	Payload bool
+	// Freed is the size of the payload that the change has removed or replaced.
+	Freed int
 	// Finished is set if the id has entered the dedupe window, at time UnixMilli.
 	Finished  bool
 	UnixMilli int64
@@ -47,7 +49,7 @@ func (c *Change) Size() int {
 
 // Changed returns the effect of op, which must be the operation applied last.
 func (t *Table) Changed(op *cluster.Op) Change {
-	c := Change{Position: t.position, Op: *op, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len()}
+	c := Change{Position: t.position, Op: *op, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len(), Freed: t.freed}
 	switch op.Kind {
 	case cluster.OpTermBegun:
 		seals := t.seals

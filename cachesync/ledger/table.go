@@ -57,6 +57,7 @@ type Table struct {
 	entries  entrySet
 	notes    int // number of entries that are notes; see Notes
 	bytes    int
+	freed    int // Change.Freed of the last operation
 	finished window
 	aliases  *aliases // shared with finished
 	seals    Seals
@@ -217,6 +218,7 @@ func (t *Table) check(op *cluster.Op) error {
 // change applies a checked operation; t.position is its position already.
 func (t *Table) change(op *cluster.Op) {
 	old := t.entries.get(op.MessageID)
+	t.freed = 0
 	switch op.Kind {
 	case cluster.OpTermBegun:
 	case cluster.OpReceived:
@@ -269,7 +271,7 @@ func (t *Table) change(op *cluster.Op) {
 			e.State, e.Released = cluster.EntryReceived, true
 		}
 		if op.Payload != nil {
-			e.Payload = op.Payload
+			e.Payload, t.freed = op.Payload, len(old.Payload)
 		}
 		t.put(&e)
 	}
@@ -291,6 +293,7 @@ func (t *Table) remove(e *cluster.Entry) {
 	t.entries.remove(e.MessageID)
 	t.aliases.removeEntry(e)
 	t.bytes -= e.Size()
+	t.freed = len(e.Payload)
 	if e.WorkflowID == "" {
 		t.notes--
 	}

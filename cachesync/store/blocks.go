@@ -37,6 +37,7 @@ func (s *Store) putBlock(batch *pebble.Batch, last uint64, ids []ledger.Finished
 	if len(ids) == 1 {
 		return s.putFinished(batch, s.generation, last, ids[0])
 	}
+	s.hasBlocks = true
 	block := &mirrorv1.StoredBlock{Ids: make([]*mirrorv1.Done, len(ids))}
 	for i := range ids {
 		block.Ids[i] = translate.FromFinished(ids[i])
@@ -86,8 +87,9 @@ func decodeFinished(value []byte) ([]*mirrorv1.Done, error) {
 	return block.GetIds(), nil
 }
 
-// splitBlocks gives each id of the dedupe window its own record.
+// splitBlocks gives each id of the dedupe window its own record. Each block is converted atomically.
 func (s *Store) splitBlocks() error {
+	const batchBytes = 1 << 20
 	batch := s.db.NewBatch()
 	defer batch.Close()
 	var keys finishedKeys // a block may still have ids whose numbers were trimmed
@@ -102,11 +104,15 @@ func (s *Store) splitBlocks() error {
 				return err
 			}
 		}
-		return nil
+		if batch.Len() < batchBytes {
+			return nil
+		}
+		defer batch.Reset()
+		return s.commit(batch, true)
 	})
-	if err != nil || batch.Empty() {
+	if err != nil {
 		return err
 	}
-	s.finished = keys
+	s.finished, s.hasBlocks = keys, false
 	return s.commit(batch, true)
 }

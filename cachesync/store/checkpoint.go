@@ -14,7 +14,7 @@ import (
 // difference is what the stored table lacks: the combined effect of the changes since the last checkpoint. A message that is received and
 // finished between two checkpoints leaves only its id.
 type difference struct {
-	// bytes is the size of the changes. It is 0 if there are none.
+	// bytes is the size of the changes, and of the stored payloads that they have made obsolete. It is 0 if there are no changes.
 	bytes    int
 	position cluster.Position
 	inFlight int
@@ -57,6 +57,9 @@ func (d *difference) addToMessage(c *ledger.Change) {
 	message, changedBefore := d.messages[c.MessageID]
 	if !changedBefore {
 		message.unstored = c.Entry != nil && c.Entry.Arrival == c.Position
+	}
+	if !message.newPayload {
+		d.bytes += c.Freed
 	}
 	if c.Entry == nil && message.unstored {
 		delete(d.messages, c.MessageID)

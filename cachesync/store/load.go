@@ -28,12 +28,12 @@ func (s *Store) Load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error)
 
 func (s *Store) load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error) {
 	stored := &mirrorv1.StoredPromise{}
-	if _, err := s.read([]byte{keyPromise}, stored); err != nil {
+	if _, err := s.read(keyPromise, stored); err != nil {
 		return cachesync.Promise{}, err
 	}
 	promise := promiseFromProto(stored)
 	table := &mirrorv1.StoredTable{}
-	found, err := s.read([]byte{keyTable}, table)
+	found, err := s.read(keyTable, table)
 	if err != nil || !found {
 		return promise, err
 	}
@@ -43,25 +43,53 @@ func (s *Store) load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error)
 		c.First, first = first, false
 		return chunk(c)
 	}
-	if err := s.replayLog(); err != nil {
+	log, err := s.readLog()
+	if err != nil {
 		return promise, err
 	}
-	if err := s.loadEntries(pass); err != nil {
+	changed, err := s.loadUnchanged(log, pass)
+	if err != nil {
 		return promise, err
 	}
 	if err := s.loadFinished(pass); err != nil {
 		return promise, err
 	}
-	seals := &mirrorv1.Seals{}
-	if _, err := s.read([]byte{keySeals}, seals); err != nil {
+	storedSeals := &mirrorv1.Seals{}
+	if _, err := s.read(keySeals, storedSeals); err != nil {
 		return promise, err
 	}
-	return promise, pass(s.pending.lastChunk(s.position, translate.ToSeals(seals, s.position)))
+	seals := translate.ToSeals(storedSeals, s.position)
+	if err := s.replayLog(log, changed, seals); err != nil {
+		return promise, err
+	}
+	return promise, pass(s.pending.lastChunk(s.position, seals))
+}
+
+// loadUnchanged passes on the stored messages that the log does not change, and returns the others.
+func (s *Store) loadUnchanged(log []ledger.LogEntry, pass func(*ledger.Chunk) error) (changed []cluster.Entry, err error) {
+	inLog := map[string]bool{}
+	for i := range log {
+		if log[i].Op.Kind != cluster.OpTermBegun {
+			inLog[log[i].Op.MessageID] = true
+		}
+	}
+	err = s.loadEntries(func(c *ledger.Chunk) error {
+		unchanged := c.Entries[:0]
+		for _, e := range c.Entries {
+			if inLog[e.MessageID] {
+				changed = append(changed, e)
+			} else {
+				unchanged = append(unchanged, e)
+			}
+		}
+		return pass(&ledger.Chunk{Entries: unchanged})
+	})
+	return changed, err
 }
 
 // read reads a single record.
-func (s *Store) read(key []byte, into proto.Message) (found bool, err error) {
-	value, closer, err := s.db.Get(key)
+func (s *Store) read(key byte, into proto.Message) (found bool, err error) {
+	value, closer, err := s.db.Get([]byte{key})
 	if errors.Is(err, pebble.ErrNotFound) {
 		return false, nil
 	}
@@ -75,8 +103,7 @@ func (s *Store) read(key []byte, into proto.Message) (found bool, err error) {
 	return true, nil
 }
 
-// loadEntries walks over the messages and their payloads at the same time: both are sorted by id. It leaves out the messages that
-// the log has changed.
+// loadEntries walks over the messages and their payloads at the same time: both are sorted by id.
 func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 	entries, err := s.walk(keyEntry)
 	if err != nil {
@@ -112,9 +139,6 @@ func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 		e.Payload = append([]byte{}, value...)
 		payloads.Next()
 		count++
-		if _, changed := s.pending.messages[e.MessageID]; changed {
-			continue
-		}
 		chunk.Entries = append(chunk.Entries, e)
 		if size += e.Size(); size >= chunkBytes {
 			if err := pass(chunk); err != nil {
@@ -144,6 +168,7 @@ func (s *Store) loadFinished(pass func(*ledger.Chunk) error) error {
 	s.finished = finishedKeys{}
 	err := s.walkFinished(func(first uint64, ids []*mirrorv1.Done) error {
 		s.finished.next = first
+		s.hasBlocks = s.hasBlocks || len(ids) > 1
 		for _, id := range ids {
 			s.finished.add(id.GetWorkflowId())
 			chunk.Finished = append(chunk.Finished, translate.ToFinished(id))

@@ -2,14 +2,12 @@ package store
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
-	"github.com/understudy-ha/understudy/cachesync/translate"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/clusterproto"
 	"github.com/understudy-ha/understudy/internal/loggroup"
@@ -39,7 +37,7 @@ func (s *Store) SetGrouping(on bool) error {
 	if on {
 		return nil
 	}
-	if err := s.checkpoint(); err != nil {
+	if err := s.checkpoint(); err != nil || !s.hasBlocks {
 		return err
 	}
 	return s.splitBlocks()
@@ -68,14 +66,14 @@ func (s *Store) appendLog(changes []ledger.Change) error {
 	return s.commit(batch, true)
 }
 
-// replayLog computes what the stored table lacks. It applies the log to a table with only those messages that the log changes.
-func (s *Store) replayLog() error {
+// replayLog computes what the stored table lacks. It applies the log to a table with only the stored messages that the log changes.
+func (s *Store) replayLog(log []ledger.LogEntry, changed []cluster.Entry, seals ledger.Seals) error {
 	s.pending = difference{}
-	log, err := s.readLog()
-	if err != nil || len(log) == 0 {
-		return err
+	if len(log) == 0 {
+		return nil
 	}
-	table, err := s.tableFor(log)
+	part := ledger.Chunk{First: true, Last: true, Position: s.position, Seals: seals, Entries: changed}
+	table, err := ledger.NewRestorer(ledger.Limits{DedupeCount: len(log), DedupeTime: math.MaxInt64}).Add(&part)
 	if err != nil {
 		return err
 	}
@@ -113,45 +111,4 @@ func (s *Store) readLog() (log []ledger.LogEntry, err error) {
 		log = append(log, entries...)
 	}
 	return log, records.Error()
-}
-
-// tableFor returns the part of the stored table that the log changes.
-func (s *Store) tableFor(log []ledger.LogEntry) (*ledger.Table, error) {
-	seals := &mirrorv1.Seals{}
-	if _, err := s.read([]byte{keySeals}, seals); err != nil {
-		return nil, err
-	}
-	part := ledger.Chunk{First: true, Last: true, Position: s.position, Seals: translate.ToSeals(seals, s.position)}
-	ids := map[string]bool{}
-	for i := range log {
-		ids[log[i].Op.MessageID] = true
-	}
-	for id := range ids {
-		entry, found, err := s.readMessage(id)
-		if err != nil {
-			return nil, err
-		}
-		if found {
-			part.Entries = append(part.Entries, entry)
-		}
-	}
-	return ledger.NewRestorer(ledger.Limits{DedupeCount: len(log), DedupeTime: math.MaxInt64}).Add(&part)
-}
-
-func (s *Store) readMessage(id string) (entry cluster.Entry, found bool, err error) {
-	stored := &mirrorv1.Entry{}
-	found, err = s.read(s.scratch.text(keyEntry, s.generation, id), stored)
-	if err != nil || !found {
-		return entry, false, err
-	}
-	payload, closer, err := s.db.Get(s.scratch.text(keyPayload, s.generation, id))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return entry, false, fmt.Errorf("message %q has no payload", id)
-	}
-	if err != nil {
-		return entry, false, err
-	}
-	defer closer.Close()
-	stored.Payload = append([]byte{}, payload...)
-	return clusterproto.ToEntry(stored), true, nil
 }

@@ -81,6 +81,8 @@ type Store struct {
 
 	isClosed bool
 	grouping bool
+	// hasBlocks is set if the dedupe window may have blocks.
+	hasBlocks bool
 	// pending is what the stored table lacks. hasLog is set if the log has records.
 	pending    difference
 	hasLog     bool
