@@ -148,7 +148,7 @@ func (e *election) noteLocked(r contract.RoleReport) {
 	if old.Recorded != r.Recorded || old.Records != r.Records || old.Term != r.Term {
 		wake(e.recorded)
 	}
-	if old.Forms != r.Forms {
+	if formatVersionOf(old) != formatVersionOf(r) {
 		wake(e.formatChanged)
 	}
 	moved := old.Role != r.Role || old.Term != r.Term || old.MasterID != r.MasterID || old.MasterTerm != r.MasterTerm

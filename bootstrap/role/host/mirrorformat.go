@@ -4,10 +4,24 @@ import (
 	"context"
 	"errors"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
+
+// formatVersionOf returns the format version of the cluster, counted from 1, or 0 if the report does not establish it. An election that is
+// starting may not have heard of an older node yet, and one that is down has no version.
+func formatVersionOf(r contract.RoleReport) uint32 {
+	if r.Role != contract.RoleMaster && r.Role != contract.RoleStandby {
+		return 0
+	}
+	return r.Forms + 1
+}
+
+func (e *election) formatVersion() uint32 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return formatVersionOf(e.latest)
+}
 
 // relayFormat passes each format version of the cluster to the mirror, until ctx ends.
 func (l *MirrorLink) relayFormat(ctx context.Context, plugin contract.CacheSync) {
@@ -15,10 +29,10 @@ func (l *MirrorLink) relayFormat(ctx context.Context, plugin contract.CacheSync)
 	if !serves {
 		return
 	}
-	var sent ports.FormatVersion // the election reports this value until it has the real one
+	var sent uint32
 	for {
-		format := l.election.forms()
-		if format == sent {
+		format := l.election.formatVersion()
+		if format == 0 || format == sent {
 			select {
 			case <-l.election.formatChanged:
 				continue
@@ -26,7 +40,7 @@ func (l *MirrorLink) relayFormat(ctx context.Context, plugin contract.CacheSync)
 				return
 			}
 		}
-		err := user.UseFormat(ctx, uint32(format)+1)
+		err := user.UseFormat(ctx, format)
 		switch {
 		case err == nil:
 			sent = format
