@@ -99,9 +99,9 @@ var effects = map[string]string{
 	"if-grown: continue":          "a kept file that has grown delivers only its new records instead of all",
 
 	// Level 0.6.
-	"if-internal-error: repeat": "an upload that is missing after InternalError is repeated and marked; a recipient that collects at once may get it twice",
-	"collation: server":         "a session of MySQL or MariaDB compares text in the server's default collation, instead of utf8mb4_general_ci",
-	"sql if-ambiguous: fail":    "a field fails if its column would round it or could misread its text, and so does a row with a JSON column that holds just null",
+	"resumable: true":        "an interrupted upload is resumed instead of failing; new objects cause the event CompleteMultipartUpload instead of Put",
+	"collation: server":      "a session of MySQL or MariaDB compares text in the server's default collation, instead of utf8mb4_general_ci",
+	"sql if-ambiguous: fail": "a field fails if its column would round it or could misread its text, and so does a row with a JSON column that holds just null",
 
 	"charset: declared":       "a text is converted to UTF-8 from the charset in its Content-Type",
 	"get_body: false":         "GET and HEAD have no body, instead of the content of the message",

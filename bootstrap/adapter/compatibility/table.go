@@ -134,7 +134,7 @@ var later = []Default{
 
 	// The defaults of 0.6.0.
 	{V06, Consumer | InAdapterFile, "http http_server", "charset", "declared", lacksRawMetadata},
-	{V06, Producer, "s3", "if-internal-error", "repeat", nil},
+	{V06, Producer, "s3", "resumable", "true", nil},
 	{V06, Service | Producer, "http http_client", "get_body", "false", mayGetWithContent},
 	{V06, Consumer, "fs sftp ftp s3", "numbers-in-names", "value", nil},
 	{V06, Consumer, "fs", "quiet-on-share", "45s", both(is("quiet", ""), both(is("marker", ""), is("temporary", "")))},

@@ -70,6 +70,8 @@ type Features struct {
 	Rename bool
 	// AtomicWrite: a file appears complete or not at all, so that the producer need not stage it and the consumer need not wait.
 	AtomicWrite bool
+	// Resumable: the Storage is a Resumer, and tracked uploads use that.
+	Resumable bool
 	// Exclusive: the server itself refuses an existing target in Write and Rename without replace. Otherwise the back end checks
 	// first, and a concurrent writer can be overwritten.
 	Exclusive bool

@@ -22,6 +22,9 @@ type upload struct {
 	// Name and Temporary are set while the result is unknown. They need not be UTF-8.
 	Name      []byte `json:"name,omitempty"`
 	Temporary []byte `json:"temporary,omitempty"`
+	// ID and Size are set with them for the upload of a Resumer. Versions up to 0.5.0 ignore both, and only look for the file.
+	ID   string `json:"id,omitempty"`
+	Size int64  `json:"size,omitempty"`
 	// Reported is why the message has failed because of that, and RetryID the operator's retry in which it has.
 	Reported string `json:"reported,omitempty"`
 	RetryID  string `json:"retry,omitempty"`
@@ -116,7 +119,10 @@ func (o *output) putPart(ctx context.Context, part *component.Message, name stri
 	tracked.announce = func(temporary string) error {
 		return track.mirror(upload{Name: []byte(name), Temporary: []byte(temporary)})
 	}
-	err := tracked.put(ctx, part.Term, name, contentOf(part), replace)
+	err := o.putResumable(ctx, part, name, replace, track)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = tracked.put(ctx, part.Term, name, contentOf(part), replace)
+	}
 	if _, unsure := errors.AsType[*uploadError](err); err != nil && !unsure {
 		_ = track.forget() // otherwise the next attempt looks for the file
 	}

@@ -19,7 +19,9 @@ import (
 type uploadError struct {
 	// temporary is "" if the file has been under name.
 	temporary, name string
-	err             error
+	// id is set for the upload of a Resumer.
+	id  string
+	err error
 	// vanished is set if the temporary file was gone before its rename.
 	vanished bool
 }
@@ -57,7 +59,7 @@ func (o *output) produceOnce(ctx context.Context, part *component.Message, targe
 	case is && failure.vanished:
 		return track.report(upload{Name: []byte(failure.name)}, failure.Error())
 	case is:
-		track.remember(upload{Name: []byte(failure.name), Temporary: []byte(failure.temporary)})
+		track.remember(upload{Name: []byte(failure.name), Temporary: []byte(failure.temporary), ID: failure.id, Size: contentOf(part).Size})
 	}
 	return err
 }
@@ -73,6 +75,9 @@ func (o *output) resume(ctx context.Context, part *component.Message, target str
 		return nil
 	case len(earlier.Name) == 0:
 		return o.produce(ctx, part, target)
+	}
+	if completed, err := o.resumeOpen(ctx, part, earlier); completed || err != nil {
+		return err
 	}
 	name := string(earlier.Name)
 	switch result, err := o.investigate(ctx, part, string(earlier.Temporary), name); {

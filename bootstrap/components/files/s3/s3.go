@@ -44,9 +44,9 @@ func backend() files.Backend {
 		remote.TimeoutOption(),
 	}, remote.TLSOptions()), ForProducer: readProducerOptions, ProducerOptions: []component.Option{
 		{Name: "content-type", Type: component.TypeString, Default: "application/octet-stream", Doc: "The content type of new objects."},
-		{Name: "if-internal-error", Type: component.TypeString, Default: "fail", Choices: []string{"fail", "repeat"},
-			Doc: "With `track-uploads`: what to do if an upload ends with [`InternalError`](s3.md#writing) and its object is missing. " +
-				"`repeat` at compatibility level 0.6."},
+		{Name: "resumable", Type: component.TypeBool, Default: "false",
+			Doc: "With `track-uploads`: write new objects as multipart uploads, which can be [resumed](s3.md#interrupted-uploads) without a duplicate. " +
+				"`true` at compatibility level 0.6."},
 	}}
 }
 
@@ -56,7 +56,7 @@ func readProducerOptions(options *component.Config, made files.Storage) {
 		options.Errorf("content-type", "%q: want a type such as text/csv", text)
 	}
 	s, _ := made.(*storage)
-	s.contentType, s.repeatsInternalErrors = text, options.String("if-internal-error") == "repeat"
+	s.contentType, s.resumable = text, options.Bool("resumable")
 }
 
 func newLocation(options *component.Config, env component.Env) (files.Location, error) {

@@ -37,12 +37,14 @@ func TestSeaweedFS(t *testing.T) {
 	t.Run("conformance", s.testConformance)
 	t.Run("errors", s.testErrors)
 	t.Run("conditions", s.testConditions)
+	t.Run("resumable", s.testResumable)
 	t.Run("pages", s.testPages)
 	t.Run("faults", s.testFaults)
 }
 
 func TestMinIO(t *testing.T) {
 	s := &store{S3Server: testserver.StartMinIO(t)}
+	t.Run("resumable", s.testResumable)
 	t.Run("encryption", s.testEncryption)
 	t.Run("faults", s.testFaults)
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -31,14 +30,12 @@ type storage struct {
 	contentType string
 	// partSize and copySize are the most that one request uploads or copies.
 	partSize, copySize int64
-	// repeatsInternalErrors is set for if-internal-error: repeat. toMark has the names whose next upload is such a repeat.
-	repeatsInternalErrors bool
-	toMark                sync.Map
+	resumable          bool
 }
 
-// Features implements files.Storage.
+// Features implements files.Storage. Without a condition, AWS may confirm a multipart upload that a concurrent delete has cancelled.
 func (s *storage) Features() files.Features {
-	return files.Features{AtomicWrite: true, Exclusive: s.conditional, TimeStep: time.Second}
+	return files.Features{AtomicWrite: true, Resumable: s.resumable && s.conditional, Exclusive: s.conditional, TimeStep: time.Second}
 }
 
 // Close implements files.Storage.

@@ -45,57 +45,49 @@ var errNoETag = errors.New("the server has not confirmed the copy")
 // Write implements files.Storage. Each request has the checksums of its content, and an object appears only with the last request.
 func (s *storage) Write(ctx context.Context, name string, content io.Reader, size int64, replace bool) error {
 	key := keyOf(name)
-	if err := checkKey(key); err != nil {
+	if err := checkObject(key, size); err != nil {
 		return err
-	}
-	if size > maxParts*maxPartSize {
-		return component.Content(fmt.Errorf("%d bytes are too many for an object", size))
 	}
 	final, err := s.prepare(ctx, name, replace, s.amazon)
 	if err != nil {
 		return err
 	}
-	attributes := minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption, UserMetadata: s.markOf(name)}
-	source := &parts{upload: remote.NewUpload(content, size, nil), left: size, size: max(s.partSize, size/maxParts+1)}
-	var sent atomic.Bool                // a request has begun since the content was read to its end
-	var wrote atomic.Pointer[time.Time] // when the latest request was complete
-	wrote.Store(new(time.Now()))
-	untraced := ctx
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn:      func(httptrace.GotConnInfo) { sent.Store(source.ended.Load()) },
-		WroteRequest: func(httptrace.WroteRequestInfo) { wrote.Store(new(time.Now())) },
-	})
+	source := s.partsOf(content, size)
+	var sent atomic.Bool // a request has begun since the content was read to its end
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(source.ended.Load()) }})
 	if size <= source.size {
 		var whole part
 		if whole, err = source.next(); err == nil {
-			final.ContentType, final.ServerSideEncryption, final.UserMetadata = s.contentType, s.encryption, attributes.UserMetadata
+			final.ContentType, final.ServerSideEncryption = s.contentType, s.encryption
 			final.DisableContentSha256 = true // it is given, so the body need not be sent in signed chunks
 			_, err = s.client.PutObject(ctx, s.bucket, key, bytes.NewReader(whole.data), size, whole.md5, whole.sha256, final)
 		}
 	} else {
-		err = s.multipart(ctx, key, attributes, final, int((size-1)/source.size+1), func(id string, number int) (string, error) {
-			next, err := source.next()
-			if err != nil {
-				return "", err
-			}
-			stored, err := s.client.PutObjectPart(ctx, s.bucket, key, id, number, bytes.NewReader(next.data), int64(len(next.data)),
-				minio.PutObjectPartOptions{Md5Base64: next.md5, Sha256Hex: next.sha256, DisableContentSha256: true})
-			return stored.ETag, err
-		})
+		err = s.multipart(ctx, key, s.newAttributes(), final, source.count(), s.partWriter(ctx, key, source))
 	}
 	switch {
 	case source.upload.Err() != nil:
 		return remote.Failed("write", name, source.upload.Err())
 	case err == nil:
-		s.toMark.Delete(name)
+		return nil
 	case isPreconditionFailed(err):
 		err = fs.ErrExist
-	case sent.Load() && s.repeatsInternalErrors && isInternalError(err) && s.isMissing(untraced, name, *wrote.Load()):
-		s.toMark.Store(name, true)
 	case sent.Load() && !isRefusal(err):
 		return fmt.Errorf("%w: %w", files.ErrUnconfirmed, s.failed("write", name, err))
 	}
 	return s.failed("write", name, err)
+}
+
+// checkObject returns a content failure for an object that no store accepts.
+func checkObject(key string, size int64) error {
+	if size > maxParts*maxPartSize {
+		return component.Content(fmt.Errorf("%d bytes are too many for an object", size))
+	}
+	return checkKey(key)
+}
+
+func (s *storage) newAttributes() minio.PutObjectOptions {
+	return minio.PutObjectOptions{ContentType: s.contentType, ServerSideEncryption: s.encryption}
 }
 
 // isRefusal reports whether a failed request has certainly had no effect.
@@ -130,28 +122,53 @@ func (s *storage) prepare(ctx context.Context, name string, replace, trusted boo
 	return options, s.failed("write", name, err)
 }
 
-// multipart creates an object from parts. store stores one and returns its ETag.
-func (s *storage) multipart(ctx context.Context, key string, first, final minio.PutObjectOptions, count int, store func(id string, number int) (string, error)) (err error) {
-	id, err := s.client.NewMultipartUpload(ctx, s.bucket, key, first)
+// storePart stores one part of a multipart upload, and returns its ETag.
+type storePart func(id string, number int) (string, error)
+
+func (s *storage) partWriter(ctx context.Context, key string, source *parts) storePart {
+	return func(id string, number int) (string, error) {
+		next, err := source.next()
+		if err != nil {
+			return "", err
+		}
+		stored, err := s.client.PutObjectPart(ctx, s.bucket, key, id, number, bytes.NewReader(next.data), int64(len(next.data)),
+			minio.PutObjectPartOptions{Md5Base64: next.md5, Sha256Hex: next.sha256, DisableContentSha256: true})
+		return stored.ETag, err
+	}
+}
+
+// multipart creates an object from parts.
+func (s *storage) multipart(ctx context.Context, key string, first, final minio.PutObjectOptions, count int, store storePart) error {
+	id, stored, err := s.storeParts(ctx, key, first, count, store)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-			defer cancel()
-			_ = s.client.AbortMultipartUpload(ctx, s.bucket, key, id) // otherwise a lifecycle rule has to remove the parts
-		}
-	}()
-	stored := make([]minio.CompletePart, count)
+	if _, err = s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, stored, final); err != nil {
+		s.abort(ctx, key, id)
+	}
+	return err
+}
+
+// storeParts begins a multipart upload, stores its parts, and leaves it open.
+func (s *storage) storeParts(ctx context.Context, key string, first minio.PutObjectOptions, count int, store storePart) (id string, stored []minio.CompletePart, err error) {
+	if id, err = s.client.NewMultipartUpload(ctx, s.bucket, key, first); err != nil {
+		return "", nil, err
+	}
+	stored = make([]minio.CompletePart, count)
 	for i := range stored {
 		stored[i].PartNumber = i + 1
 		if stored[i].ETag, err = store(id, i+1); err != nil {
-			return err
+			s.abort(ctx, key, id)
+			return "", nil, err
 		}
 	}
-	_, err = s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, stored, final)
-	return err
+	return id, stored, nil
+}
+
+func (s *storage) abort(ctx context.Context, key, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	_ = s.client.AbortMultipartUpload(ctx, s.bucket, key, id) // otherwise a lifecycle rule has to remove the parts
 }
 
 // parts cuts content into parts of one size.
@@ -162,6 +179,13 @@ type parts struct {
 	// ended is set once the last part has been read.
 	ended atomic.Bool
 }
+
+func (s *storage) partsOf(content io.Reader, size int64) *parts {
+	return &parts{upload: remote.NewUpload(content, size, nil), left: size, size: max(s.partSize, size/maxParts+1)}
+}
+
+// count returns the number of parts, before the first is read. Empty content has one.
+func (p *parts) count() int { return int((p.left-1)/p.size + 1) }
 
 type part struct {
 	// data is valid until the next part is read.
