@@ -1,8 +1,6 @@
 package sql
 
 import (
-	"bytes"
-	"errors"
 	"regexp"
 	"time"
 )
@@ -23,8 +21,6 @@ var (
 		"end the expression with .format_json() or .string()")
 	errAmbiguousDay = contentFault("the time is midnight in its zone but another day in UTC, and the statement does not show whether its column is a date: " +
 		`end the expression with .ts_format("2006-01-02") or .ts_tz("UTC")`)
-	errJSONNull = errors.New("it holds the JSON value null, which would be read like NULL: " +
-		"select it as text to keep the two apart, or set if-ambiguous: guess")
 )
 
 // plainField matches an expression that selects a field or a metadata value, perhaps with a fallback.
@@ -42,31 +38,29 @@ func (c *connectionConfig) fieldsAmong(expressions []string) (fields []bool) {
 	return fields
 }
 
-// withoutMark returns the value in a fieldText or a fieldNumber, and any other value as it is.
+// withoutMark returns the value in a fieldText, a fieldNumber or a fieldNull, and any other value as it is.
 func withoutMark(value any) (unmarked any, isField bool) {
 	switch value := value.(type) {
 	case fieldText:
 		return string(value), true
 	case fieldNumber:
 		return value.value, true
+	case fieldNull:
+		return nil, true
 	}
 	return value, false
 }
 
-// distinctJSONForm is jsonForm, but refuses the one value that would be written back as NULL.
-func distinctJSONForm(cell []byte) (any, error) {
-	if string(bytes.TrimSpace(cell)) == "null" {
-		return nil, errJSONNull
-	}
-	return jsonForm(cell)
-}
-
-// checkField refuses a fieldText for a binary or a JSON column.
-func (s style) checkField(isBinary, isJSON bool) error {
+// checkField refuses a fieldText for a binary or a JSON column, and a fieldNull for a JSON column.
+func (s style) checkField(marked any, isBinary, isJSON bool) error {
+	_, isText := marked.(fieldText)
+	_, isNull := marked.(fieldNull)
 	switch {
-	case isBinary && !s.binaryAsText:
+	case isNull && isJSON:
+		return errAmbiguousNull
+	case isText && isBinary && !s.binaryAsText:
 		return errAmbiguousBinary
-	case isJSON:
+	case isText && isJSON:
 		return errAmbiguousJSON
 	}
 	return nil

@@ -104,6 +104,9 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	part := component.NewMessage(next.content)
 	part.Metadata["sql_table"] = c.config.table
 	part.Metadata[metaKey] = next.key
+	if next.jsonNull {
+		part.Metadata[metaJSONNull] = "true"
+	}
 	delivery := &component.Delivery{
 		ID:        named.id,
 		Ungrouped: !c.config.groups,

@@ -165,17 +165,35 @@ func TestFieldThatWouldBeRounded(t *testing.T) {
 	})
 }
 
-// A JSON null would be written back as NULL. The JSON of MariaDB is text, which keeps the two apart.
+// A JSON null can be read, but would be written back as NULL. The JSON of MariaDB is text, which keeps the two apart.
 func TestJSONNull(t *testing.T) {
 	eachOfThree(t, func(t *testing.T, s *server, query func(string) string) {
 		query("drop table if exists kept")
-		query("create table kept (id int primary key, v json)")
-		query("insert into kept values (1, 'null'), (2, null), (3, '[null]')")
+		query("create table kept (id int primary key, v json, copied json, n decimal(5,2))")
+		query("insert into kept (id, v) values (1, 'null'), (2, null), (3, '[null]')")
 		for _, choice := range []string{"guess", "fail"} {
-			read := lookup(t, "url: "+s.url, "if-ambiguous: "+choice, s.statement("select v from kept where id = $1"), "values: [this]")
-			for i, got := range process(t, read, "1", "2", "3") {
-				if strings.Contains(got, "(content: true)") != (i == 0 && choice == "fail" && s != servers["MariaDB"]) {
-					t.Errorf("%s, row %d: %s", choice, i+1, got)
+			url, ambiguous := "url: "+s.url, "if-ambiguous: "+choice
+			find, update := s.statement("select id, v, n from kept where id = $1"), s.statement("update kept set copied = $1")
+			read := lookup(t, url, ambiguous, find, "values: [this]", "result: row")
+			for work, writesBack := range map[string]bool{
+				update + "\nvalues: [this.v]":                                                                             true,
+				update + "\nvalues: ['this.v.format_json()']":                                                             false,
+				s.statement("update kept set n = $1") + "\nvalues: [this.n]":                                              false,
+				"statements:\n- " + find + "\n  values: [this.id]\n  as: found\n- " + update + "\n  values: ['@found.v']": true,
+			} {
+				write := producer(t, url, ambiguous, "own-tables: false", work)
+				for _, id := range []string{"1", "2", "3"} {
+					rows, err := read.Process(t.Context(), batch("m", "", id))
+					must(t, err)
+					must(t, rows[0].Err())
+					if strings.HasPrefix(work, "statements") {
+						rows[0].RemoveMeta("sql_json_null")
+					}
+					err = write.Produce(t.Context(), rows[0])
+					refused := writesBack && id == "1" && choice == "fail" && s != servers["MariaDB"]
+					if (err != nil) != refused || refused && !strings.Contains(err.Error(), "null for a JSON column") {
+						t.Errorf("%s, row %s, %s: %v", choice, id, work, err)
+					}
 				}
 			}
 		}

@@ -36,7 +36,7 @@ func isBinaryType(typ string) bool {
 // typed finds the type for the value of the i-th placeholder, if the conversion of such a value can depend on it.
 func (s *mysqlSession) typed(ctx context.Context, statement *mysqlStatement, i int, value any) (v typedValue, err error) {
 	v.value, v.isField = withoutMark(value)
-	switch v.value.(type) {
+	switch value.(type) {
 	case nil, literal, []byte, jsonValue:
 		return v, nil
 	}

@@ -48,10 +48,8 @@ func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp
 				value, _ := strconv.ParseFloat(string(cell), map[string]int{"FLOAT": 32, "DOUBLE": 64}[typ])
 				return value
 			}
-		case typ == "JSON" && s.refusesAmbiguous:
-			c.form = distinctJSONForm
 		case typ == "JSON":
-			c.form = jsonForm
+			c.form, c.marksNull = jsonForm, s.refusesAmbiguous
 		case typ == "DATE":
 			c.special = zeroDate(time.DateOnly)
 		case typ == "DATETIME":
@@ -106,9 +104,7 @@ func (s *mysqlSession) encode(ctx context.Context, statement *mysqlStatement, va
 		if err != nil {
 			return nil, err
 		}
-		if _, isText := value.(fieldText); isText {
-			err = s.style.checkField(isBinaryType(v.typ), v.typ == "json")
-		}
+		err = s.style.checkField(value, isBinaryType(v.typ), v.typ == "json")
 		if err == nil && v.isField {
 			err = checkScale(v.value, v.typ)
 		}

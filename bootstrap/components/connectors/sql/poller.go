@@ -57,6 +57,8 @@ type row struct {
 	identity  identity
 	// nulls are the columns that count as changed if they get a value.
 	nulls []string
+	// jsonNull is set if the message needs metaJSONNull.
+	jsonNull bool
 	// token is that of markTable, or "".
 	token string
 	// inherited says that the row may have been in the table before this consumer was opened.
@@ -265,6 +267,7 @@ func (p *poller) take(r *row, columns []column, cells [][]byte) int {
 		p.Logger.Warn("a row is left in the table", "component", p.Path, "error", state.problem)
 		return 0
 	}
+	r.jsonNull = hasJSONNull(columns, cells)
 	r.identity, state.busy = identityOf(fields, columns, p.config.compare), true
 	for name, value := range fields {
 		if p.strict && string(value) == "null" {

@@ -177,6 +177,9 @@ func (r *pageReader) visit(_ int, columns []column, cells [][]byte) error {
 		return nil
 	}
 	item.Metadata = map[string]any{"sql_table": r.config.table, metaKey: item.Key}
+	if hasJSONNull(columns, cells) {
+		item.Metadata[metaJSONNull] = "true"
+	}
 	if item.Content, item.Version, err = r.encode(columns, cells); err != nil {
 		item.Fault = component.Content(fmt.Errorf("the row cannot be read: %w", err))
 		item.Content, _ = json.Marshal(map[string]string{"position": item.Position.String(), "key": item.Key}) // strings cannot fail

@@ -24,7 +24,7 @@ func (s *postgresSession) columns(fields []pgconn.FieldDescription) []column {
 			columns[i].special = infinity
 		}
 		if s.refusesAmbiguous && (field.DataTypeOID == pgtype.JSONOID || field.DataTypeOID == pgtype.JSONBOID) {
-			columns[i].form = distinctJSONForm
+			columns[i].marksNull = true
 		}
 		if field.DataTypeOID == pgtype.TimestampOID {
 			columns[i].form = columns[i].form.noting(s.assumesUTC)
@@ -100,12 +100,12 @@ type postgresType struct {
 func (s *postgresSession) encode(ctx context.Context, text string, values []any) (encoded [][]byte, formats []int16, err error) {
 	encoded, formats = make([][]byte, len(values)), make([]int16, len(values))
 	for i, value := range values {
-		if value == nil {
-			continue
-		}
 		value, err := s.unmarked(ctx, text, i, value)
 		if err != nil {
 			return nil, nil, err
+		}
+		if value == nil {
+			continue
 		}
 		typ := &postgresType{}
 		_, isFloat := value.(float64)
@@ -147,7 +147,7 @@ func (s *postgresSession) unmarked(ctx context.Context, text string, i int, mark
 	if err := s.checkScale(ctx, text, i, value); err != nil {
 		return nil, err
 	}
-	if _, isText := value.(string); !isText {
+	if _, isText := value.(string); !isText && value != nil {
 		return value, nil
 	}
 	if s.fieldTypes[text] == nil {
@@ -167,7 +167,7 @@ func (s *postgresSession) unmarked(ctx context.Context, text string, i int, mark
 		}
 		oid = typ.oid
 	}
-	if err := s.style.checkField(oid == pgtype.ByteaOID, oid == pgtype.JSONOID || oid == pgtype.JSONBOID); err != nil {
+	if err := s.style.checkField(marked, oid == pgtype.ByteaOID, oid == pgtype.JSONOID || oid == pgtype.JSONBOID); err != nil {
 		return nil, fmt.Errorf("value %d: %w", i+1, err)
 	}
 	return value, nil

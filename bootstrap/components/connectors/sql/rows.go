@@ -23,6 +23,8 @@ type column struct {
 	special special
 	// bits is set for BIT in MySQL.
 	bits bool
+	// marksNull is set for a JSON column with if-ambiguous: fail; see metaJSONNull.
+	marksNull bool
 	// sorting is for the option position.
 	sorting sorting
 	// parameter returns a value that the server compares as equal to the cell.
@@ -130,6 +132,7 @@ func (r *results) visit(i int, columns []column, cells [][]byte) error {
 	if p.err = err; err != nil {
 		return nil //nolint:nilerr // it is the failure of this part only
 	}
+	p.jsonNull = p.jsonNull || hasJSONNull(columns, cells)
 	text, err := r.encode(row, columns)
 	if err != nil {
 		return err

@@ -44,8 +44,12 @@ type scriptInput struct {
 
 // fill evaluates the values of a part. ctx is the context of the call that has it.
 func (w *work) fill(ctx context.Context, p *part, m *component.Message) (err error) {
+	_, p.jsonNull = m.Metadata[metaJSONNull]
 	if w.script == nil {
 		p.values, err = parameters(m, w.fields)
+		if p.jsonNull {
+			markNulls(p.values, w.fields)
+		}
 		return err
 	}
 	p.input = &scriptInput{values: make([][][]any, len(w.script))}
@@ -56,7 +60,7 @@ func (w *work) fill(ctx context.Context, p *part, m *component.Message) (err err
 		if s.dependent {
 			continue
 		}
-		if p.input.values[i], err = s.evaluate(p.input.subject); err != nil {
+		if p.input.values[i], err = s.evaluate(p.input.subject, p.jsonNull); err != nil {
 			return inStatement(err, i)
 		}
 	}
@@ -72,7 +76,7 @@ func (s *step) inElement(err error, i int) error {
 	return fmt.Errorf("element %d: %w", i+1, err)
 }
 
-func (s *step) evaluate(subject expression.Subject) ([][]any, error) {
+func (s *step) evaluate(subject expression.Subject, jsonNull bool) ([][]any, error) {
 	lists, err := s.values.Rows(subject)
 	if err != nil {
 		return nil, err
@@ -80,6 +84,9 @@ func (s *step) evaluate(subject expression.Subject) ([][]any, error) {
 	for i := range lists {
 		if lists[i], err = plainAll(lists[i], s.fields); err != nil {
 			return nil, s.inElement(err, i)
+		}
+		if jsonNull {
+			markNulls(lists[i], s.fields)
 		}
 	}
 	return lists, nil
@@ -94,7 +101,7 @@ func (steps script) onlyQueries() bool {
 // statement. With an error it returns the index of the part.
 func (steps script) runAll(ctx context.Context, l *link, parts []*part, style style, visit visitor) (int, error) {
 	for i, p := range parts {
-		run := scriptRun{link: l, style: style, subject: p.input.subject}
+		run := scriptRun{link: l, style: style, subject: p.input.subject, jsonNull: p.jsonNull}
 		for j, s := range steps {
 			var last visitor
 			if j == len(steps)-1 && visit != nil {
@@ -127,13 +134,15 @@ type scriptRun struct {
 	style style
 	// subject has the named results so far as metadata.
 	subject expression.Subject
+	// jsonNull is set if the message or those results have a JSON null; see metaJSONNull.
+	jsonNull bool
 	// unmatched counts those of the executions of writing statements that were an update or a delete without a row.
 	executions, unmatched int
 }
 
 func (r *scriptRun) step(ctx context.Context, s *step, lists [][]any, visit visitor) (err error) {
 	if s.dependent {
-		if lists, err = s.evaluate(r.subject); err != nil {
+		if lists, err = s.evaluate(r.subject, r.jsonNull); err != nil {
 			return err
 		}
 	}
@@ -172,6 +181,7 @@ func (r *scriptRun) named(ctx context.Context, s *step, lists [][]any) error {
 	} else if failed, err := r.execute(ctx, s, lists, found.visit); err != nil {
 		return s.inElement(err, failed)
 	}
+	r.jsonNull = r.jsonNull || found.jsonNull
 	results := make([]any, len(lists))
 	for i, row := range found.rows {
 		if err := s.checkResult(row, found.failures[i]); err != nil {
@@ -212,6 +222,7 @@ type namedRows struct {
 	rows     []map[string]any
 	failures []error
 	size     int64
+	jsonNull bool
 }
 
 // visit is a visitor. It fails only if the rows are too large, because that ends the session.
@@ -223,6 +234,7 @@ func (n *namedRows) visit(i int, columns []column, cells [][]byte) error {
 		n.failures[i] = contentFault("the statement returned several rows; to choose among them, add order by and limit 1")
 	case n.failures[i] == nil:
 		n.rows[i], n.failures[i] = readValues(columns, cells, n.style)
+		n.jsonNull = n.jsonNull || hasJSONNull(columns, cells)
 	}
 	for _, cell := range cells {
 		n.size += int64(len(cell))

@@ -76,6 +76,9 @@ func (s *Service) Process(ctx context.Context, messages []*component.Message) ([
 		return nil, fmt.Errorf("%s: %w", s.config.Path, classified(err))
 	}
 	for i, p := range parts {
+		if p.jsonNull {
+			messages[i].Metadata[metaJSONNull] = "true"
+		}
 		if p.known || p.unmatched {
 			messages[i].Answer = p.answer()
 		}

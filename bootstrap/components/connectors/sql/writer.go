@@ -55,6 +55,8 @@ type part struct {
 	known bool
 	// unmatched says that the statement is an update or a delete, and has changed no row.
 	unmatched bool
+	// jsonNull is set if the message has metaJSONNull, or needs it for rows.
+	jsonNull bool
 	// rows are what the statement has returned, as a JSON list; nil if it returns no columns. err is why the part has no result.
 	rows []byte
 	err  error
