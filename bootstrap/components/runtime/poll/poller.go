@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/runtime/poll/floor"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/problem"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -100,7 +101,11 @@ func (p *Poller) Position(ctx context.Context) (component.Position, error) {
 
 // SetPosition implements component.Positioner.
 func (p *Poller) SetPosition(ctx context.Context, value string) error {
-	return p.store.set(ctx, p.mirrorFor(ctx), value, p.Unconnected() != nil)
+	if err := p.store.set(ctx, p.mirrorFor(ctx), value, p.Unconnected() != nil); err != nil {
+		return err
+	}
+	problem.For(p.config.Env).Clear(codeSourceClock)
+	return nil
 }
 
 func (p *Poller) mirrorFor(ctx context.Context) mirror {

@@ -128,14 +128,6 @@ func (r *reader) readBatch(ctx context.Context) error {
 	return nil
 }
 
-func (r *reader) checkClock(clock time.Time) {
-	if r.tracker.FallsBehindFloor(clock) {
-		r.config.Env.Logger.Error("the clock of the source has gone back to before the position, so what changes until it is there again is not read; "+
-			"to read that, use bootstrap workflow position --set with a time before the clock",
-			"component", r.config.Env.Path, "position", r.tracker.State.Floor.Highest().String(), "clock", clock)
-	}
-}
-
 // endBatch is called when no delivery of the batch is unsettled.
 func (r *reader) endBatch() {
 	handout := r.handout
