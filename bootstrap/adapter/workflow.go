@@ -32,7 +32,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services, ByProducer: cfg.Retry.ByProducer},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
 		Imported: b.imported, ReadsAhead: !cfg.Legacy.NoReadAhead, Throttled: cfg.Throttle != spec.Throttle{},
-		RetriesOriginals: !cfg.Legacy.RetriesAtFailedStep,
+		RetriesOriginals: !cfg.Legacy.RetriesAtFailedStep, LabelsParts: !cfg.Legacy.KeysIgnoreMetadata,
 	}
 	handlers := append(b.onError(n, cfg.OnError), c.onError...)
 	onErrors := b.addOnErrors(w, handlers)
@@ -125,6 +125,7 @@ func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
 		PerPart:    found.SelfContained && found.PerPart && !readsBatch.MatchString(settings+found.Logic),
 		Transforms: found.SelfContained && !dependsOnTurn.MatchString(settings+found.Logic),
 		Affects:    !found.SelfContained, LooksUp: found.LooksUp, Varies: found.SelfContained && mayVary.MatchString(settings+found.Logic),
+		LabelsParts: found.SelfContained && !found.PerPart && !readsBatch.MatchString(settings+found.Logic),
 	}
 }
 

@@ -134,6 +134,8 @@ var behaviours = []behaviour{
 		"A date fails if `ts_format` or `ts_strftime` has a pattern of another kind, or if it is a number of seconds beyond the year 9999"},
 	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.RoundsUnnoticed }, uses("jq", "jmespath", "javascript"),
 		"A message fails if a script, or a calculation of `jq` or `jmespath`, rounds a long number"},
+	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.KeysIgnoreMetadata }, uses("unarchive", "try", "for_each", "processors", "javascript"),
+		"In a workflow with a lookup, the keys of the parts of new messages also depend on the metadata from their split"},
 	{V06, ofWorkflow, func(l *Legacy) *bool { return &l.NoEndlessPagingWarning }, func(f facts) bool { return uses("http_client")(f) && mentions("${!")(f) },
 		"The check reports that paging with the input `http_client` never ends"},
 	{V06, ofAdapter, func(l *Legacy) *bool { return &l.UnmetNeedsOnlyWarn }, func(f facts) bool { return f.Election },

@@ -21,6 +21,8 @@ type Legacy struct {
 	NoReadAhead bool
 	// RewritesAccepted does not record the parts that a receiver has accepted, so a later attempt writes them again, marked.
 	RewritesAccepted bool
+	// KeysIgnoreMetadata derives the key of a part from its content alone, and numbers the parts with equal content.
+	KeysIgnoreMetadata bool
 	// RetriesAtFailedStep continues failed parts and interrupted messages at their step, instead of retrying them from their originals.
 	RetriesAtFailedStep bool
 	// RetriesMultiply lets both a workflow and its HTTP clients repeat a request.
@@ -125,12 +127,15 @@ type Legacy struct {
 
 // EngineLegacy has the fields of Legacy that change how the engine runs a workflow. A reload restarts a workflow if one of them differs.
 type EngineLegacy struct {
-	NoReadAhead, RewritesAccepted, RetriesAtFailedStep bool
+	NoReadAhead, RewritesAccepted, RetriesAtFailedStep, KeysIgnoreMetadata bool
 }
 
 // Engine returns the fields that the engine reads.
 func (l Legacy) Engine() EngineLegacy {
-	return EngineLegacy{NoReadAhead: l.NoReadAhead, RewritesAccepted: l.RewritesAccepted, RetriesAtFailedStep: l.RetriesAtFailedStep}
+	return EngineLegacy{
+		NoReadAhead: l.NoReadAhead, RewritesAccepted: l.RewritesAccepted, RetriesAtFailedStep: l.RetriesAtFailedStep,
+		KeysIgnoreMetadata: l.KeysIgnoreMetadata,
+	}
 }
 
 // LegacyOf returns the old behaviours of a node. file is the level of its adapter file, or empty if it has none. cluster is the value of

@@ -20,16 +20,17 @@ type Identity struct {
 
 // keys derives the identities of the writes of one message.
 type keys struct {
-	format ports.FormatVersion
-	scope  ports.KeyScope
-	exact  bool
-	past   record.Past
+	format   ports.FormatVersion
+	scope    ports.KeyScope
+	exact    bool
+	past     record.Past
+	labelled bool
 	// otherProducer is set if the producer is not that of Envelope.Layout.
 	otherProducer bool
 }
 
 func newKeys(id string, e *record.Envelope, format ports.FormatVersion, exact bool) keys {
-	k := keys{format: format, exact: exact, past: e.Past}
+	k := keys{format: format, exact: exact, past: e.Past, labelled: e.Labelled}
 	for part, is := record.ParsePartID(id); is; part, is = record.ParsePartID(id) {
 		id = part.Parent
 	}
@@ -54,7 +55,8 @@ func (k keys) identity(route record.Route, index int) Identity {
 // naming returns the Naming of the last of these services.
 func (k keys) naming(route record.Route, services []Service) payload.Naming {
 	if k.scope.IsZero() || !slices.ContainsFunc(services, varies) {
-		return payload.Naming{ByContent: !k.scope.IsZero(), Splits: route.Stations[len(services)-1].Key == k.past.SplitAt}
+		last := len(services) - 1
+		return payload.Naming{ByContent: !k.scope.IsZero(), Labels: k.labels(&services[last]), Splits: route.Stations[last].Key == k.past.SplitAt}
 	}
 	basis := []string{k.scope.Edit}
 	for _, s := range services {
@@ -63,6 +65,16 @@ func (k keys) naming(route record.Route, services []Service) payload.Naming {
 		}
 	}
 	return payload.Naming{Basis: ports.DigestOf(basis...).String()}
+}
+
+func (k keys) labels(s *Service) payload.Labels {
+	switch {
+	case !k.labelled || k.scope.IsZero():
+		return payload.NoLabels
+	case s.LabelsParts:
+		return payload.AllLabels
+	}
+	return payload.EntryLabels
 }
 
 func varies(s Service) bool { return s.Varies }

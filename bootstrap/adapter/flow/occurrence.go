@@ -64,7 +64,9 @@ func (p *Policy) Identify(r *Reception, facts Facts) Basis {
 		e.Layout = p.Layout
 	}
 	repeat := r.Earlier != nil && !record.Differ(r.Earlier.Digest, r.Digest)
+	e.Labelled = p.LabelsParts && slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	if repeat {
+		e.Labelled = r.Earlier.Labelled
 		b.Format = min(b.Format, r.Earlier.Format) // the last node may have been upgraded since a receiver got the old keys
 	}
 	if record.IsPositional(b.Format) || r.Generated {

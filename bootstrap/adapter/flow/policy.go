@@ -28,6 +28,8 @@ type Policy struct {
 	ReadsAhead      bool
 	// RetriesOriginals is set if a retry may begin before services that another master has run, or that have failed a part and passed it on.
 	RetriesOriginals bool
+	// LabelsParts is set if the level allows Envelope.Labelled.
+	LabelsParts bool
 	// OrderBy is the digest of the expression of order-by, or 0.
 	OrderBy ports.Digest
 	// Responds says that a step or an on-error may make a response, and Throttled that the workflow has a throttle.
@@ -60,6 +62,8 @@ type Service struct {
 	Affects, LooksUp bool
 	// Varies says that any other service may make another result of the same message, as a mapping with now() does.
 	Varies bool
+	// LabelsParts is set if the service may split a part, and the metadata that it sets depends on nothing but that part.
+	LabelsParts bool
 	// Logic is the digest of ports.Inspection.Logic. Unlike Digest it changes with a mapping file, so it does not identify the service.
 	Logic string
 	// Checkpoint says that the standbys get its result before the next step begins.

@@ -72,12 +72,12 @@ func Process(batches []ports.Batch, merges bool, naming Naming, call func(b port
 	var d Draft
 	before := 0
 	for given, b := range batches {
-		names := NamesOf(b)
+		names, metadata := NamesOf(b), naming.Labels.inheritedFrom(b)
 		made, err := call(b, names, before)
 		if err != nil {
 			return Draft{}, err
 		}
-		nameParts(names, made, merges, naming)
+		nameParts(names, made, merges, naming, metadata)
 		for _, result := range made {
 			for _, f := range result.Failures() {
 				part := FailedPart{Number: d.Parts + f.Part + 1, Index: before + f.From, Merged: f.Merged, Err: f.Err}

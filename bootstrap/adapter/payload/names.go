@@ -14,6 +14,7 @@ import (
 type Naming struct {
 	// ByContent names a part by its content, so that it keeps its name if an edit or another adapter file changes the other parts.
 	ByContent bool
+	Labels    Labels
 	// Splits names even a single part by its content, because an earlier attempt has made it as one of several.
 	Splits bool
 	// Basis is set instead if the content may differ between attempts. A part is then named by its number, and by this digest of
@@ -50,7 +51,7 @@ func setNames(batches []ports.Batch, names []ports.PartName) {
 
 // nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
 // A merged part is named after all given parts.
-func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming) {
+func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) {
 	if rule == (Naming{}) {
 		return
 	}
@@ -70,7 +71,7 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Nam
 	var contents []ports.Digest
 	hasSiblings := splits || len(heirs) < len(names)
 	if rule.ByContent && hasSiblings {
-		contents = DigestsOf(made...)
+		contents = rule.Labels.digests(made, before)
 	}
 	equal := map[[2]ports.Digest]int{} // equal parts are no duplicates, so they are numbered
 	for i, parent := range names {
@@ -107,5 +108,5 @@ func ByNumber(format ports.FormatVersion, basis string) Naming {
 
 // NameReceived names the parts of a new message.
 func NameReceived(batches []ports.Batch, format ports.FormatVersion) {
-	nameParts([]ports.PartName{0}, batches, false, ByNumber(format, "received"))
+	nameParts([]ports.PartName{0}, batches, false, ByNumber(format, "received"), nil)
 }

@@ -23,6 +23,8 @@ type Envelope struct {
 	// Occurrence distinguishes messages with the same id, and Edit the versions that operators have made of one. Both are in its keys.
 	Occurrence string `json:"occurrence,omitempty"`
 	Edit       string `json:"edit,omitempty"`
+	// Labelled is set if the names of its parts include payload.Labels. It is decided at reception, so a new level changes no key.
+	Labelled bool `json:"labelled,omitempty"`
 	// EditedAfter is the last service that had finished before that edit.
 	EditedAfter string `json:"editedAfter,omitempty"`
 	// Stored has the digests that the parts had when the message was stored. They reveal an edit.

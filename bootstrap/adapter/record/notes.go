@@ -63,11 +63,12 @@ type Return struct {
 	Format ports.FormatVersion `json:"format"`
 	// Digest is the fingerprint of the delivered content, as its source has computed it.
 	Digest string `json:"digest,omitempty"`
-	// Occurrence, Route, Layout and SplitAt are copied from the Envelope of the last attempt.
+	// Occurrence, Route, Layout, SplitAt and Labelled are copied from the Envelope of the last attempt.
 	Occurrence string `json:"occurrence,omitempty"`
 	Route      string `json:"route,omitempty"`
 	Layout     string `json:"layout,omitempty"`
 	SplitAt    string `json:"splitAt,omitempty"`
+	Labelled   bool   `json:"labelled,omitempty"`
 	// Whole records whether a receiver may have the message, and Unanswered that a produce has ended without a result.
 	Whole      ports.WriteState `json:"exposure,omitempty"`
 	Unanswered bool             `json:"inDoubt,omitempty"`

@@ -45,7 +45,7 @@ func (t *task) rememberReturned(e *flow.RememberReturned) {
 	if t.anonymous || !loaded {
 		return
 	}
-	e.Occurrence, e.Layout, e.SplitAt = envelope.Occurrence, envelope.Layout, envelope.SplitAt
+	e.Occurrence, e.Layout, e.SplitAt, e.Labelled = envelope.Occurrence, envelope.Layout, envelope.SplitAt, envelope.Labelled
 	if t.record == nil { // a resumed message may have passed its first services in another version of the file
 		e.Route = envelope.Route
 	}
