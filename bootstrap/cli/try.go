@@ -24,7 +24,9 @@ the producer would write. The exit code is 1 if a message fails. Without FILE, a
 Nothing is written or sent. A service that calls another system shows its request and passes the message on unchanged, unless it has
 a mock or is live. A mock is a Bloblang mutation:
 
-  bootstrap try orders order.json --mock 'lookup=root.customer = {"tier": "gold"}'`
+  bootstrap try orders order.json --mock 'lookup=root.customer = {"tier": "gold"}'
+
+For an HTTP step with a verdict, the mock is the response that is judged: root is its body, and meta http_status_code its status.`
 
 // tryCommand has the flags of bootstrap try, and the configuration of the node.
 type tryCommand struct {

@@ -110,6 +110,9 @@ func (p tryPrinter) write(e *trial.Event, part trial.Part) {
 	if part.To["statement"]+part.To["statement 1"]+part.To["statement 01"] == "" { // a database gets only the values
 		p.content(part.Content)
 	}
+	if part.Verdict != "" {
+		p.line("verdict: %s", part.Verdict)
+	}
 }
 
 func (p tryPrinter) each(parts []trial.Part, show func(p tryPrinter, i int, part trial.Part)) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/compatibility"
@@ -90,10 +91,19 @@ type PartsPreviewer interface {
 	PreviewParts(parts []*component.Message) func(context.Context, *component.Message) (map[string]string, error)
 }
 
+// Judge is a component whose workflow can judge its responses. It is found by assertion.
+type Judge interface {
+	HasVerdict() bool
+	// Judge returns "delivered" for a mocked response, or "refused" or "temporary" with the failure. An error alone is that of the mock.
+	Judge(response *service.Message) (verdict string, failure error)
+}
+
 // Preview is the destination of a part, such as its file name, its URL, or its statement and values.
 type Preview struct {
 	Fields map[string]string
 	Err    error
+	// Judge is nil unless the step has a verdict.
+	Judge func(response *service.Message) (verdict string, failure error)
 }
 
 // Preview returns for each part what a producer or a service would write. It has no fields for a component of Benthos.
@@ -159,7 +169,11 @@ func (p *previewing) Produce(ctx context.Context, parts []*component.Message) er
 			more, err = preview(ctx, part)
 			maps.Copy(fields, more)
 		}
-		p.results = append(p.results, Preview{fields, err})
+		result := Preview{Fields: fields, Err: err}
+		if judge, is := p.Component.(Judge); is && judge.HasVerdict() {
+			result.Judge = judge.Judge
+		}
+		p.results = append(p.results, result)
 	}
 	return nil
 }

@@ -54,14 +54,16 @@ type recorder struct {
 func (r *recorder) Enter(ctx context.Context, id string, in ports.Batch) (context.Context, func([]ports.Batch, error)) {
 	s, parent := r.trial.steps[id], ctx.Value(eventKey{}).(*Event)
 	e := &Event{Step: s.name, Kind: s.Kind.String(), Type: s.Type, Line: s.Node.Line, Condition: s.condition, Mode: s.mode, In: partsOf(in)}
+	var judged map[int]error
 	if s.Kind == profiler.KindService && s.mode != "" && r.trial.factory.HasEffects(s.Step) {
-		_ = r.trial.preview(ctx, s, in, e) // the writes have the errors
+		judged = r.trial.preview(ctx, s, in, e)
 	}
 	r.mu.Lock()
 	parent.Steps = append(parent.Steps, e)
 	r.mu.Unlock()
 	ctx = ports.WithCall(context.WithValue(ctx, eventKey{}, e), func(c *ports.Call) { c.Respond = e.respond })
 	return ctx, func(out []ports.Batch, failure error) {
+		failJudged(e.In, out, judged)
 		if e.Out, e.Error = partsOf(out...), textOf(failure); s.Routes && !s.Chooses() { // its branches have run concurrently
 			place := func(branch *Event) int {
 				return slices.IndexFunc(s.Branches, func(b *steptree.Step) bool { return r.trial.steps[b.ID].name == branch.Step })
@@ -79,7 +81,8 @@ func (e *Event) respond(response component.Response) {
 	e.Writes = append(e.Writes, Part{Content: string(response.Content), To: to})
 }
 
-// preview adds what a step would write to its event, and returns the failures by the index of the part.
+// preview adds what a step would write to its event, and returns the failures by the index of the part. Only its verdict fails
+// a service.
 func (t *Trial) preview(ctx context.Context, s *step, batch ports.Batch, e *Event) map[int]error {
 	failed := map[int]error{}
 	previews, unbuilt := t.factory.Preview(ctx, s.Step, batch)
@@ -88,10 +91,18 @@ func (t *Trial) preview(ctx context.Context, s *step, batch ports.Batch, e *Even
 		if err == nil {
 			part.To, err = previews[i].Fields, component.Content(previews[i].Err)
 		}
-		if err == nil && s.mock != nil && s.Kind == profiler.KindProducer {
+		mocked, isProducer := err == nil && s.mock != nil, s.Kind == profiler.KindProducer
+		judges := mocked && previews[i].Judge != nil
+		if judges {
+			part.Verdict, err = s.judge(part, previews[i])
+		} else if mocked && isProducer {
 			_, err = part.Message().BloblangQuery(s.mock)
 		}
-		if part.Error = textOf(err); err != nil {
+		part.Error = textOf(err)
+		if part.Verdict != "" { // the request itself would be sent
+			part.Error = ""
+		}
+		if err != nil && (isProducer || judges) {
 			failed[i] = err
 		}
 		e.Writes = append(e.Writes, part)

@@ -28,6 +28,7 @@ import (
 type Options struct {
 	Workflow string
 	// Mocks has a Bloblang mutation for the name of a step. It replaces a service. For a producer it only decides whether the write fails.
+	// For a step with a verdict, its result is the response that is judged.
 	Mocks map[string]string
 	// Live names the services that really run, with their effects.
 	Live []string

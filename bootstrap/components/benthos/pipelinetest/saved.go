@@ -39,6 +39,7 @@ type savedMessage struct {
 type savedWrite struct {
 	Step       string            `yaml:"step"`
 	To         map[string]string `yaml:"to,omitempty"`
+	Verdict    string            `yaml:"verdict,omitempty"`
 	Conditions conditions        `yaml:",inline"`
 }
 
@@ -47,8 +48,9 @@ func (s savedWrite) MarshalYAML() (any, error) {
 	return struct {
 		Step    string            `yaml:"step"`
 		To      map[string]string `yaml:"to,omitempty"`
+		Verdict string            `yaml:"verdict,omitempty"`
 		Content trial.Verbatim    `yaml:"content_equals"`
-	}{s.Step, s.To, trial.Verbatim(*s.Conditions.ContentEquals)}, nil
+	}{s.Step, s.To, s.Verdict, trial.Verbatim(*s.Conditions.ContentEquals)}, nil
 }
 
 // write is a part that a step would have written.
@@ -82,7 +84,7 @@ func Save(adapterFile, name string, options trial.Options, results []trial.Resul
 	for _, result := range results {
 		m := savedMessage{Input: result.Input, FailsAt: failedSteps(result)}
 		for _, w := range writesOf(result.Steps) {
-			m.Writes = append(m.Writes, savedWrite{Step: w.step, To: w.To, Conditions: conditions{ContentEquals: &w.Content}})
+			m.Writes = append(m.Writes, savedWrite{Step: w.step, To: w.To, Verdict: w.Verdict, Conditions: conditions{ContentEquals: &w.Content}})
 		}
 		run.Messages = append(run.Messages, m)
 	}
@@ -200,6 +202,9 @@ func (s *savedWrite) check(dir string, got write) (wrong []string) {
 		if err := same(got.To[field], s.To[field]); err != nil {
 			wrong = append(wrong, field+": "+err.Error())
 		}
+	}
+	if err := same(got.Verdict, s.Verdict); err != nil && s.Verdict != "" {
+		wrong = append(wrong, "verdict: "+err.Error())
 	}
 	return append(wrong, s.Conditions.check(dir, got.Message())...)
 }

@@ -2,8 +2,13 @@ package httpclient
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -26,4 +31,37 @@ func (b *base) Preview(ctx context.Context, part *component.Message) (map[string
 		}
 	}
 	return fields, nil
+}
+
+// HasVerdict implements components.Judge.
+func (b *base) HasVerdict() bool { return b.config.verdict != nil }
+
+// Judge implements components.Judge. The metadata of the mock are the headers and the status, which is 200 by default.
+func (b *base) Judge(mock *service.Message) (string, error) {
+	got := &answer{status: http.StatusOK, header: http.Header{}}
+	got.body, _ = mock.AsBytes() // Benthos never returns an error
+	err := mock.MetaWalk(func(name, value string) (err error) {
+		if name != metaStatus {
+			got.header.Set(name, value)
+			return nil
+		}
+		got.status, err = strconv.Atoi(value)
+		if err != nil || got.status < 200 || got.status > 999 {
+			return fmt.Errorf("%s is %q: want a status such as 500", metaStatus, value)
+		}
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	client := &Client{config: b.config, shared: &Shared{}} // a Retry-After must not hold back a live step
+	response := &http.Response{StatusCode: got.status, Status: fmt.Sprint(got.status, " ", http.StatusText(got.status)), Header: got.header}
+	switch _, err := client.judge(&url.URL{}, &http.Request{}, response, got, nil); {
+	case err == nil:
+		return verdictDelivered, nil
+	case component.IsContent(err):
+		return verdictRefused, err
+	default:
+		return verdictTemporary, err
+	}
 }

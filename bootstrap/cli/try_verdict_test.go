@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+const judgingAdapter = `adapter:
+  id: shop
+  compatibility: "0.6"
+  variables: [site.properties]
+  channels:
+    - workflows:
+        - id: producer
+          consumer: {fs: {directory: in/1}}
+          producer: {id: erp, HTTP}
+        - id: service
+          consumer: {fs: {directory: in/2}}
+          services: [{id: erp, HTTP}]
+          producer: {drop: {}}
+        - id: nested
+          consumer: {fs: {directory: in/3}}
+          services: [{try: [{label: erp, HTTP}]}]
+          producer: {drop: {}}
+`
+
+func TestTryJudgesAMockedResponse(t *testing.T) {
+	w := newWorkbench(t)
+	adapter := strings.ReplaceAll(judgingAdapter, "HTTP", `http: {url: '${SERVER}', verdict: 'root = @result | content().string()'}`)
+	w.write("adapter.yaml", adapter)
+	w.write("order.json", `{"wish": "delivered"}`)
+	for _, workflow := range []string{"producer", "service", "nested"} {
+		try := "try," + workflow + ",order.json,--meta,wish=temporary,--meta,http_status_code=404,--mock,erp="
+		w.expect(try+`root = ""`, 0, "verdict: delivered")
+		w.expect(try+"root = this.wish\nmeta http_status_code = 500", 0, "verdict: delivered")
+		w.expect(try+`root = "refused: no stock"`, 1, "would send", "verdict: refused", "FAILED", "no stock")
+		w.expect(try+"root = \"\"\nmeta http_status_code = 503\nmeta \"Retry-After\" = 5", 1, "verdict: temporary", "FAILED", "503")
+		w.expect(try+`meta Result = @wish`, 1, "verdict: temporary")
+		w.expect(try+`meta http_status_code = "ok"`, 1, "FAILED", "want a status")
+		w.expect(try+`root = throw("down")`, 1, "FAILED", "down")
+	}
+	w.expect(`try,producer,order.json,--save,busy,--mock,erp=root = "temporary"`, 1, "saved as")
+	w.expect("test", 0)
+	w.write("adapter.yaml", strings.ReplaceAll(adapter, "content().string()", `"refused"`))
+	w.expect("test", 1, "verdict")
+	w.expectNoEffects()
+}

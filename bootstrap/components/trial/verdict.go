@@ -1,0 +1,49 @@
+package trial
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/message"
+)
+
+// judge lets the mock of a step answer a part, and returns the verdict on that response. If the mock itself fails, there is no verdict.
+func (s *step) judge(part Part, preview components.Preview) (verdict string, failure error) {
+	// The response has only the metadata that the mock changes. These two often have the same value in the request.
+	part.Metadata = maps.Clone(part.Metadata)
+	maps.DeleteFunc(part.Metadata, func(key string, _ any) bool {
+		return key == "http_status_code" || strings.EqualFold(key, "Content-Type")
+	})
+	response, err := part.Message().BloblangMutate(s.mock)
+	if err != nil || response == nil {
+		return "", cmp.Or(err, errors.New("the mock has deleted the response; assign its body to root"))
+	}
+	for key, before := range part.Metadata {
+		if after, _ := response.MetaGetMut(key); reflect.DeepEqual(before, after) {
+			response.MetaDelete(key)
+		}
+	}
+	verdict, err = preview.Judge(response)
+	if err != nil && verdict == "" {
+		err = fmt.Errorf("the mock of %s: %w", s.name, err)
+	}
+	return verdict, err
+}
+
+// failJudged fails those results of a mocked service that its verdict has not accepted. As on a node, they keep the content of the request.
+func failJudged(requests []Part, out []ports.Batch, failed map[int]error) {
+	if len(out) != 1 || out[0].Parts() != len(requests) {
+		return
+	}
+	results, _ := message.Own(out[0]) // all batches here are of that package
+	for i, err := range failed {
+		results.View()[i].SetBytes([]byte(requests[i].Content))
+		results.View()[i].SetError(err)
+	}
+}
