@@ -32,7 +32,7 @@ func (s *Service) Prefetch(ctx context.Context, messages []*component.Message) (
 	})
 	rows = make([][]byte, done)
 	for i, p := range parts[:done] {
-		if p.err == nil {
+		if p.err == nil && !p.jsonNull { // only its own lookup gives a message metaJSONNull
 			rows[i] = p.rows
 		}
 	}
