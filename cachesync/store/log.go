@@ -17,8 +17,8 @@ import (
 // defaultLogBytes bounds the time that a checkpoint and a recovery take.
 const defaultLogBytes = 16 << 20
 
-// logRange returns the bounds of the keys of the log. They follow the payloads, whose ids are UTF-8 and never contain the byte 0xff. A
-// version up to 0.5.0 therefore finds a payload without a message and refuses the store. It would ignore keys of a new kind, and lose commits.
+// logRange returns the bounds of the keys of the log. They follow the payloads, whose ids are UTF-8 and never contain the byte 0xff. Even
+// without groupedMarker, a version up to 0.5.0 therefore refuses the store. It would ignore keys of a new kind, and lose commits.
 func logRange(generation uint64) (first, end []byte) {
 	return append(prefix(keyPayload, generation), 0xff), prefix(keyPayload, generation+1)
 }
@@ -33,14 +33,21 @@ func (s *Store) SetGrouping(on bool) error {
 	if s.isClosed {
 		return fmt.Errorf("the mirror's store %s is closed", s.path)
 	}
-	s.grouping = on
 	if on {
-		return nil
-	}
-	if err := s.checkpoint(); err != nil || !s.hasBlocks {
+		err := s.disk.addMarker()
+		s.grouping = err == nil
 		return err
 	}
-	return s.splitBlocks()
+	s.grouping = false
+	if err := s.checkpoint(); err != nil {
+		return err
+	}
+	if s.hasBlocks {
+		if err := s.splitBlocks(); err != nil {
+			return err
+		}
+	}
+	return s.disk.removeMarker()
 }
 
 // appendLog writes changes as one record for each of their terms.

@@ -3,6 +3,7 @@ package store_test
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,9 +12,35 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
+const refusal = "needs-understudy-0.6.0-or-later"
+
+// Version 0.5.0 sets a store aside if Pebble reports corruption, or if it opens and has unknown records.
+func TestAnOlderVersionRefusesAGroupedStore(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	s := open(t, fs)
+	defer closeStore(t, s)
+	for _, grouping := range []bool{true, false, true} {
+		if err := s.SetGrouping(grouping); err != nil {
+			t.Fatal(err)
+		}
+		db, err := pebble.Open(dir+"/v1", &pebble.Options{FS: fs.CrashClone(vfs.CrashCloneCfg{})})
+		if err == nil {
+			err = db.Close()
+		}
+		refused := err != nil && strings.Contains(err.Error(), refusal) && !pebble.IsCorruptionError(err)
+		if grouping && !refused || !grouping && err != nil {
+			t.Errorf("with grouping %t, after a power cut: %v", grouping, err)
+		}
+	}
+}
+
 // groupedRecords counts the records of a closed store that version 0.5.0 cannot read.
-func groupedRecords(t *testing.T, fs vfs.FS) (log, blocks int) {
+func groupedRecords(t *testing.T, original vfs.FS) (log, blocks int) {
 	t.Helper()
+	fs := vfs.NewMem()
+	if _, err := vfs.Clone(original, fs, dir, dir, vfs.CloneSkip(func(path string) bool { return strings.HasSuffix(path, refusal) })); err != nil {
+		t.Fatal(err)
+	}
 	db, err := pebble.Open(dir+"/v1", &pebble.Options{FS: fs, ReadOnly: true})
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,46 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// groupedMarker is an empty file in the folder of the store. Invariant: it is on the disk whenever the store has records of format
+// version 6, which a version up to 0.5.0 would take for damage. The Pebble of such a version reads the name as its newest format marker, and
+// fails before it changes a file, with an error that quotes the end of the name.
+const groupedMarker = "marker.format-version.999999.needs-understudy-0.6.0-or-later"
+
+// List implements vfs.FS. It hides groupedMarker from Pebble.
+func (d *disk) List(dir string) ([]string, error) {
+	names, err := d.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return name == groupedMarker }), err
+}
+
+func (d *disk) addMarker() error {
+	file, err := d.open(func() (vfs.File, error) { // Create would first remove an existing marker
+		return d.OpenReadWrite(d.PathJoin(d.path, groupedMarker), vfs.WriteCategoryUnspecified)
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.Sync(), file.Close(), d.syncFolder())
+}
+
+func (d *disk) removeMarker() error {
+	err := d.Remove(d.PathJoin(d.path, groupedMarker))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(err, d.syncFolder())
+}
+
+func (d *disk) syncFolder() error {
+	folder, err := d.OpenDir(d.path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(folder.Sync(), folder.Close())
+}
