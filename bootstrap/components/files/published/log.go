@@ -158,11 +158,12 @@ func (l *Log) Withdraw(staged ...string) error {
 }
 
 func (l *Log) appendLocked(dir string, text []byte, sync bool) error {
-	isNew := l.size == 0
-	l.size += len(text)
 	err := write(filepath.Join(dir, logPrefix+l.owner), os.O_APPEND, text, l.sync && sync)
-	if err == nil && isNew && l.sync {
+	if err == nil && l.size == 0 && l.sync {
 		err = durable.SyncFolder(dir)
+	}
+	if err == nil { // a log counts as new until its name is durable
+		l.size += len(text)
 	}
 	return err
 }
