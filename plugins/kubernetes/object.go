@@ -85,7 +85,10 @@ func (o object) value() []byte {
 // foreign is the record of a Lease that another program has written, as client-go's leaderelection does: it takes a Lease without a holder, or
 // whose holder has not renewed it for leaseDurationSeconds. What the election has recorded before still holds, except the holder.
 func (s spec) foreign(before lease.Record) lease.Record {
-	r := lease.Record{Session: "another program", Released: true, Offset: before.Offset, Set: before.Set, Pause: before.Pause, Roster: before.Roster}
+	r := lease.Record{
+		Session: lease.ForeignSession, Released: true,
+		Offset: before.Offset, Set: before.Set, Pause: before.Pause, Roster: before.Roster, Formats: before.Formats,
+	}
 	if s.HolderIdentity != nil && *s.HolderIdentity != "" {
 		r.Node, r.Released = *s.HolderIdentity, false
 	}

@@ -20,6 +20,7 @@ import (
 func TestOtherPrograms(t *testing.T) {
 	l := newLeases(config{lease: "orders", namespace: "work"}, elector.Node{ID: "node-1", Cluster: "orders"})
 	own := lease.Record{Node: "node-1", Session: "s", Offset: 7, Write: 3, TTL: 5000, Pause: lease.Pause{On: true, Node: "node-2"}}
+	own.Formats = lease.Formats{"node-2": 4}
 	o, err := l.object("orders.role", own.Encode())
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +51,7 @@ func TestOtherPrograms(t *testing.T) {
 		t.Errorf("another program's lease is %+v", r)
 	}
 	nobody := ""
-	if r := read(func(o *object) { o.Spec.RenewTime, o.Spec.HolderIdentity = renewed, &nobody }); !r.Released || r.Session == "" {
+	if r := read(func(o *object) { o.Spec.RenewTime, o.Spec.HolderIdentity = renewed, &nobody }); !r.Released || r.Session == "" || r.Formats["node-2"] != 4 {
 		t.Errorf("a lease that was given up by another program is %+v", r)
 	}
 	if s := o.Spec; *s.HolderIdentity != "node-1" || *s.LeaseDurationSeconds != 6 || *s.LeaseTransitions != 0 || !s.AcquireTime.Equal(s.RenewTime.Time) {

@@ -57,6 +57,8 @@ type Host struct {
 	Liveness cluster.Liveness
 	// Set is the in-sync set that the host's mirror wants recorded while this node leads.
 	Set cluster.InSyncSet
+	// Formats is recorded while this node leads.
+	Formats Formats
 }
 
 // SetHost replaces the host's report.

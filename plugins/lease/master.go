@@ -35,6 +35,7 @@ func (m *Machine) ownTerm() cluster.Term {
 // writeOwn returns the write for a claim, a renewal or a resignation. Each of them clears a challenge.
 func (m *Machine) writeOwn(now time.Duration, r Record) Step {
 	r.Write, r.Challenger, r.TTL = m.masterState.lastWrite.count+1, "", uint64(m.timing.TTL.Milliseconds())
+	r.Formats = m.host.Formats
 	m.masterState.lastWrite, m.masterState.lastWriteAt = r.writeID(), now
 	return m.requests.write(now, r, m.key.revision)
 }

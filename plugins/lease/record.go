@@ -36,7 +36,12 @@ type Record struct {
 	// Pause and Roster carry over to the next holder.
 	Pause  Pause  `json:"pause,omitzero"`
 	Roster Roster `json:"roster,omitzero"`
+	// Formats has the nodes that limit the cluster's format version, so that a node which starts does not overlook one that is down.
+	Formats Formats `json:"formats,omitempty"`
 }
+
+// ForeignSession is the Session of a record that stands for a holder which is not a node.
+const ForeignSession = "another program"
 
 // writeID identifies a claim, a renewal or a resignation. It stays the same when a node amends the record with a challenge or a pause.
 type writeID struct {

@@ -23,6 +23,8 @@ type campaign struct {
 	log    *slog.Logger
 	clock  failover.Clock
 	bucket Bucket
+	// began is the reading of clock at the start.
+	began time.Duration
 	// wakeLease wakes runLease, wakeAnnounce wakes announce; both have capacity 1.
 	wakeLease, wakeAnnounce chan struct{}
 
@@ -54,7 +56,7 @@ type names struct {
 func newCampaign(premain contract.Premain, e Engine, set settings, log *slog.Logger, clock failover.Clock) *campaign {
 	n := names{node: premain.NodeID, session: rand.Text(), started: time.Now().UnixNano(), prefix: keyOf(premain.Cluster) + ".", servers: e.Servers}
 	c := &campaign{
-		names: n, settings: set, log: log, clock: clock, wakeLease: make(chan struct{}, 1), wakeAnnounce: make(chan struct{}, 1),
+		names: n, settings: set, log: log, clock: clock, began: clock(), wakeLease: make(chan struct{}, 1), wakeAnnounce: make(chan struct{}, 1),
 		machine: lease.New(set.timing, n.node, n.session), host: hostState{digest: premain.AdapterDigest}, peers: directory{}, forms: peerForms{},
 		published: publishedRole{since: clock(), changed: make(chan struct{})},
 	}

@@ -1,6 +1,11 @@
 package elector
 
-import "time"
+import (
+	"maps"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/lease"
+)
 
 // formsMemory is how long a silent peer still limits the format version: it may return with its old software.
 const formsMemory = time.Hour
@@ -20,12 +25,35 @@ func (f peerForms) update(m member, at time.Duration) {
 	}
 }
 
-// common returns the newest format version that all nodes support. own is that of this node.
-func (f peerForms) common(own uint32, now time.Duration) uint32 {
-	for _, peer := range f {
+// formatsLocked returns the nodes that limit the format version, including this one. After a start, the role's key stands for each peer
+// that has not announced its format yet.
+func (c *campaign) formatsLocked() lease.Formats {
+	formats, now := lease.Formats{}, c.clock()
+	if now-c.began < formsMemory {
+		maps.Copy(formats, c.machine.Formats())
+	}
+	for id, peer := range c.forms {
 		if now-peer.at < formsMemory {
-			own = min(own, peer.forms)
+			formats[id] = peer.forms
+		} else {
+			delete(formats, id)
 		}
 	}
-	return own
+	for _, id := range c.machine.Roster().Removed {
+		if _, mayLead := c.peers[id]; !mayLead {
+			delete(formats, id)
+		}
+	}
+	formats[c.node] = c.host.report.Forms
+	maps.DeleteFunc(formats, func(_ string, forms uint32) bool { return forms == 0 }) // its host has not reported
+	return formats
+}
+
+// commonFormatLocked returns the newest format version that all nodes support.
+func (c *campaign) commonFormatLocked() uint32 {
+	common := c.host.report.Forms
+	for _, forms := range c.formatsLocked() {
+		common = min(common, forms)
+	}
+	return common
 }

@@ -64,7 +64,7 @@ func (c *campaign) updateHostLocked() {
 	c.forgetRemovedLocked()
 	c.host.veto = c.vetoLocked()
 	c.machine.SetHost(lease.Host{
-		At: c.host.reportedAt, CanLead: c.host.canLead(), Set: c.wantedSetLocked(), Liveness: r.Liveness,
+		At: c.host.reportedAt, CanLead: c.host.canLead(), Set: c.wantedSetLocked(), Liveness: r.Liveness, Formats: c.formatsLocked(),
 		Rank:       c.peers.rank(c.memberLocked(), c.machine.LastHolder(), c.clock(), c.peerTimeout()),
 		LatestTerm: max(r.Later.Number, r.Mirror.Term.Number, r.Set.Term.Number, c.peers.latestTerm()),
 	})

@@ -88,7 +88,7 @@ func (c *campaign) role() (contract.RoleReport, <-chan struct{}) {
 	s := c.machine.State(now)
 	r := contract.RoleReport{
 		Role: roleOf(s), Term: c.termOf(s.Term), EchoClock: c.host.report.Clock, MasterID: s.Holder, Reason: c.reasonLocked(s),
-		Mirrors: c.mirrorsLocked(now), Forms: c.forms.common(c.host.report.Forms, now), Records: true, Recorded: s.Recorded,
+		Mirrors: c.mirrorsLocked(now), Forms: c.commonFormatLocked(), Records: true, Recorded: s.Recorded,
 	}
 	if s.Holder != "" {
 		r.MasterTerm = contract.Term{Number: s.HolderTerm, Node: s.Holder}

@@ -41,7 +41,8 @@ func (c *campaign) checkChangeLocked(change contract.MembersChange) error {
 	isKnown := func(id string) bool {
 		_, hasKey := c.peers[id]
 		_, hadKey := c.forms[id]
-		return id == "" || id == c.node || hasKey || hadKey || c.machine.Removed(id)
+		_, recorded := c.machine.Formats()[id]
+		return id == "" || id == c.node || hasKey || hadKey || recorded || c.machine.Removed(id)
 	}
 	switch p := c.peers[change.Remove]; {
 	case !isKnown(change.Add), change.Remove == "" && !c.machine.Removed(change.Add):
