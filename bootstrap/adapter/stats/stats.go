@@ -21,6 +21,7 @@ type Workflow struct {
 	Latency Timing
 	Waits   [waits]Timing
 	Idle    Idle
+	Returns Returns
 
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
 	returned, refused, plannedWaits                                               atomic.Uint64
@@ -99,9 +100,11 @@ func (w *Workflow) Began() time.Time {
 }
 
 // Delivered counts a message from the source.
-func (w *Workflow) Delivered(now time.Time) {
-	w.received.Add(1)
-	w.hour.add(now)
+func (w *Workflow) Delivered(id string, now time.Time) {
+	if !w.Returns.Has(id) {
+		w.received.Add(1)
+		w.hour.add(now)
+	}
 	w.lastMessage.Store(now.UnixNano())
 }
 
@@ -151,8 +154,8 @@ func (w *Work) End(bytes int) {
 	w.workflow.working.Add(-1)
 }
 
-// Observe updates the counters for a note.
-func (w *Workflow) Observe(n *flow.Note) {
+// Observe updates the counters for a note about a message.
+func (w *Workflow) Observe(id string, n *flow.Note) {
 	switch n.Kind {
 	case flow.NoteResumed:
 		w.resumed.Add(1)
@@ -161,12 +164,15 @@ func (w *Workflow) Observe(n *flow.Note) {
 	case flow.NoteFiltered:
 		w.filtered.Add(1)
 	case flow.NoteFailed:
-		w.failed.Add(1)
+		if !w.Returns.Has(id) {
+			w.failed.Add(1)
+		}
 	case flow.NoteRepeat:
 		w.duplicates.Add(1)
 	case flow.NoteOnError:
 		w.diverted.Add(1)
 	case flow.NoteReturned:
+		w.Returns.Add(id)
 		w.diverted.Add(1)
 		if component.IsContent(n.Err) {
 			w.refused.Add(1)

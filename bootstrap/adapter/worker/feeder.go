@@ -135,11 +135,12 @@ func (f *feeder) messageID(id string) string {
 func (f *feeder) dispatch(d *ports.Delivery) bool {
 	l := f.loop
 	now := time.Now().Round(0)
-	if l.Workflow.Stats.Delivered(now); !now.After(f.arrival) {
-		now = f.arrival.Add(time.Nanosecond)
-	}
 	anonymous := d.MessageID == ""
 	d.MessageID = f.messageID(d.MessageID)
+	l.Workflow.Stats.Delivered(d.MessageID, now)
+	if !now.After(f.arrival) {
+		now = f.arrival.Add(time.Nanosecond)
+	}
 	t := l.deliveryTask(d, l.turns.newTicket(d))
 	f.arrival, t.anonymous = now, anonymous
 	t.progress.setReceived(now)

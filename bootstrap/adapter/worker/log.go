@@ -12,7 +12,7 @@ const LostText = "a message is lost unless its sender repeats it: it is unfinish
 // note counts and logs what has happened to a message.
 func (t *task) note(n *flow.Note) {
 	l := t.loop
-	l.Workflow.Stats.Observe(n)
+	l.Workflow.Stats.Observe(t.id, n)
 	t.timing.work.Observe(n)
 	switch n.Kind {
 	case flow.NoteProduced:

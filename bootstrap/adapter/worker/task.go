@@ -234,6 +234,9 @@ func (t *task) step(e flow.Event) {
 	t.trail.recordRequest(t)
 	if end, ended := t.request.(flow.End); ended {
 		t.endNotes(end.Outcome)
+		if kind := end.Outcome.Kind; kind != flow.Returned && kind != flow.Left {
+			t.loop.Workflow.Stats.Returns.Remove(t.id)
+		}
 	}
 	switch t.request.(type) {
 	case flow.Load, flow.Receive, flow.ReceiveAtStop:
