@@ -34,7 +34,8 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 		Use:   "history [TEXT]",
 		Short: "find messages, and what happened to them",
 		Long: "Lists the messages of the whole cluster that match all conditions, the newest first. TEXT is the id of a message, the name of\n" +
-			"its file, or the value of one of its business keys. All texts must match exactly.",
+			"its file, or the value of one of its business keys. Whole words or numbers of it are enough, in upper or lower case: 4711 finds\n" +
+			"PO-4711. The other conditions must match exactly.",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return usageError{errors.New("usage: bootstrap history [TEXT] [OPTIONS] | show ID | resend ID | erase --key NAME=VALUE")}
@@ -60,6 +61,7 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
+	flags.StringVar(&request.Match, "match", "", "`how` TEXT matches: words, substring or exact (default words)")
 	flags.StringArrayVar(&request.Keys, "key", nil, "a business key, as `NAME=VALUE`; may be repeated")
 	flags.StringVar(&request.File, "file", "", "the `name` of the file, without its folder")
 	flags.StringArrayVar(&request.Ids, "id", nil, "the `id` of a message; may be repeated")
@@ -92,13 +94,17 @@ func searchHistory(ctx context.Context, dataDir func() (string, error), request 
 	})
 }
 
-// historyID returns the id of the one message that a text names. With whole, it refuses a key value that stands for only some of the message.
+// historyID returns the id of the one message that a text names. With whole, the text must match exactly, and must not be a key value
+// that stands for only some of the message.
 func historyID(ctx context.Context, dataDir func() (string, error), text string, whole bool) (string, error) {
 	if text == "" {
 		return "", usageError{errors.New("the id is empty")}
 	}
 	const mostListed = 10
-	found, err := searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Limit: mostListed})
+	found, err := searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Match: timeline.MatchExact, Limit: mostListed})
+	if err == nil && len(found.Messages) == 0 && !whole {
+		found, err = searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Limit: mostListed})
+	}
 	if err != nil {
 		return "", err
 	}
@@ -128,7 +134,7 @@ func historyID(ctx context.Context, dataDir func() (string, error), text string,
 
 func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
-	var payload bool
+	var payload, steps bool
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "show the timeline of one message", Args: argsExactly(1),
 		Long: "Prints everything that happened to a message, on all nodes. ID may also be a file name or the value of a business key, if only\n" +
@@ -139,7 +145,7 @@ func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 				return err
 			}
 			shown, err := ask(cmd.Context(), dataDir, historyTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.ShowHistoryResponse, error) {
-				return c.ShowHistory(ctx, &historyv1.ShowHistoryRequest{MessageId: id, Payload: payload, Value: args[0]})
+				return c.ShowHistory(ctx, &historyv1.ShowHistoryRequest{MessageId: id, Payload: payload, Steps: steps, Value: args[0]})
 			})
 			if err != nil {
 				return err
@@ -150,6 +156,7 @@ func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&payload, "payload", false, "also print the message as it was received, if the history has kept it")
+	cmd.Flags().BoolVar(&steps, "steps", false, "also print the content after each step and the replies, if the workflow has history: steps")
 	output.add(cmd)
 	return cmd
 }
@@ -159,8 +166,8 @@ func newHistoryResendCommand(dataDir func() (string, error)) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "resend ID", Short: "send a message again, as a new message", Args: argsExactly(1),
 		Long: "Sends the payload that the history has kept through its workflow again. The copy has a new id, so receivers do not take it for a\n" +
-			"duplicate. The workflow needs the setting history: payloads. ID is as for show, but a key value is refused if the message\n" +
-			"has other values of that key too: the copy is always the whole message.",
+			"duplicate. The workflow needs the setting history: payloads. ID is as for show, but must match exactly. A key value is refused\n" +
+			"if the message has other values of that key too: the copy is always the whole message.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := historyID(cmd.Context(), dataDir, args[0], true)
 			if err != nil {

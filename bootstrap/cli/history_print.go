@@ -108,7 +108,23 @@ func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse, asked stri
 	if err := printParts(w, parts, shown.Truncated, "-o json has it", "a resend sends all of it"); err != nil {
 		return err
 	}
+	for _, e := range shown.Events {
+		for _, content := range e.Contents {
+			printContent(w, e.Step, content)
+		}
+	}
 	return printHistoryWarnings(w, shown.Warnings)
+}
+
+func printContent(w io.Writer, step string, c *historyv1.Content) {
+	for _, part := range c.Parts {
+		which := cmp.Or(c.Status, fmt.Sprintf("part %d of %d", part.Number, c.TotalParts))
+		if part.Truncated {
+			which += ", cut"
+		}
+		text := strings.ReplaceAll(strings.ToValidUTF8(string(part.Content), "\uFFFD"), "\r\n", "\n")
+		fmt.Fprintf(w, "\n%s of %s, %s\n%s\n", c.Kind, step, which, visible(strings.TrimRight(text, "\n"), "\n\t"))
+	}
 }
 
 // relatedHeading names groups only if a queue has delivered one of the messages.

@@ -98,7 +98,7 @@ func BenchmarkSearch(b *testing.B) {
 		{"key", &historyv1.SearchHistoryRequest{Keys: []string{"order=4711"}}, 1},
 		{"file", &historyv1.SearchHistoryRequest{File: "po-654321.xml"}, 1},
 		{"id", &historyv1.SearchHistoryRequest{Ids: []string{orderID(17)}}, 1},
-		{"nothing", &historyv1.SearchHistoryRequest{Text: "unknown"}, 0},
+		{"nothing", &historyv1.SearchHistoryRequest{Text: "unknown", Match: "exact"}, 0},
 		{"newest", &historyv1.SearchHistoryRequest{}, defaultLimit},
 		{"failed", &historyv1.SearchHistoryRequest{Outcome: "failed"}, defaultLimit},
 		{"workflow-and-time", &historyv1.SearchHistoryRequest{Workflow: "workflow-2", UntilUnixNano: middle}, defaultLimit},
@@ -112,4 +112,12 @@ func BenchmarkSearch(b *testing.B) {
 			}
 		})
 	}
+	b.Run("words", func(b *testing.B) {
+		defer reportProcessorTime(b)()
+		for number := 4711; b.Loop(); number++ { // the result of the last scan is kept
+			if found, err := h.Search(b.Context(), &historyv1.SearchHistoryRequest{Text: fmt.Sprint("PO-", number)}); len(found.GetMessages()) != 1 {
+				b.Fatalf("%v: %v", found, err)
+			}
+		}
+	})
 }

@@ -94,7 +94,7 @@ func TestSearchAgreesWithAList(t *testing.T) {
 				t.Fatalf("%v: found %d messages with warnings %q, want %d", q, len(got), warnings, len(want))
 			}
 		}
-		if got, _ := findAll(t, nodes[0], &historyv1.SearchHistoryRequest{Text: "7", WithoutKeys: true}); len(got) > 0 {
+		if got, _ := findAll(t, nodes[0], &historyv1.SearchHistoryRequest{Text: "7", Match: "exact", WithoutKeys: true}); len(got) > 0 {
 			t.Error("a search without keys has matched a key")
 		}
 	})

@@ -171,7 +171,8 @@ func (h *History) Show(ctx context.Context, request *historyv1.ShowHistoryReques
 			return
 		}
 		out.Message, out.Events = timeline.Merge(records)
-		out.Message.Item = itemOf(view, records, "", request.Value)
+		value := timeline.PatternOf(&historyv1.SearchHistoryRequest{Text: request.Value}).Value(out.Message.Keys)
+		out.Message.Item = itemOf(view, records, "", value)
 		out.Related, _ = related.run(ctx, view)
 		until := out.Message.UpdatedUnixNano
 		if out.Message.Outcome == string(ports.OutcomeInFlight) {
@@ -179,6 +180,9 @@ func (h *History) Show(ctx context.Context, request *historyv1.ShowHistoryReques
 		}
 		if out.Warnings = gaps(view, out.Message.ReceivedUnixNano, until); request.Payload {
 			payload = payloadOf(view, id)
+		}
+		if request.Steps {
+			addContents(view, out, records, value)
 		}
 	})
 	switch out.Warnings = append(out.Warnings, warnings...); {
@@ -207,7 +211,7 @@ func payloadOf(view *store.View, id string) (latest []byte) {
 	var latestAt int64
 	view.Find([]store.Term{store.PayloadTerm(store.TextTerm(id))}, store.OfMessages(map[string]bool{id: true}), func(r *historyv1.Record) {
 		c := copyID{r.Node, r.UnixNano}
-		if r.MessageId != id || r.Chunk == nil || r.Chunk.Offset != uint64(len(partial[c])) {
+		if r.MessageId != id || r.Chunk == nil || r.Chunk.StepContent != nil || r.Chunk.Offset != uint64(len(partial[c])) {
 			return
 		}
 		if partial[c] = append(partial[c], r.Chunk.Data...); uint64(len(partial[c])) == r.Chunk.Total {

@@ -77,7 +77,7 @@ func (r *remains) find(ctx context.Context, view *store.View) {
 				r.incomplete = true
 				return
 			}
-			r.classify(id, records[id], payloadOf(view, id))
+			r.classify(view, id, records[id])
 		}
 	}
 }
@@ -86,7 +86,8 @@ func isPacked(content []byte) bool {
 	return slices.ContainsFunc(packed, func(signature string) bool { return bytes.Contains(content, []byte(signature)) })
 }
 
-func (r *remains) classify(id string, records []*historyv1.Record, payload []byte) {
+func (r *remains) classify(view *store.View, id string, records []*historyv1.Record) {
+	payload := payloadOf(view, id)
 	texts, tracked, truncated := append(payloadTexts(payload), id), false, false
 	for _, record := range records {
 		texts = append(texts, record.File, record.Source)
@@ -104,7 +105,7 @@ func (r *remains) classify(id string, records []*historyv1.Record, payload []byt
 			texts = append(texts, result.Answer)
 		}
 	}
-	switch shown := slices.ContainsFunc(texts, r.occursIn); {
+	switch shown := slices.ContainsFunc(texts, r.occursIn) || r.occursInSteps(view, id); {
 	case shown && truncated:
 		r.unindexed = append(r.unindexed, id)
 	case shown && (!tracked || len(r.value) >= minMention):
@@ -153,6 +154,15 @@ func (r *remains) occursIn(text string) bool {
 	return slices.ContainsFunc(r.spellings, func(spelling string) bool { return hasWord(text, spelling) })
 }
 
+func (r *remains) occursInSteps(view *store.View, id string) (found bool) {
+	visitContents(view, id, func(record *historyv1.Record) {
+		for _, part := range record.Chunk.StepContent.Content.Parts {
+			found = found || r.occursIn(string(part.Content))
+		}
+	})
+	return found
+}
+
 // hasWord reports whether a text has the value, other than as part of a longer word or number.
 func hasWord(text, value string) bool {
 	for at := 0; ; at++ {
@@ -175,7 +185,7 @@ func (r *remains) warnings() (warnings []string) {
 			list += fmt.Sprintf(" and %d more", len(ids)-maxNamed)
 		}
 		if len(ids) > 0 {
-			warnings = append(warnings, problem+"; check them with history show --payload, and erase them with --id: "+list)
+			warnings = append(warnings, problem+"; check them with history show --payload --steps, and erase them with --id: "+list)
 		}
 	}
 	add(r.mentions, "other messages contain the value, but not as this key")

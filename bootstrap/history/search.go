@@ -57,6 +57,8 @@ type search struct {
 	terms    []store.Term
 	filter   store.Filter
 	mayMatch func(*historyv1.Record) bool
+	// scan replaces terms if the index has none for the request.
+	scan *store.Scan
 	// Results stand below before.
 	before place
 
@@ -103,6 +105,8 @@ func newSearch(q *historyv1.SearchHistoryRequest) (*search, error) {
 		return nil, fmt.Errorf("%w: a search returns at most %d messages; continue with its cursor for more", ErrInvalid, maxLimit)
 	case q.Outcome != "" && !slices.Contains(timeline.Outcomes(), q.Outcome):
 		return nil, fmt.Errorf("%w: unknown outcome %q; want one of %s", ErrInvalid, q.Outcome, strings.Join(timeline.Outcomes(), ", "))
+	case !slices.Contains([]string{"", timeline.MatchWords, timeline.MatchSubstring, timeline.MatchExact}, q.Match):
+		return nil, fmt.Errorf("%w: unknown match %q; want words, substring or exact", ErrInvalid, q.Match)
 	}
 	for _, key := range q.Keys {
 		if _, _, err := splitKey(key); err != nil {
@@ -141,8 +145,10 @@ func (s *search) chooseTerms() {
 		var ids map[string]bool
 		ids, s.terms = idTerms(q.Ids)
 		s.filter, s.mayMatch = store.OfMessages(ids), func(*historyv1.Record) bool { return true }
-	case q.Text != "" || q.File != "":
-		byText(cmp.Or(q.Text, q.File))
+	case q.Text != "" && q.Match == timeline.MatchExact:
+		byText(q.Text)
+	case q.File != "":
+		byText(q.File)
 	case len(q.Keys) > 0:
 		_, value, _ := strings.Cut(q.Keys[0], "=")
 		byText(value)
@@ -151,6 +157,11 @@ func (s *search) chooseTerms() {
 		s.mayMatch = func(r *historyv1.Record) bool {
 			return r.ParentId == q.ParentId || r.OriginalId == q.ParentId || slices.Contains(timeline.Sources(r.Events), q.ParentId)
 		}
+	case q.Text != "":
+		pattern := timeline.PatternOf(q)
+		s.scan = store.NewScan(q.Text, !q.WithoutKeys)
+		s.filter = s.scan.Accepts
+		s.mayMatch = func(r *historyv1.Record) bool { return pattern.Finds(r.MessageId, r.File, r.Keys) }
 	case q.Workflow != "" || q.Outcome != "":
 		s.terms = []store.Term{store.StateTerm(q.Workflow, q.Outcome)}
 		if s.filter = store.Containing(q.Workflow); q.Outcome != "" && q.Outcome != string(ports.OutcomeInFlight) && q.Outcome != string(ports.OutcomePartial) {
@@ -176,7 +187,6 @@ func idTerms(ids []string) (set map[string]bool, terms []store.Term) {
 // run returns the matches, and a cursor if there may be more. When ctx ends it returns those that it has.
 func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.Summary, cursor string) {
 	s.view = view
-	name, value := s.subject()
 	for _, segment := range view.Segments {
 		s.follow(lead{segment: segment}, segment.Oldest, segment.Newest)
 	}
@@ -193,6 +203,7 @@ func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.
 				continue
 			}
 			summary, events := timeline.Merge(records[p.id])
+			name, value := s.subject(summary)
 			if summary.Item = itemOf(view, records[p.id], name, value); timeline.Matches(s.request, summary, events) {
 				found = append(found, summary)
 			}
@@ -210,12 +221,12 @@ func (s *search) run(ctx context.Context, view *store.View) (found []*historyv1.
 }
 
 // subject returns the value of a business key that the search is about, if there is exactly one. name is empty if any key may have it.
-func (s *search) subject() (name, value string) {
+func (s *search) subject(m *historyv1.Summary) (name, value string) {
 	switch q := s.request; {
 	case len(q.Keys) == 1:
 		name, value, _ = strings.Cut(q.Keys[0], "=")
-	case len(q.Keys) == 0 && !q.WithoutKeys:
-		value = q.Text
+	case len(q.Keys) == 0:
+		value = timeline.PatternOf(q).Value(m.Keys)
 	}
 	return name, value
 }
@@ -249,7 +260,7 @@ func (s *search) next(ctx context.Context, n int) (places []place) {
 				s.seen[l.id], places = true, append(places, l.place)
 			}
 		case l.block == nil:
-			for _, block := range s.view.Blocks(l.segment, s.terms) {
+			for _, block := range s.blocks(l.segment) {
 				s.follow(lead{segment: l.segment, block: &block}, block.Oldest, block.Newest)
 			}
 		default:
@@ -262,6 +273,13 @@ func (s *search) next(ctx context.Context, n int) (places []place) {
 		heap.Pop(&s.frontier)
 	}
 	return places
+}
+
+func (s *search) blocks(segment *store.Segment) []store.Ref {
+	if s.scan != nil {
+		return s.scan.Blocks(s.view, segment)
+	}
+	return s.view.Blocks(segment, s.terms)
 }
 
 func (s *search) consider(r *historyv1.Record) {

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/redact"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
 // The limits of one trail.
@@ -65,6 +66,9 @@ func (q *queue) swap(empty []*trail) (trails []*trail) {
 	return trails
 }
 
+// hasRoomForPayload keeps payloads from crowding out events.
+func (q *queue) hasRoomForPayload(size int) bool { return q.weight.Load()+int64(size) <= q.limit*3/4 }
+
 func (q *queue) lose(events int) {
 	now := time.Now().UnixNano()
 	q.firstLoss.CompareAndSwap(0, now)
@@ -93,12 +97,36 @@ type pending struct {
 	// description is the first one, and more has the others.
 	description ports.Description
 	more        []ports.Description
-	payload     []byte
+	// bulk is nil unless the workflow keeps payloads.
+	bulk *bulk
 	// outcome and fates belong to the event that ends the trail.
 	outcome ports.Outcome
 	fates   []int32
 	// weight is its share of queue.weight. The trail is in the queue if it is not 0.
 	weight int64
+}
+
+// bulk is what becomes chunks.
+type bulk struct {
+	payload  []byte
+	contents []*historyv1.StepContent
+}
+
+func (p *pending) withBulk() *bulk {
+	if p.bulk == nil {
+		p.bulk = &bulk{}
+	}
+	return p.bulk
+}
+
+// firstTime returns when the first thing in it happened.
+func (p *pending) firstTime() int64 {
+	for i := range p.events {
+		if !p.events[i].rebuilt {
+			return p.events[i].at
+		}
+	}
+	return time.Now().UnixNano()
 }
 
 // trail collects events until the writer takes them. A fast message thus makes one record, and a slow one can be found while it is in flight.
@@ -118,6 +146,8 @@ type trail struct {
 	answers                    int
 	failures, counted, omitted int
 	room                       [4]event
+	// steps is nil until KeepContent.
+	steps *stepContents
 }
 
 // Open implements ports.Recorder.
@@ -201,7 +231,9 @@ func (t *trail) Add(from ports.Event) {
 		}
 		return
 	case ports.EventService, ports.EventProduce:
-		if !t.finishStep(&e, from.Err != nil) {
+		recorded := t.finishStep(&e, from.Err != nil)
+		t.finishContents(recorded && t.counted < maxEvents)
+		if !recorded {
 			return
 		}
 	case ports.EventRetried:
@@ -310,10 +342,10 @@ func (t *trail) Keep(payload []byte) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if q := &t.history.queue; q.weight.Load()+int64(len(payload)) > q.limit*3/4 { // payloads must not crowd out events
+	if q := &t.history.queue; !q.hasRoomForPayload(len(payload)) {
 		q.lose(1)
 	} else if t.reserve(len(payload)) {
-		t.payload = payload
+		t.withBulk().payload = payload
 	}
 }
 

@@ -27,6 +27,7 @@ type writer struct {
 	// recordedLoss is the part of queue.lost that gap records have.
 	recordedLoss uint64
 	spare        []*trail
+	taken        []pending
 
 	// The block that is being built. Its messages are reused for the next one.
 	block         []*historyv1.Record
@@ -95,17 +96,34 @@ func (w *writer) flush(ctx context.Context) bool {
 func (w *writer) drain() {
 	trails := w.history.queue.swap(w.spare)
 	slices.SortStableFunc(trails, func(a, b *trail) int { return strings.Compare(a.subject.Workflow, b.subject.Workflow) })
-	for i, t := range trails {
-		if i > 0 && t.subject.Workflow != trails[i-1].subject.Workflow { // retention deletes blocks by their workflow
-			w.writeBlock()
+	for rest := trails; len(rest) > 0; {
+		n := 1
+		for n < min(len(rest), blockRecords) && rest[n].subject.Workflow == rest[0].subject.Workflow { // retention deletes blocks by their workflow
+			n++
 		}
-		p := t.take()
-		w.addTrail(&t.subject, &p)
+		w.writeTrails(rest[:n])
+		rest = rest[n:]
 	}
 	clear(trails)
 	w.spare = trails[:0]
-	w.writeBlock()
 	w.recordGap()
+}
+
+// writeTrails writes trails of one workflow. Chunks get blocks of their own, which a store.Scan skips.
+func (w *writer) writeTrails(trails []*trail) {
+	for i, t := range trails {
+		w.taken = append(w.taken, t.take())
+		if p := &w.taken[i]; p.bulk != nil {
+			w.addChunks(&t.subject, p.firstTime(), p.bulk)
+		}
+	}
+	w.writeBlock()
+	for i, t := range trails {
+		w.addTrail(&t.subject, &w.taken[i])
+	}
+	w.writeBlock()
+	clear(w.taken)
+	w.taken = w.taken[:0]
 }
 
 // idText returns a message id as the history has it. Protocol buffers need valid UTF-8.
@@ -116,16 +134,20 @@ func idText(id string) string {
 	return ports.EscapeID(id)
 }
 
-func (w *writer) addTrail(s *ports.Subject, p *pending) {
-	at := time.Now().UnixNano()
-	if i := slices.IndexFunc(p.events, func(e event) bool { return !e.rebuilt }); i >= 0 {
-		at = p.events[i].at
-	}
-	for offset := 0; offset < len(p.payload); offset += chunkSize {
-		data := p.payload[offset:min(offset+chunkSize, len(p.payload))]
-		w.newRecord(s, at).Chunk = &historyv1.Chunk{Offset: uint64(offset), Total: uint64(len(p.payload)), Data: data}
+func (w *writer) addChunks(s *ports.Subject, at int64, b *bulk) {
+	for offset := 0; offset < len(b.payload); offset += chunkSize {
+		data := b.payload[offset:min(offset+chunkSize, len(b.payload))]
+		w.newRecord(s, at).Chunk = &historyv1.Chunk{Offset: uint64(offset), Total: uint64(len(b.payload)), Data: data}
 		w.grow(len(data))
 	}
+	for _, content := range b.contents {
+		w.newRecord(s, at).Chunk = &historyv1.Chunk{Offset: 1, StepContent: content} // store.proto explains the offset
+		w.grow(content.SizeVT())
+	}
+}
+
+func (w *writer) addTrail(s *ports.Subject, p *pending) {
+	at := p.firstTime()
 	for i := range p.more {
 		w.grow(describe(w.newRecord(s, at), &p.more[i]))
 	}
@@ -133,7 +155,7 @@ func (w *writer) addTrail(s *ports.Subject, p *pending) {
 		w.grow(addResults(w.newRecord(s, at), results))
 	}
 	r := w.newRecord(s, at)
-	r.HasPayload = p.payload != nil
+	r.HasPayload = p.bulk != nil && p.bulk.payload != nil
 	weight := describe(r, &p.description)
 	for events := p.events; ; r, weight = w.newRecord(s, at), 0 {
 		first, n := len(w.eventPointers), min(len(events), recordEvents)

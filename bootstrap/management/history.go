@@ -24,6 +24,7 @@ func serveHistory(rs *routes, source Source) {
 		Pattern: "GET /history", Summary: "Search the history", Response: openapi.Output[*historyv1.SearchHistoryResponse](),
 		Query: []openapi.Parameter{
 			{Name: "q", Meaning: "A text to search for"},
+			{Name: "match", Meaning: "How q matches: words (the default), substring or exact"},
 			{Name: "key", Meaning: "A business key as NAME=VALUE; requires the role viewer", Repeated: true},
 			{Name: "id", Meaning: "The id of a message", Repeated: true},
 			{Name: "file", Meaning: "The name of a file"},
@@ -55,6 +56,7 @@ func serveHistory(rs *routes, source Source) {
 			idParameter,
 			{Name: "value", Meaning: "Adds the outcome of the item with this value of a business key"},
 			{Name: "payload", Meaning: "Adds the payload; requires the role operator", Type: "boolean"},
+			{Name: "steps", Meaning: "Adds the content at each step, and the replies; requires the role operator", Type: "boolean"},
 		},
 	}, func(w http.ResponseWriter, r *http.Request) {
 		request := &historyv1.ShowHistoryRequest{MessageId: r.URL.Query().Get("id"), Payload: r.URL.Query().Get("payload") == "true"}
@@ -62,8 +64,9 @@ func serveHistory(rs *routes, source Source) {
 			http.Error(w, "want /history/show?id=ID", http.StatusBadRequest)
 			return
 		}
+		request.Steps = r.URL.Query().Get("steps") == "true"
 		needed := roleAnybody
-		if request.Payload {
+		if request.Payload || request.Steps {
 			needed = roleOperator
 		}
 		queryHistory(w, r, rs.login, needed, func(ctx context.Context, client role) (proto.Message, error) {
@@ -121,7 +124,9 @@ func withholdEvents(client role, events []*historyv1.Event) {
 
 func searchRequest(query url.Values, now time.Time) (*historyv1.SearchHistoryRequest, error) {
 	r := &historyv1.SearchHistoryRequest{}
-	texts := map[string]*string{"q": &r.Text, "file": &r.File, "parent": &r.ParentId, "workflow": &r.Workflow, "outcome": &r.Outcome, "cursor": &r.Cursor}
+	texts := map[string]*string{
+		"q": &r.Text, "match": &r.Match, "file": &r.File, "parent": &r.ParentId, "workflow": &r.Workflow, "outcome": &r.Outcome, "cursor": &r.Cursor,
+	}
 	for name, values := range query {
 		var err error
 		switch value := values[0]; {
@@ -143,7 +148,7 @@ func searchRequest(query url.Values, now time.Time) (*historyv1.SearchHistoryReq
 			limit, err = strconv.ParseUint(value, 10, 32)
 			r.Limit = uint32(limit)
 		default:
-			return nil, fmt.Errorf("unknown parameter %q; want q, key, file, id, parent, workflow, outcome, since, until, limit or cursor", name)
+			return nil, fmt.Errorf("unknown parameter %q; want q, match, key, file, id, parent, workflow, outcome, since, until, limit or cursor", name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)

@@ -72,6 +72,8 @@ type Call struct {
 	PlanWait func(length time.Duration)
 	// Answer records a receiver's answer in the history.
 	Answer func(Answer)
+	// KeepsReplies is set for a producer if the history records Answer.Reply.
+	KeepsReplies bool
 	// Respond gives the engine a response for the sender. The engine decides whether and when it is sent.
 	Respond func(component.Response)
 }

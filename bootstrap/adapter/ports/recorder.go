@@ -34,6 +34,8 @@ type Trail interface {
 	Answer(Answer)
 	// Keep records the encoded message, which must not be changed afterwards.
 	Keep(payload []byte)
+	// KeepContent adds content to the step that has started.
+	KeepContent(Content)
 }
 
 // Answer is what a receiver has answered for a part. All fields may be empty.
@@ -41,6 +43,8 @@ type Answer struct {
 	Part PartName
 	// Destination names the receiver of a producer. Text is short, such as a status or a file name.
 	Destination, Text string
+	// Reply is the body of a response, if Call.KeepsReplies is set. An Answer that has it has nothing else.
+	Reply *Content
 }
 
 // PartResult is how a part has left its message: delivered, filtered, split off as the message MessageID, or merged into another part.
@@ -150,6 +154,8 @@ type Tracker interface {
 	Origin(batch Batch) (file, source string)
 	// Keys evaluates the business keys whose bits are not set in found. It returns those that have a value, and found with their bits.
 	Keys(batches []Batch, found uint64) ([]Key, uint64)
+	// Excerpt returns the first parts of a message, and leaves the batches as they are. The caller has to hide their secrets.
+	Excerpt(batches []Batch) Content
 	// Hide removes the secrets of the adapter file from a text.
 	Hide(text string) string
 }

@@ -38,6 +38,7 @@ func (h tracedHistory) Add(e ports.Event)                { h.log(e) }
 func (h tracedHistory) Describe(d ports.Description)     { h.log(d) }
 func (h tracedHistory) Answer(a ports.Answer)            { h.log(a) }
 func (h tracedHistory) Keep(payload []byte)              { h.log(payload) }
+func (h tracedHistory) KeepContent(c ports.Content)      { h.log(c) }
 
 func (h tracedHistory) log(value any) {
 	w := h.master.world
@@ -51,6 +52,7 @@ func (h tracedHistory) log(value any) {
 type orderTracker struct{}
 
 func (orderTracker) Origin(ports.Batch) (file, source string) { return "", "" }
+func (orderTracker) Excerpt([]ports.Batch) ports.Content      { return ports.Content{} }
 func (orderTracker) Hide(text string) string                  { return text }
 
 func (orderTracker) Keys(batches []ports.Batch, found uint64) ([]ports.Key, uint64) {

@@ -19,7 +19,12 @@ const (
 	HistoryPayloads
 	// HistoryOff keeps nothing.
 	HistoryOff
+	// HistorySteps is HistoryPayloads with the content after each step, and the replies of receivers.
+	HistorySteps
 )
+
+// KeepsPayloads reports whether each message is kept as it was received.
+func (h History) KeepsPayloads() bool { return h == HistoryPayloads || h == HistorySteps }
 
 // maxTrackedKeys is how many business keys a workflow may have.
 const maxTrackedKeys = 16
@@ -34,7 +39,7 @@ func isKeyName(name string) bool {
 
 // history reads the settings history and track of a workflow whose consumer has been read.
 func (r *reader) history(w *WorkflowConfig, v values, path string) {
-	w.History = History(r.choice(v, path, "history", "events", "payloads", "off"))
+	w.History = History(r.choice(v, path, "history", "events", "payloads", "off", "steps"))
 	n, set := v["track"]
 	switch path += ".track"; {
 	case !set:

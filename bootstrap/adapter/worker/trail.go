@@ -32,6 +32,8 @@ type trail struct {
 	keys []ports.Key
 	// parts is nil if the workflow has no business keys.
 	parts *partTrail
+	// content is nil without history: steps.
+	content *contentTrail
 	// These flags record facts that the message's outcome does not show.
 	split, reused, held bool
 }
@@ -50,6 +52,7 @@ func openTrail(t *task) *trail {
 		subject.Parent = part.Parent
 	}
 	r := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker, parts: newPartTrail(t)}
+	r.content = newContentTrail(t, r.Trail)
 	received := ports.Event{Kind: ports.EventReceived, Step: w.Policy.Consumer, Rebuilt: t.record != nil && t.original == ""}
 	switch {
 	case t.parent != nil:
@@ -133,7 +136,11 @@ func (r *trail) keysOf(part ports.PartName) (keys []ports.Key) {
 func (w *worker) answer(a ports.Answer) { w.answered.Load().answer(a) }
 
 func (r *trail) answer(a ports.Answer) {
-	if r != nil {
+	switch {
+	case r == nil:
+	case a.Reply != nil:
+		r.content.keep(*a.Reply)
+	default:
 		a.Destination, a.Text = r.hide(a.Destination), r.hide(a.Text)
 		r.Answer(a)
 		r.parts.answer(a)
@@ -161,10 +168,14 @@ func (r *trail) recordRequest(t *task) {
 			r.given += b.Parts()
 		}
 		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID})
+		r.content.record(ports.ContentInput, t.payload.Batches())
 	case flow.ServePart:
 		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID, Detail: fmt.Sprintf("part %d", request.Part.Number)})
 	case flow.Produce:
 		r.recordStart(t.worker, ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.payload.Batches()[request.Batch].Parts(), Duplicate: request.Duplicate})
+		if !request.Original {
+			r.content.record(ports.ContentInput, t.payload.Batches()[request.Batch:request.Batch+1])
+		}
 	case flow.End:
 		r.recordEnd(t, request.Outcome)
 	}
@@ -220,6 +231,9 @@ func (r *trail) recordStep(t *task, e *flow.Event) {
 	} else if event.Err != nil {
 		event.Err = errors.New((&flow.Failure{Step: event.Step, Err: event.Err}).Text())
 	}
+	if _, is := t.request.(flow.Serve); is && e.Result == flow.OK && len(e.Made.Failed) < e.Made.Parts {
+		r.content.record(ports.ContentOutput, t.payload.Draft.Batches())
+	}
 	event.Detail = t.timing.nested.appendTo(event.Detail)
 	t.worker.answered.Store(nil)
 	r.Add(event)
@@ -240,7 +254,7 @@ func (r *trail) recordEffect(t *task, effect flow.Effect) {
 	case flow.Rest:
 		r.held = e.Status == flow.OnHold
 	case flow.Begin:
-		if e.Span == flow.SpanWork && t.loop.Workflow.Config.History == spec.HistoryPayloads && t.payload.Saved().Step == "" && t.retry == nil {
+		if e.Span == flow.SpanWork && t.loop.Workflow.Config.History.KeepsPayloads() && t.payload.Saved().Step == "" && t.retry == nil {
 			r.keepPayload(t.payload, t.loop.term.Codec)
 		}
 	case flow.Note:

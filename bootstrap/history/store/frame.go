@@ -76,11 +76,16 @@ func firstField(message []byte) (value []byte, size int) {
 	return value, size
 }
 
-func unpack(block *historyv1.Block, accept Filter) (records []*historyv1.Record, err error) {
+// decompress returns the encoded records of a block, in buffer if they fit.
+func decompress(buffer []byte, block *historyv1.Block) ([]byte, error) {
 	if size, err := s2.DecodedLen(block.Records); err != nil || size > maxDecoded {
 		return nil, errDamaged
 	}
-	plain, err := s2.Decode(nil, block.Records)
+	return s2.Decode(buffer, block.Records)
+}
+
+func unpack(block *historyv1.Block, accept Filter) (records []*historyv1.Record, err error) {
+	plain, err := decompress(nil, block)
 	for err == nil && len(plain) > 0 {
 		encoded, size := firstField(plain)
 		if size < 0 {
@@ -117,17 +122,26 @@ func frameSize(data []byte) int64 {
 	return int64(headerSize) + int64(binary.LittleEndian.Uint32(data[4:]))
 }
 
-// decodeFrame returns the block that data begins with, and its frame.
-func decodeFrame(data []byte) (*historyv1.Block, []byte, error) {
+// checkFrame returns the frame that data begins with, if it is intact.
+func checkFrame(data []byte) ([]byte, error) {
 	size := frameSize(data)
 	if size == 0 || size > int64(len(data)) || checksum(data[headerSize:size]) != binary.LittleEndian.Uint32(data[8:]) {
-		return nil, nil, errDamaged
+		return nil, errDamaged
+	}
+	return slices.Clip(data[:size]), nil
+}
+
+// decodeFrame returns the block that data begins with, and its frame.
+func decodeFrame(data []byte) (*historyv1.Block, []byte, error) {
+	frame, err := checkFrame(data)
+	if err != nil {
+		return nil, nil, err
 	}
 	block := &historyv1.Block{}
-	if err := block.UnmarshalVT(data[headerSize:size]); err != nil {
+	if err := block.UnmarshalVT(frame[headerSize:]); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	return block, slices.Clip(data[:size]), nil
+	return block, frame, nil
 }
 
 // located is a block of a segment file.

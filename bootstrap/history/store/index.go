@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/internal/durable"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
@@ -73,6 +74,7 @@ func indexedSegment(path string, summary *historyv1.IndexSummary) *Segment {
 	s := &Segment{
 		path: path, usage: summary.Usage, index: summary, size: int64(summary.SegmentBytes), last: decodePositions(summary.Positions),
 		Oldest: summary.OldestUnixNano, Newest: summary.NewestUnixNano, firstWritten: summary.FirstWrittenUnixNano, lastWritten: summary.LastWrittenUnixNano,
+		lastScan: new(atomic.Pointer[scanResult]),
 	}
 	if len(s.usage) == 0 { // written by version 0.3.0
 		s.usage = map[string]int64{"": s.diskSize()}

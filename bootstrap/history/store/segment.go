@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -94,6 +95,8 @@ type Segment struct {
 	postings  []uint64
 	directory []Ref
 	index     *historyv1.IndexSummary
+	// lastScan is set with index. The console repeats its search every few seconds, which then reads only the open segment.
+	lastScan *atomic.Pointer[scanResult]
 }
 
 func newSegment(dir string, number uint64) *Segment {

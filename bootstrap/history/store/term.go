@@ -78,7 +78,7 @@ func termsOf(records []*historyv1.Record) []Term {
 	return slices.Compact(terms)
 }
 
-// intersects reports whether two ascending lists of terms have one in common.
+// intersects reports whether two lists of terms have one in common. b ascends.
 func intersects(a, b []Term) bool {
 	return slices.ContainsFunc(a, func(t Term) bool { return has(b, t) })
 }

@@ -56,27 +56,31 @@ func (v *View) fail(segment *Segment, err error) {
 }
 
 // Blocks returns the blocks of a segment that have any of the terms, which ascend. Without terms it returns all blocks.
-func (v *View) Blocks(segment *Segment, terms []Term) (blocks []Ref) {
-	var offsets []uint32
-	if len(terms) > 0 {
-		var err error
-		if offsets, err = segment.offsets(terms); err != nil {
-			v.fail(segment, err)
-		}
-		if len(offsets) == 0 {
-			return nil
-		}
+func (v *View) Blocks(segment *Segment, terms []Term) []Ref {
+	if len(terms) == 0 {
+		return v.allBlocks(segment)
 	}
+	offsets, err := segment.offsets(terms)
+	if err != nil {
+		v.fail(segment, err)
+	}
+	return v.blocksAt(segment, offsets)
+}
+
+func (v *View) allBlocks(segment *Segment) []Ref {
 	refs, err := segment.refs()
 	if err != nil {
 		v.fail(segment, err)
 	}
-	for _, ref := range refs {
-		if ref.Written >= v.cutoff && (len(terms) == 0 || has(offsets, ref.Offset)) {
-			blocks = append(blocks, ref)
-		}
+	return slices.DeleteFunc(slices.Clone(refs), func(ref Ref) bool { return ref.Written < v.cutoff })
+}
+
+// blocksAt returns the blocks at some offsets, which ascend.
+func (v *View) blocksAt(segment *Segment, offsets []uint32) []Ref {
+	if len(offsets) == 0 {
+		return nil
 	}
-	return blocks
+	return slices.DeleteFunc(v.allBlocks(segment), func(ref Ref) bool { return !has(offsets, ref.Offset) })
 }
 
 // Read returns the records of a block.

@@ -16,7 +16,7 @@ func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*
 		q.File != "" && q.File != s.File,
 		len(q.Ids) > 0 && !slices.Contains(q.Ids, s.MessageId),
 		q.ParentId != "" && q.ParentId != s.ParentId && q.ParentId != s.OriginalId && !slices.Contains(Sources(events), q.ParentId),
-		q.Text != "" && q.Text != s.MessageId && q.Text != s.File && (q.WithoutKeys || !HasKey(s.Keys, "", q.Text)):
+		q.Text != "" && !PatternOf(q).Finds(s.MessageId, s.File, s.Keys):
 		return false
 	}
 	for _, key := range q.Keys {

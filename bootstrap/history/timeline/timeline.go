@@ -115,12 +115,14 @@ func termNumber(term string) uint64 {
 	return number
 }
 
+// attempt identifies one call of a step.
+type attempt struct {
+	node, step string
+	began      int64
+}
+
 // withoutFinishedStarts removes the start of each step whose result is known.
 func withoutFinishedStarts(events []*historyv1.Event) []*historyv1.Event {
-	type attempt struct {
-		node, step string
-		began      int64
-	}
 	finished := map[attempt]bool{}
 	for _, e := range events {
 		if is(e, ports.EventService) || is(e, ports.EventProduce) {

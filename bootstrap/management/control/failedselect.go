@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -65,18 +65,7 @@ func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequ
 
 // mentions reports whether the id, the source or the error of a message contains a text, which is in lower case.
 func mentions(m *adapter.FailedMessage, text string) bool {
-	return contains(m.MessageID, text) || contains(m.Source, text) || contains(m.Cause(), text)
-}
-
-// random matches UUIDs and hashes. Among thousands of them, some contain any text that is shorter than minInRandom by chance.
-var random = regexp.MustCompile(`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32,}`)
-
-const minInRandom = 8
-
-// contains ignores the case of a field. It does not find a short text, such as an order number, inside a UUID or a hash.
-func contains(field, text string) bool {
-	field = strings.ToLower(field)
-	return strings.Contains(field, text) && (len(text) >= minInRandom || strings.Contains(random.ReplaceAllLiteralString(field, "\x00"), text))
+	return timeline.Contains(m.MessageID, text) || timeline.Contains(m.Source, text) || timeline.Contains(m.Cause(), text)
 }
 
 // pageEnd is the first message after a page. Unlike an offset, it stays valid while messages come and go.

@@ -2,30 +2,13 @@
 import { get, post } from './api.js';
 import { buttons, closeButton, isShown, mainButton, messageLine, onSubmit, openDialog, outcomeLine, perform, report } from './dialog.js';
 import { button, element, facts, field, paragraph, warnings } from './elements.js';
-import { momentOf, number, unquoted, visible } from './text.js';
+import { formatted, withLayoutOf } from './format.js';
+import { contentOf, decode, disclosure, encode } from './payload.js';
+import { momentOf, unquoted, visible } from './text.js';
 
-const maxShown = 65536; // characters of a content
 const maxEditedParts = 50;
 
-// decode returns a content as text, or null if it is not UTF-8. A byte order mark is kept.
-function decode(base64) {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
-  } catch {
-    return null;
-  }
-}
-
-const encode = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
 const partTitle = (i, parts) => (parts.length > 1 ? `Part ${i + 1} of ${parts.length}` : 'Content');
-
-function contentOf(base64) {
-  const text = decode(base64);
-  if (text === null) return paragraph('quiet', `${number(atob(base64).length)} bytes that are not UTF-8 text.`);
-  const shown = element('pre', { tabindex: '0' });
-  shown.textContent = text.slice(0, maxShown).split(/\r?\n/).map((line) => line.split('\t').map(visible).join('\t')).join('\n');
-  return [shown, text.length > maxShown && paragraph('quiet', `The first ${number(maxShown)} of ${number(text.length)} characters.`)];
-}
 
 // withMessage fetches a message, and calls use unless the dialog was closed meanwhile. path is failed, inflight or history.
 async function withMessage(title, path, id, use) {
@@ -43,9 +26,33 @@ const summary = (m) => facts([['Workflow', m.workflow], m.source && ['Source', m
 
 export function showMessage({ id, path }) {
   withMessage('Message', path, id, ({ message, parts, truncated, fault, warnings: notes }) => report('Message', messageLine(id), summary(message),
-    parts.map((part, i) => [element('h3', null, partTitle(i, parts)), contentOf(part.content),
-      element('details', null, element('summary', null, 'Metadata'), facts(Object.keys(part.metadata).sort().map((key) => [key, part.metadata[key]])))]),
+    parts.map((part, i) => [element('h3', null, partTitle(i, parts)), contentOf({ ...part, truncated }),
+      disclosure('Metadata', facts(Object.keys(part.metadata).sort().map((key) => [key, part.metadata[key]])))]),
     truncated && paragraph('quiet', 'The content is longer, and was cut.'), warnings(fault ? [fault] : notes)));
+}
+
+// formatting lets a text area show its JSON or XML formatted. text() returns what it has, in the original layout, or throws an error.
+function formatting(area) {
+  let source = area.value;
+  let shown = formatted(source); // null while the area shows the source
+  if (shown === null || shown === source.trim()) return { text: () => area.value };
+  area.value = shown;
+  const text = () => {
+    if (shown === null) return area.value;
+    try {
+      return area.value === shown ? source : withLayoutOf(source, area.value);
+    } catch (error) {
+      throw new Error(`The content is not well-formed: ${error.message}. Correct it, or turn off Formatted to save it as it is shown.`);
+    }
+  };
+  const box = element('input', { type: 'checkbox', checked: '' });
+  box.addEventListener('change', () => {
+    source = formatted(area.value) === null ? area.value : text();
+    shown = box.checked ? formatted(source) : null;
+    box.checked = shown !== null;
+    area.value = shown ?? source;
+  });
+  return { text, control: element('label', { class: 'quiet' }, box, ' Formatted; the message keeps its own layout') };
 }
 
 // editorOf returns an editor for a part, or the reason why there is none. A text area turns every line break into LF, so a part is editable
@@ -56,11 +63,13 @@ function editorOf(part, i, parts) {
   if (text === null) return refused('is not UTF-8 text');
   const area = element('textarea', { name: `part-${i}`, spellcheck: 'false', autocapitalize: 'off', rows: parts.length > 1 ? 5 : 12 });
   area.value = text;
-  const edited = () => (text.includes('\r\n') ? area.value.replaceAll('\n', '\r\n') : area.value);
+  const format = formatting(area);
+  area.setSelectionRange(0, 0);
+  const edited = () => (text.includes('\r\n') ? format.text().replaceAll('\n', '\r\n') : format.text());
   if (edited() !== text) return refused('has mixed line breaks');
   let saved = text;
   return {
-    view: field(partTitle(i, parts), area),
+    view: [field(partTitle(i, parts), area), format.control],
     async save(messageId, revision) {
       const now = edited();
       if (now === saved) return revision;

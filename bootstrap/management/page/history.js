@@ -1,7 +1,7 @@
 // The search in the history of messages.
 import { loginHint } from './account.js';
 import { get } from './api.js';
-import { element, empty, field, heading, name, names, row, section, select, table, warnings } from './elements.js';
+import { element, empty, field, heading, name, names, paragraph, row, section, select, table, warnings } from './elements.js';
 import { filterForm, hiddenField, keyChips, messageCell, outcomeBadge, workflowField } from './messages.js';
 import { link } from './route.js';
 import { momentOf, short, withoutPath } from './text.js';
@@ -9,7 +9,7 @@ import { momentOf, short, withoutPath } from './text.js';
 const outcomes = ['in-flight', 'delivered', 'partial', 'filtered', 'failed', 'on-error', 'held', 'dropped', 'returned', 'refused', 'repeat'];
 const periods = [['', 'any time'], ['15m', 'last 15 minutes'], ['1h', 'last hour'], ['24h', 'last 24 hours'], ['168h', 'last 7 days']];
 
-const filtersOf = ({ q, parent, workflow, outcome, since }) => ({ q, parent, workflow, outcome, since });
+const filtersOf = ({ q, match, parent, workflow, outcome, since }) => ({ q, match, parent, workflow, outcome, since });
 
 export function summariesTable(messages) {
   const hasKeys = messages.some((m) => m.keys.length > 0);
@@ -26,11 +26,20 @@ function draw(context, found) {
   const { parameters } = context;
   const filters = filtersOf(parameters);
   return section('history', heading(parameters.q ? ['History of ', name(parameters.q)] : 'History'),
-    filterForm('history', parameters, hiddenField('q', parameters.q), workflowField(context),
+    filterForm('history', parameters, hiddenField('q', parameters.q), hiddenField('match', parameters.match), workflowField(context),
       field('Outcome', select('outcome', parameters.outcome, [['', 'all'], ...outcomes.map((o) => [o, o])])), field('Received', select('since', parameters.since, periods))),
     loginHint('see business keys, and to search by them'), warnings(found.warnings),
-    found.messages.length ? summariesTable(found.messages) : empty('No message was found.', parameters.q && ' The search needs a whole key, file name or id.'),
-    element('div', { class: 'pager' }, parameters.cursor && link('history', filters, 'Newest'), found.cursor && link('history', { ...filters, cursor: found.cursor }, 'Older')));
+    found.match === 'substring' && found.messages.length > 0 && paragraph('notice info', 'These messages may have ', name(parameters.q), ' only inside a longer word or number.'),
+    found.messages.length ? summariesTable(found.messages) : empty('No message was found.', parameters.q && ' The search covers business keys, file names and ids.'),
+    element('div', { class: 'pager' }, parameters.cursor && link('history', filters, 'Newest'), found.cursor && link('history', { ...filters, match: found.match, cursor: found.cursor }, 'Older')));
 }
 
-export const historyView = { load: ({ parameters }) => get('history', { ...filtersOf(parameters), cursor: parameters.cursor }), draw };
+// load looks inside words and numbers if no message has the text as a whole one.
+async function load({ parameters }) {
+  const search = async (match) => ({ ...await get('history', { ...filtersOf(parameters), match, cursor: parameters.cursor }), match });
+  const found = await search(parameters.match);
+  const isNowhere = found.messages.length === 0 && !found.cursor && !parameters.cursor;
+  return parameters.q && !parameters.match && isNowhere ? search('substring') : found;
+}
+
+export const historyView = { load, draw };

@@ -1,9 +1,10 @@
 // What the lists of messages have in common.
-import { badge, clipped, element, field, name, paragraph, select, styled } from './elements.js';
+import { badge, element, field, name, paragraph, select, styled } from './elements.js';
 import { link } from './route.js';
-import { messageID } from './text.js';
+import { messageID, visible } from './text.js';
 
 const maxShownValues = 3;
+const keptEnd = 12; // characters
 const outcomeTones = { delivered: 'good', failed: 'bad', refused: 'bad', partial: 'warn', 'on-error': 'warn', held: 'warn', returned: 'warn', 'in-flight': 'info' };
 
 export const outcomeBadge = (outcome) => badge(outcomeTones[outcome] || 'plain', outcome);
@@ -11,10 +12,11 @@ export const outcomeBadge = (outcome) => badge(outcomeTones[outcome] || 'plain',
 // fileName may be wrapped after an underscore, as it is after a hyphen.
 const fileName = (file) => element('bdi', { class: 'file' }, file.split(/(?<=_)/).map((part, i) => [i > 0 && element('wbr'), part]));
 
-// clippedID keeps the number of a record visible, because the ids from one file differ only in that.
+// clippedID cuts a long id or key in the middle, because those of one source differ only at the end.
 function clippedID(id) {
-  const [, file, record] = /^(.+)(-\d{9})$/.exec(id) || [];
-  return record ? element('span', { class: 'record' }, clipped(file), name(record)) : clipped(id);
+  const signs = [...id];
+  if (signs.length <= keptEnd + 4) return name(id);
+  return element('span', { class: 'long-id', title: visible(id) }, element('bdi', { class: 'clipped' }, signs.slice(0, -keptEnd).join('')), name(signs.slice(-keptEnd).join('')));
 }
 
 // messageCell links to the timeline of a message. It shows the name of its file above its id. value is that of a business key, if one was searched for.
@@ -25,7 +27,7 @@ export function messageCell(id, file, value) {
 
 // keyChips shows business keys, each value with a link to the messages that have it.
 export const keyChips = (keys, most = maxShownValues) => (keys || []).map((key) => [
-  key.values.slice(0, most).map((value) => element('span', { class: 'chip' }, styled('quiet', key.name), link('history', { q: value }, clipped(value)))),
+  key.values.slice(0, most).map((value) => element('span', { class: 'chip' }, styled('quiet', key.name), link('history', { q: value, match: 'exact' }, clippedID(value)))),
   key.values.length > most && styled('quiet', `and ${key.values.length - most} more`),
 ]);
 

@@ -6,11 +6,12 @@ import { failedActions } from './failed.js';
 import { summariesTable } from './history.js';
 import { keyChips, outcomeBadge } from './messages.js';
 import { link } from './route.js';
+import { withContentViews } from './stepcontent.js';
 import { count, duration, messageID, millis, momentOf, number, plural, withoutPath } from './text.js';
 
 const maxShownValues = 50;
 
-const messageLink = (id) => link('message', { id }, element('code', null, messageID(id)));
+const messageLink = (id, value) => link('message', { id, value }, element('code', null, messageID(id)));
 
 const titles = {
   received: () => 'Received',
@@ -42,7 +43,7 @@ function eventItem(e, start) {
       element('div', null, element('strong', null, Object.hasOwn(titles, e.kind) ? titles[e.kind](e) : e.kind), details.length > 0 && styled('quiet', ` · ${details.join(' · ')}`),
         e.possibleDuplicate && [' ', badge('warn', 'possible duplicate')]),
       e.error && paragraph('error', e.error), e.answer && paragraph('', styled('quiet', 'Answer: '), e.answer), e.detail && paragraph('quiet', e.detail),
-      e.relatedId && paragraph('', messageLink(e.relatedId))));
+      e.relatedId && paragraph('', messageLink(e.relatedId)), e.views.map((view) => view.cloneNode(true))));
 }
 
 // folded makes one event of consecutive attempts of a step that failed with the same error.
@@ -53,6 +54,7 @@ function folded(events, workflow) {
     const before = out.at(-1);
     const isAttempt = (x) => x.error && ['retried', 'service', 'produce'].includes(x.kind);
     if (before && isAttempt(before) && isAttempt(e) && ['error', 'step', 'node', 'term'].every((key) => before[key] === e[key])) {
+      before.views = [...before.views, ...e.views.filter((view) => !before.views.some((other) => other.isEqualNode(view)))];
       Object.assign(before, { times: before.times + 1, lastUnixNano: e.unixNano, tookNanos: 0, possibleDuplicate: before.possibleDuplicate || e.possibleDuplicate });
     } else {
       out.push(e);
@@ -89,11 +91,17 @@ function draw({ operator }, { message: m, events, related, warnings: notes }) {
     section('message', heading([name(m.file || 'Message'), ' ', outcomeBadge(m.outcome)], tools), warnings(notes),
       facts([['Id', element('code', null, messageID(id))], ['Workflow', link('history', { workflow: m.workflow }, m.workflow)], ...receiverFacts(m),
         m.keys.length > 0 && ['Business keys', keyChips(m.keys, maxShownValues)], m.source && ['Source', m.source], ['Received', momentOf(m.receivedUnixNano)], ['Nodes', names(m.nodes)],
-        m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(m.parentId)], m.originalId && ['Copy of', messageLink(m.originalId)]]),
+        m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(m.parentId, m.item?.value || m.keys[0]?.values[0])], m.originalId && ['Copy of', messageLink(m.originalId)]]),
       loginHint('see business keys, answers and errors')),
-    section('timeline', heading('Timeline'), timeline(folded(events, m.workflow))),
+    section('timeline', heading('Timeline'), timeline(folded(events, m.workflow)),
+      operator && events.every((e) => e.views.length === 0) && paragraph('quiet', 'A workflow with history: steps also shows the content after each step.')),
     related.length > 0 && section('related', heading('Parts, copies and groups', link('history', { parent: id }, 'Show all')), summariesTable(related)),
   ];
 }
 
-export const timelineView = { load: ({ parameters }) => get('history/show', { id: parameters.id, value: parameters.value }), draw };
+async function load({ operator, parameters }) {
+  const shown = await get('history/show', { id: parameters.id, value: parameters.value, steps: operator && 'true' });
+  return { ...shown, events: withContentViews(shown.events) };
+}
+
+export const timelineView = { load, draw };

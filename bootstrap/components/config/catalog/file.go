@@ -74,7 +74,7 @@ var workflowSettings = []component.Option{
 			{Name: "until", Type: component.TypeString}, {Name: "days", Type: component.TypeStrings}, {Name: "zone", Type: component.TypeString},
 		}},
 	}},
-	{Name: "history", Type: component.TypeString, Choices: []string{"events", "payloads", "off"}, Doc: "What the history keeps of each message."},
+	{Name: "history", Type: component.TypeString, Choices: []string{"events", "payloads", "off", "steps"}, Doc: "What the history keeps of each message."},
 	{Name: "track", Type: component.TypeMap, Doc: "The business keys by which the history finds a message, each with a Bloblang expression."},
 	{Name: "metrics", Type: component.TypeObject, Doc: "The time slices in which messages are counted.", Options: []component.Option{
 		{Name: "slice", Type: component.TypeDuration}, {Name: "slices", Type: component.TypeInt, Min: "1"},

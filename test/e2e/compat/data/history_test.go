@@ -51,6 +51,9 @@ func TestHistory(t *testing.T) {
 		r.Replace("an upgraded node joins", second, current.Binaries)
 		r.HandOver("an upgraded node leads", second)
 		order("new")
+		if out := r.Command(second, "history", "OLD"); !strings.Contains(out, "order=old") {
+			t.Errorf("a search for words does not find what %s has recorded: %s", old.Name, out)
+		}
 
 		for _, build := range []released.Build{old, current} {
 			must(t, r.Stop(r.Within()))
@@ -62,6 +65,37 @@ func TestHistory(t *testing.T) {
 			if len(found.GetMessages()) > 0 {
 				t.Errorf("broken promise: %s finds an erased message: %v", build.Name, found)
 			}
+		}
+	})
+}
+
+// TestStepContents checks that a release does not take the content of a step for a payload, keeps it, and erases it with its message.
+func TestStepContents(t *testing.T) {
+	t.Parallel()
+	released.EachSince(t, "0.5.0", func(t *testing.T, old, current released.Build) {
+		port := freeport.For(t)
+		adapter := fmt.Sprintf(ordersAdapter, port, "done")
+		r := trial.New(t, cluster.Options{Nodes: 1, Binaries: current.Binaries, Adapter: strings.Replace(adapter, "payloads", "steps", 1)})
+		node := r.Nodes[0]
+		restartWith := func(build released.Build) {
+			must(t, r.Stop(r.Within()))
+			must(t, os.WriteFile(node.ConfigFile("adapter.yaml"), []byte(adapter), 0o600))
+			must(t, node.Install(build.Binaries))
+			startWithoutElection(t, r)
+		}
+		startWithoutElection(t, r)
+		for _, key := range []string{"kept", "erased"} {
+			r.Post(port, "/orders", key, fmt.Sprintf(`{"order": %q, "note": "payload of %[1]s"}`, key))
+		}
+		restartWith(old)
+		r.Command(node, "history", "erase", "--key", "order=erased")
+		awaitRecord(r, node, "kept")
+		restartWith(current)
+		if out := r.Command(node, "history", "show", "kept", "--steps"); !strings.Contains(out, "output of respond") {
+			t.Errorf("%s has lost the content of a step: %s", old.Name, out)
+		}
+		if out := r.Command(node, "history", "erase", "--key", "order=erased"); out != "messages erased: 0\n" { // it names what has the value
+			t.Errorf("%s has left content of an erased message: %s", old.Name, out)
 		}
 	})
 }

@@ -190,6 +190,11 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages []*compone
 	if c.dumpLevel != "" {
 		c.dump(ctx, response.Status, place, response.Header, []byte(withoutCredentials(got.body, request.Header)))
 	}
+	if call := ports.CallOf(ctx); call.KeepsReplies && len(got.body) > 0 {
+		reply := ports.Content{Kind: ports.ContentReply, Status: "HTTP " + strconv.Itoa(response.StatusCode), Total: 1}
+		reply.Add(0, []byte(withoutCredentials(got.body, request.Header)), err != nil || len(got.body) == maxUnused)
+		call.Answer(ports.Answer{Reply: &reply})
+	}
 	if c.isSuccess(response.StatusCode) && c.tokens != nil {
 		c.tokens.doubted.Store(nil)
 	}

@@ -56,7 +56,9 @@ type Event struct {
 	// The event was reconstructed from the mirror, because the record of the node that received the message is missing.
 	Rebuilt bool `protobuf:"varint,18,opt,name=rebuilt,proto3" json:"rebuilt,omitempty"`
 	// Where a producer has sent the message: its type, and its URL, folder, topic or table as the adapter file has it.
-	Destination   string `protobuf:"bytes,30,opt,name=destination,proto3" json:"destination,omitempty"`
+	Destination string `protobuf:"bytes,30,opt,name=destination,proto3" json:"destination,omitempty"`
+	// What the step got, made and was answered. Set only with ShowHistoryRequest.steps.
+	Contents      []*Content `protobuf:"bytes,31,rep,name=contents,proto3" json:"contents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,6 +226,156 @@ func (x *Event) GetDestination() string {
 	return ""
 }
 
+func (x *Event) GetContents() []*Content {
+	if x != nil {
+		return x.Contents
+	}
+	return nil
+}
+
+// Content is what a workflow with "history: steps" keeps at one step. Secrets are replaced by ***.
+type Content struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// input, output or reply. An input is omitted if it equals the last input or output.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The first parts, or those with ShowHistoryRequest.value.
+	Parts      []*ContentPart `protobuf:"bytes,2,rep,name=parts,proto3" json:"parts,omitempty"`
+	TotalParts uint32         `protobuf:"varint,3,opt,name=total_parts,json=totalParts,proto3" json:"total_parts,omitempty"`
+	// Set for a reply, such as "HTTP 422".
+	Status        string `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Content) Reset() {
+	*x = Content{}
+	mi := &file_understudy_history_v1_history_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Content) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Content) ProtoMessage() {}
+
+func (x *Content) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_history_v1_history_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Content.ProtoReflect.Descriptor instead.
+func (*Content) Descriptor() ([]byte, []int) {
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Content) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Content) GetParts() []*ContentPart {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *Content) GetTotalParts() uint32 {
+	if x != nil {
+		return x.TotalParts
+	}
+	return 0
+}
+
+func (x *Content) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+type ContentPart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its position, from 1.
+	Number uint32 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// It identifies the part from step to step; 0 if the part has no name.
+	Name    uint64 `protobuf:"fixed64,2,opt,name=name,proto3" json:"name,omitempty"`
+	Content []byte `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
+	// The end of the content is missing, or all of a streamed file.
+	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContentPart) Reset() {
+	*x = ContentPart{}
+	mi := &file_understudy_history_v1_history_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContentPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContentPart) ProtoMessage() {}
+
+func (x *ContentPart) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_history_v1_history_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContentPart.ProtoReflect.Descriptor instead.
+func (*ContentPart) Descriptor() ([]byte, []int) {
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ContentPart) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ContentPart) GetName() uint64 {
+	if x != nil {
+		return x.Name
+	}
+	return 0
+}
+
+func (x *ContentPart) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+func (x *ContentPart) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
 // Fate counts the parts that were produced, filtered, and so on.
 type Fate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -235,7 +387,7 @@ type Fate struct {
 
 func (x *Fate) Reset() {
 	*x = Fate{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[1]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +399,7 @@ func (x *Fate) String() string {
 func (*Fate) ProtoMessage() {}
 
 func (x *Fate) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[1]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +412,7 @@ func (x *Fate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fate.ProtoReflect.Descriptor instead.
 func (*Fate) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{1}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Fate) GetName() string {
@@ -288,7 +440,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[2]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -300,7 +452,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[2]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -313,7 +465,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{2}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Key) GetName() string {
@@ -367,7 +519,7 @@ type Summary struct {
 
 func (x *Summary) Reset() {
 	*x = Summary{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[3]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -379,7 +531,7 @@ func (x *Summary) String() string {
 func (*Summary) ProtoMessage() {}
 
 func (x *Summary) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[3]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -392,7 +544,7 @@ func (x *Summary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Summary.ProtoReflect.Descriptor instead.
 func (*Summary) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{3}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Summary) GetMessageId() string {
@@ -534,7 +686,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +698,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +711,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{4}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Item) GetKey() string {
@@ -618,7 +770,7 @@ func (x *Item) GetMessageIds() []string {
 	return nil
 }
 
-// A message must match all fields that are set. Texts match exactly.
+// A message must match all fields that are set. All but text match exactly.
 type SearchHistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An id, a file name or the value of any business key.
@@ -640,14 +792,16 @@ type SearchHistoryRequest struct {
 	// The cursor of the previous page.
 	Cursor string `protobuf:"bytes,11,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// text does not match business keys. Set for clients without a login.
-	WithoutKeys   bool `protobuf:"varint,12,opt,name=without_keys,json=withoutKeys,proto3" json:"without_keys,omitempty"`
+	WithoutKeys bool `protobuf:"varint,12,opt,name=without_keys,json=withoutKeys,proto3" json:"without_keys,omitempty"`
+	// How text matches: words (the default), substring or exact.
+	Match         string `protobuf:"bytes,13,opt,name=match,proto3" json:"match,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchHistoryRequest) Reset() {
 	*x = SearchHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +813,7 @@ func (x *SearchHistoryRequest) String() string {
 func (*SearchHistoryRequest) ProtoMessage() {}
 
 func (x *SearchHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +826,7 @@ func (x *SearchHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHistoryRequest.ProtoReflect.Descriptor instead.
 func (*SearchHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{5}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SearchHistoryRequest) GetText() string {
@@ -759,6 +913,13 @@ func (x *SearchHistoryRequest) GetWithoutKeys() bool {
 	return false
 }
 
+func (x *SearchHistoryRequest) GetMatch() string {
+	if x != nil {
+		return x.Match
+	}
+	return ""
+}
+
 type SearchHistoryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The newest first.
@@ -774,7 +935,7 @@ type SearchHistoryResponse struct {
 
 func (x *SearchHistoryResponse) Reset() {
 	*x = SearchHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +947,7 @@ func (x *SearchHistoryResponse) String() string {
 func (*SearchHistoryResponse) ProtoMessage() {}
 
 func (x *SearchHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +960,7 @@ func (x *SearchHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHistoryResponse.ProtoReflect.Descriptor instead.
 func (*SearchHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{6}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SearchHistoryResponse) GetMessages() []*Summary {
@@ -836,14 +997,16 @@ type ShowHistoryRequest struct {
 	// Also return the payload, if it was kept.
 	Payload bool `protobuf:"varint,2,opt,name=payload,proto3" json:"payload,omitempty"`
 	// A value of one of its business keys, for Summary.item.
-	Value         string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	Value string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	// Also return Event.contents.
+	Steps         bool `protobuf:"varint,4,opt,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShowHistoryRequest) Reset() {
 	*x = ShowHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +1018,7 @@ func (x *ShowHistoryRequest) String() string {
 func (*ShowHistoryRequest) ProtoMessage() {}
 
 func (x *ShowHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +1031,7 @@ func (x *ShowHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowHistoryRequest.ProtoReflect.Descriptor instead.
 func (*ShowHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{7}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ShowHistoryRequest) GetMessageId() string {
@@ -892,6 +1055,13 @@ func (x *ShowHistoryRequest) GetValue() string {
 	return ""
 }
 
+func (x *ShowHistoryRequest) GetSteps() bool {
+	if x != nil {
+		return x.Steps
+	}
+	return false
+}
+
 type Part struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Content       []byte                 `protobuf:"bytes,1,opt,name=content,proto3" json:"content,omitempty"`
@@ -902,7 +1072,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1084,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1097,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{8}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Part) GetContent() []byte {
@@ -961,7 +1131,7 @@ type ShowHistoryResponse struct {
 
 func (x *ShowHistoryResponse) Reset() {
 	*x = ShowHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1143,7 @@ func (x *ShowHistoryResponse) String() string {
 func (*ShowHistoryResponse) ProtoMessage() {}
 
 func (x *ShowHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1156,7 @@ func (x *ShowHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowHistoryResponse.ProtoReflect.Descriptor instead.
 func (*ShowHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{9}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ShowHistoryResponse) GetMessage() *Summary {
@@ -1049,7 +1219,7 @@ type ResendHistoryRequest struct {
 
 func (x *ResendHistoryRequest) Reset() {
 	*x = ResendHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1231,7 @@ func (x *ResendHistoryRequest) String() string {
 func (*ResendHistoryRequest) ProtoMessage() {}
 
 func (x *ResendHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1244,7 @@ func (x *ResendHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendHistoryRequest.ProtoReflect.Descriptor instead.
 func (*ResendHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{10}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResendHistoryRequest) GetMessageId() string {
@@ -1101,7 +1271,7 @@ type ResendHistoryResponse struct {
 
 func (x *ResendHistoryResponse) Reset() {
 	*x = ResendHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1283,7 @@ func (x *ResendHistoryResponse) String() string {
 func (*ResendHistoryResponse) ProtoMessage() {}
 
 func (x *ResendHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1296,7 @@ func (x *ResendHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendHistoryResponse.ProtoReflect.Descriptor instead.
 func (*ResendHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{11}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResendHistoryResponse) GetMessageId() string {
@@ -1150,7 +1320,7 @@ type EraseHistoryRequest struct {
 
 func (x *EraseHistoryRequest) Reset() {
 	*x = EraseHistoryRequest{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1332,7 @@ func (x *EraseHistoryRequest) String() string {
 func (*EraseHistoryRequest) ProtoMessage() {}
 
 func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1345,7 @@ func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseHistoryRequest.ProtoReflect.Descriptor instead.
 func (*EraseHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{12}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EraseHistoryRequest) GetKey() string {
@@ -1211,7 +1381,7 @@ type EraseHistoryResponse struct {
 
 func (x *EraseHistoryResponse) Reset() {
 	*x = EraseHistoryResponse{}
-	mi := &file_understudy_history_v1_history_proto_msgTypes[13]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1393,7 @@ func (x *EraseHistoryResponse) String() string {
 func (*EraseHistoryResponse) ProtoMessage() {}
 
 func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_history_proto_msgTypes[13]
+	mi := &file_understudy_history_v1_history_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1406,7 @@ func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseHistoryResponse.ProtoReflect.Descriptor instead.
 func (*EraseHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{13}
+	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EraseHistoryResponse) GetMessages() uint32 {
@@ -1257,7 +1427,7 @@ var File_understudy_history_v1_history_proto protoreflect.FileDescriptor
 
 const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/history/v1/history.proto\x12\x15understudy.history.v1\"\x94\x04\n" +
+	"#understudy/history/v1/history.proto\x12\x15understudy.history.v1\"\xd0\x04\n" +
 	"\x05Event\x12\x1b\n" +
 	"\tunix_nano\x18\x01 \x01(\x03R\bunixNano\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -1280,7 +1450,19 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x06detail\x18\x10 \x01(\tR\x06detail\x12-\n" +
 	"\x12possible_duplicate\x18\x11 \x01(\bR\x11possibleDuplicate\x12\x18\n" +
 	"\arebuilt\x18\x12 \x01(\bR\arebuilt\x12 \n" +
-	"\vdestination\x18\x1e \x01(\tR\vdestination\"0\n" +
+	"\vdestination\x18\x1e \x01(\tR\vdestination\x12:\n" +
+	"\bcontents\x18\x1f \x03(\v2\x1e.understudy.history.v1.ContentR\bcontents\"\x90\x01\n" +
+	"\aContent\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x128\n" +
+	"\x05parts\x18\x02 \x03(\v2\".understudy.history.v1.ContentPartR\x05parts\x12\x1f\n" +
+	"\vtotal_parts\x18\x03 \x01(\rR\n" +
+	"totalParts\x12\x16\n" +
+	"\x06status\x18\x04 \x01(\tR\x06status\"q\n" +
+	"\vContentPart\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\x06R\x04name\x12\x18\n" +
+	"\acontent\x18\x03 \x01(\fR\acontent\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"0\n" +
 	"\x04Fate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\"1\n" +
@@ -1318,7 +1500,7 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x06answer\x18\x06 \x01(\tR\x06answer\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x1f\n" +
 	"\vmessage_ids\x18\b \x03(\tR\n" +
-	"messageIds\"\xd8\x02\n" +
+	"messageIds\"\xee\x02\n" +
 	"\x14SearchHistoryRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
@@ -1332,17 +1514,19 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x05limit\x18\n" +
 	" \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\v \x01(\tR\x06cursor\x12!\n" +
-	"\fwithout_keys\x18\f \x01(\bR\vwithoutKeys\"\xa0\x01\n" +
+	"\fwithout_keys\x18\f \x01(\bR\vwithoutKeys\x12\x14\n" +
+	"\x05match\x18\r \x01(\tR\x05match\"\xa0\x01\n" +
 	"\x15SearchHistoryResponse\x12:\n" +
 	"\bmessages\x18\x01 \x03(\v2\x1e.understudy.history.v1.SummaryR\bmessages\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"c\n" +
+	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"y\n" +
 	"\x12ShowHistoryRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\bR\apayload\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\tR\x05value\"\xa4\x01\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\x12\x14\n" +
+	"\x05steps\x18\x04 \x01(\bR\x05steps\"\xa4\x01\n" +
 	"\x04Part\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\x12E\n" +
 	"\bmetadata\x18\x02 \x03(\v2).understudy.history.v1.Part.MetadataEntryR\bmetadata\x1a;\n" +
@@ -1386,39 +1570,43 @@ func file_understudy_history_v1_history_proto_rawDescGZIP() []byte {
 	return file_understudy_history_v1_history_proto_rawDescData
 }
 
-var file_understudy_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_understudy_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_understudy_history_v1_history_proto_goTypes = []any{
 	(*Event)(nil),                 // 0: understudy.history.v1.Event
-	(*Fate)(nil),                  // 1: understudy.history.v1.Fate
-	(*Key)(nil),                   // 2: understudy.history.v1.Key
-	(*Summary)(nil),               // 3: understudy.history.v1.Summary
-	(*Item)(nil),                  // 4: understudy.history.v1.Item
-	(*SearchHistoryRequest)(nil),  // 5: understudy.history.v1.SearchHistoryRequest
-	(*SearchHistoryResponse)(nil), // 6: understudy.history.v1.SearchHistoryResponse
-	(*ShowHistoryRequest)(nil),    // 7: understudy.history.v1.ShowHistoryRequest
-	(*Part)(nil),                  // 8: understudy.history.v1.Part
-	(*ShowHistoryResponse)(nil),   // 9: understudy.history.v1.ShowHistoryResponse
-	(*ResendHistoryRequest)(nil),  // 10: understudy.history.v1.ResendHistoryRequest
-	(*ResendHistoryResponse)(nil), // 11: understudy.history.v1.ResendHistoryResponse
-	(*EraseHistoryRequest)(nil),   // 12: understudy.history.v1.EraseHistoryRequest
-	(*EraseHistoryResponse)(nil),  // 13: understudy.history.v1.EraseHistoryResponse
-	nil,                           // 14: understudy.history.v1.Part.MetadataEntry
+	(*Content)(nil),               // 1: understudy.history.v1.Content
+	(*ContentPart)(nil),           // 2: understudy.history.v1.ContentPart
+	(*Fate)(nil),                  // 3: understudy.history.v1.Fate
+	(*Key)(nil),                   // 4: understudy.history.v1.Key
+	(*Summary)(nil),               // 5: understudy.history.v1.Summary
+	(*Item)(nil),                  // 6: understudy.history.v1.Item
+	(*SearchHistoryRequest)(nil),  // 7: understudy.history.v1.SearchHistoryRequest
+	(*SearchHistoryResponse)(nil), // 8: understudy.history.v1.SearchHistoryResponse
+	(*ShowHistoryRequest)(nil),    // 9: understudy.history.v1.ShowHistoryRequest
+	(*Part)(nil),                  // 10: understudy.history.v1.Part
+	(*ShowHistoryResponse)(nil),   // 11: understudy.history.v1.ShowHistoryResponse
+	(*ResendHistoryRequest)(nil),  // 12: understudy.history.v1.ResendHistoryRequest
+	(*ResendHistoryResponse)(nil), // 13: understudy.history.v1.ResendHistoryResponse
+	(*EraseHistoryRequest)(nil),   // 14: understudy.history.v1.EraseHistoryRequest
+	(*EraseHistoryResponse)(nil),  // 15: understudy.history.v1.EraseHistoryResponse
+	nil,                           // 16: understudy.history.v1.Part.MetadataEntry
 }
 var file_understudy_history_v1_history_proto_depIdxs = []int32{
-	1,  // 0: understudy.history.v1.Event.fates:type_name -> understudy.history.v1.Fate
-	2,  // 1: understudy.history.v1.Summary.keys:type_name -> understudy.history.v1.Key
-	4,  // 2: understudy.history.v1.Summary.item:type_name -> understudy.history.v1.Item
-	3,  // 3: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
-	14, // 4: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
-	3,  // 5: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
-	0,  // 6: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
-	3,  // 7: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
-	8,  // 8: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	3,  // 0: understudy.history.v1.Event.fates:type_name -> understudy.history.v1.Fate
+	1,  // 1: understudy.history.v1.Event.contents:type_name -> understudy.history.v1.Content
+	2,  // 2: understudy.history.v1.Content.parts:type_name -> understudy.history.v1.ContentPart
+	4,  // 3: understudy.history.v1.Summary.keys:type_name -> understudy.history.v1.Key
+	6,  // 4: understudy.history.v1.Summary.item:type_name -> understudy.history.v1.Item
+	5,  // 5: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
+	16, // 6: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
+	5,  // 7: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
+	0,  // 8: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
+	5,  // 9: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
+	10, // 10: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_understudy_history_v1_history_proto_init() }
@@ -1432,7 +1620,7 @@ func file_understudy_history_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_history_v1_history_proto_rawDesc), len(file_understudy_history_v1_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -365,12 +365,14 @@ func (x *PartResult) GetMergedInto() uint64 {
 	return 0
 }
 
-// Chunk is a piece of an encoded message.
+// Chunk is a piece of an encoded message, or the content at a step.
 type Chunk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Offset        uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	Total         uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
-	Data          []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Offset uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	Total  uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	Data   []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	// With this, offset is 1 and data is empty. Versions up to 0.5.0 then copy and erase the chunk, and never take it for a payload.
+	StepContent   *StepContent `protobuf:"bytes,4,opt,name=step_content,json=stepContent,proto3" json:"step_content,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +428,74 @@ func (x *Chunk) GetData() []byte {
 	return nil
 }
 
+func (x *Chunk) GetStepContent() *StepContent {
+	if x != nil {
+		return x.StepContent
+	}
+	return nil
+}
+
+// StepContent belongs to the attempt of a step that began at a time, on the node of its record.
+type StepContent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	BeganUnixNano int64                  `protobuf:"varint,2,opt,name=began_unix_nano,json=beganUnixNano,proto3" json:"began_unix_nano,omitempty"`
+	Content       *Content               `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepContent) Reset() {
+	*x = StepContent{}
+	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepContent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepContent) ProtoMessage() {}
+
+func (x *StepContent) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepContent.ProtoReflect.Descriptor instead.
+func (*StepContent) Descriptor() ([]byte, []int) {
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StepContent) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *StepContent) GetBeganUnixNano() int64 {
+	if x != nil {
+		return x.BeganUnixNano
+	}
+	return 0
+}
+
+func (x *StepContent) GetContent() *Content {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
 // Gap counts the events that a node could not write between the record's two times.
 type Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -436,7 +506,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +518,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[4]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +531,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{4}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Gap) GetEvents() uint64 {
@@ -480,7 +550,7 @@ type Records struct {
 
 func (x *Records) Reset() {
 	*x = Records{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +562,7 @@ func (x *Records) String() string {
 func (*Records) ProtoMessage() {}
 
 func (x *Records) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[5]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +575,7 @@ func (x *Records) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Records.ProtoReflect.Descriptor instead.
 func (*Records) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{5}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Records) GetRecords() []*Record {
@@ -536,7 +606,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +618,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[6]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +631,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{6}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Block) GetStream() uint64 {
@@ -633,7 +703,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +715,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[7]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +728,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{7}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Position) GetStream() uint64 {
@@ -705,7 +775,7 @@ type IndexSummary struct {
 
 func (x *IndexSummary) Reset() {
 	*x = IndexSummary{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +787,7 @@ func (x *IndexSummary) String() string {
 func (*IndexSummary) ProtoMessage() {}
 
 func (x *IndexSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[8]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +800,7 @@ func (x *IndexSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexSummary.ProtoReflect.Descriptor instead.
 func (*IndexSummary) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{8}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IndexSummary) GetSegmentBytes() uint64 {
@@ -837,7 +907,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +919,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[9]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +932,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{9}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Erasure) GetStream() uint64 {
@@ -935,7 +1005,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -947,7 +1017,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[10]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -960,7 +1030,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{10}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *State) GetDeleted() []*Position {
@@ -997,7 +1067,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1079,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[11]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1092,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{11}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Progress) GetBlocks() []*Position {
@@ -1061,7 +1131,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1143,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[12]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1156,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{12}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Transfer) GetSender() *Progress {
@@ -1128,7 +1198,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[13]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1210,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[13]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1223,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{13}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExchangeRequest) GetTransfer() *Transfer {
@@ -1180,7 +1250,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_understudy_history_v1_store_proto_msgTypes[14]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1262,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_history_v1_store_proto_msgTypes[14]
+	mi := &file_understudy_history_v1_store_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1275,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{14}
+	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExchangeResponse) GetTransfer() *Transfer {
@@ -1257,11 +1327,16 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x06 \x01(\tR\tmessageId\x12\x1f\n" +
 	"\vmerged_into\x18\a \x01(\x06R\n" +
-	"mergedInto\"I\n" +
+	"mergedInto\"\x90\x01\n" +
 	"\x05Chunk\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x1d\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12E\n" +
+	"\fstep_content\x18\x04 \x01(\v2\".understudy.history.v1.StepContentR\vstepContent\"\x83\x01\n" +
+	"\vStepContent\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\tR\x04step\x12&\n" +
+	"\x0fbegan_unix_nano\x18\x02 \x01(\x03R\rbeganUnixNano\x128\n" +
+	"\acontent\x18\x03 \x01(\v2\x1e.understudy.history.v1.ContentR\acontent\"\x1d\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06events\x18\x01 \x01(\x04R\x06events\"B\n" +
 	"\aRecords\x127\n" +
@@ -1343,53 +1418,57 @@ func file_understudy_history_v1_store_proto_rawDescGZIP() []byte {
 	return file_understudy_history_v1_store_proto_rawDescData
 }
 
-var file_understudy_history_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_understudy_history_v1_store_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_understudy_history_v1_store_proto_goTypes = []any{
 	(*Record)(nil),           // 0: understudy.history.v1.Record
 	(*KeyParts)(nil),         // 1: understudy.history.v1.KeyParts
 	(*PartResult)(nil),       // 2: understudy.history.v1.PartResult
 	(*Chunk)(nil),            // 3: understudy.history.v1.Chunk
-	(*Gap)(nil),              // 4: understudy.history.v1.Gap
-	(*Records)(nil),          // 5: understudy.history.v1.Records
-	(*Block)(nil),            // 6: understudy.history.v1.Block
-	(*Position)(nil),         // 7: understudy.history.v1.Position
-	(*IndexSummary)(nil),     // 8: understudy.history.v1.IndexSummary
-	(*Erasure)(nil),          // 9: understudy.history.v1.Erasure
-	(*State)(nil),            // 10: understudy.history.v1.State
-	(*Progress)(nil),         // 11: understudy.history.v1.Progress
-	(*Transfer)(nil),         // 12: understudy.history.v1.Transfer
-	(*ExchangeRequest)(nil),  // 13: understudy.history.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 14: understudy.history.v1.ExchangeResponse
-	nil,                      // 15: understudy.history.v1.IndexSummary.UsageEntry
-	nil,                      // 16: understudy.history.v1.State.EvictedUnixNanoEntry
-	(*Event)(nil),            // 17: understudy.history.v1.Event
-	(*Key)(nil),              // 18: understudy.history.v1.Key
+	(*StepContent)(nil),      // 4: understudy.history.v1.StepContent
+	(*Gap)(nil),              // 5: understudy.history.v1.Gap
+	(*Records)(nil),          // 6: understudy.history.v1.Records
+	(*Block)(nil),            // 7: understudy.history.v1.Block
+	(*Position)(nil),         // 8: understudy.history.v1.Position
+	(*IndexSummary)(nil),     // 9: understudy.history.v1.IndexSummary
+	(*Erasure)(nil),          // 10: understudy.history.v1.Erasure
+	(*State)(nil),            // 11: understudy.history.v1.State
+	(*Progress)(nil),         // 12: understudy.history.v1.Progress
+	(*Transfer)(nil),         // 13: understudy.history.v1.Transfer
+	(*ExchangeRequest)(nil),  // 14: understudy.history.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 15: understudy.history.v1.ExchangeResponse
+	nil,                      // 16: understudy.history.v1.IndexSummary.UsageEntry
+	nil,                      // 17: understudy.history.v1.State.EvictedUnixNanoEntry
+	(*Event)(nil),            // 18: understudy.history.v1.Event
+	(*Key)(nil),              // 19: understudy.history.v1.Key
+	(*Content)(nil),          // 20: understudy.history.v1.Content
 }
 var file_understudy_history_v1_store_proto_depIdxs = []int32{
-	17, // 0: understudy.history.v1.Record.events:type_name -> understudy.history.v1.Event
-	18, // 1: understudy.history.v1.Record.keys:type_name -> understudy.history.v1.Key
+	18, // 0: understudy.history.v1.Record.events:type_name -> understudy.history.v1.Event
+	19, // 1: understudy.history.v1.Record.keys:type_name -> understudy.history.v1.Key
 	3,  // 2: understudy.history.v1.Record.chunk:type_name -> understudy.history.v1.Chunk
-	4,  // 3: understudy.history.v1.Record.gap:type_name -> understudy.history.v1.Gap
+	5,  // 3: understudy.history.v1.Record.gap:type_name -> understudy.history.v1.Gap
 	1,  // 4: understudy.history.v1.Record.key_parts:type_name -> understudy.history.v1.KeyParts
 	2,  // 5: understudy.history.v1.Record.part_results:type_name -> understudy.history.v1.PartResult
-	0,  // 6: understudy.history.v1.Records.records:type_name -> understudy.history.v1.Record
-	7,  // 7: understudy.history.v1.IndexSummary.positions:type_name -> understudy.history.v1.Position
-	15, // 8: understudy.history.v1.IndexSummary.usage:type_name -> understudy.history.v1.IndexSummary.UsageEntry
-	7,  // 9: understudy.history.v1.State.deleted:type_name -> understudy.history.v1.Position
-	9,  // 10: understudy.history.v1.State.erasures:type_name -> understudy.history.v1.Erasure
-	16, // 11: understudy.history.v1.State.evicted_unix_nano:type_name -> understudy.history.v1.State.EvictedUnixNanoEntry
-	7,  // 12: understudy.history.v1.Progress.blocks:type_name -> understudy.history.v1.Position
-	7,  // 13: understudy.history.v1.Progress.erasures:type_name -> understudy.history.v1.Position
-	11, // 14: understudy.history.v1.Transfer.sender:type_name -> understudy.history.v1.Progress
-	11, // 15: understudy.history.v1.Transfer.assumed:type_name -> understudy.history.v1.Progress
-	9,  // 16: understudy.history.v1.Transfer.erasures:type_name -> understudy.history.v1.Erasure
-	12, // 17: understudy.history.v1.ExchangeRequest.transfer:type_name -> understudy.history.v1.Transfer
-	12, // 18: understudy.history.v1.ExchangeResponse.transfer:type_name -> understudy.history.v1.Transfer
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	4,  // 6: understudy.history.v1.Chunk.step_content:type_name -> understudy.history.v1.StepContent
+	20, // 7: understudy.history.v1.StepContent.content:type_name -> understudy.history.v1.Content
+	0,  // 8: understudy.history.v1.Records.records:type_name -> understudy.history.v1.Record
+	8,  // 9: understudy.history.v1.IndexSummary.positions:type_name -> understudy.history.v1.Position
+	16, // 10: understudy.history.v1.IndexSummary.usage:type_name -> understudy.history.v1.IndexSummary.UsageEntry
+	8,  // 11: understudy.history.v1.State.deleted:type_name -> understudy.history.v1.Position
+	10, // 12: understudy.history.v1.State.erasures:type_name -> understudy.history.v1.Erasure
+	17, // 13: understudy.history.v1.State.evicted_unix_nano:type_name -> understudy.history.v1.State.EvictedUnixNanoEntry
+	8,  // 14: understudy.history.v1.Progress.blocks:type_name -> understudy.history.v1.Position
+	8,  // 15: understudy.history.v1.Progress.erasures:type_name -> understudy.history.v1.Position
+	12, // 16: understudy.history.v1.Transfer.sender:type_name -> understudy.history.v1.Progress
+	12, // 17: understudy.history.v1.Transfer.assumed:type_name -> understudy.history.v1.Progress
+	10, // 18: understudy.history.v1.Transfer.erasures:type_name -> understudy.history.v1.Erasure
+	13, // 19: understudy.history.v1.ExchangeRequest.transfer:type_name -> understudy.history.v1.Transfer
+	13, // 20: understudy.history.v1.ExchangeResponse.transfer:type_name -> understudy.history.v1.Transfer
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_understudy_history_v1_store_proto_init() }
@@ -1404,7 +1483,7 @@ func file_understudy_history_v1_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_history_v1_store_proto_rawDesc), len(file_understudy_history_v1_store_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

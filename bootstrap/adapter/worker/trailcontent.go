@@ -1,0 +1,73 @@
+package worker
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// contentTrail records the content of a message at each step, for history: steps. A nil contentTrail records nothing.
+type contentTrail struct {
+	trail   ports.Trail
+	tracker ports.Tracker
+	// last is the latest input or output, with its secrets.
+	last ports.Content
+	// credentials are those of the sender, which a step may copy into the content.
+	credentials redact.Secrets
+}
+
+func newContentTrail(t *task, trail ports.Trail) *contentTrail {
+	w := t.loop.Workflow
+	if w.Config.History != spec.HistorySteps || w.Tracker == nil {
+		return nil
+	}
+	c := &contentTrail{trail: trail, tracker: w.Tracker}
+	if t.parent != nil {
+		c.credentials.Also = &t.parent.trail.content.credentials
+	}
+	return c
+}
+
+// record keeps the input or the output of the step that has started. An input is mostly the last output, and is then omitted.
+func (c *contentTrail) record(kind ports.ContentKind, batches []ports.Batch) {
+	if c == nil || len(batches) == 0 {
+		return
+	}
+	defer func() { _ = recover() }() // the history must not fail a message
+	if c.last.Kind == "" {
+		c.learnCredentials(batches[0])
+	}
+	content := c.tracker.Excerpt(batches)
+	content.Kind = kind
+	if kind == ports.ContentInput && content.Total == c.last.Total && slices.Equal(content.Parts, c.last.Parts) {
+		return
+	}
+	c.last = content
+	c.keep(content)
+}
+
+// keep records content without secrets. Branches call it concurrently.
+func (c *contentTrail) keep(content ports.Content) {
+	if c == nil {
+		return
+	}
+	content.Parts = slices.Clone(content.Parts)
+	for i := range content.Parts {
+		content.Parts[i].Text = c.credentials.Hide(c.tracker.Hide(content.Parts[i].Text))
+	}
+	c.trail.KeepContent(content)
+}
+
+// learnCredentials takes those of the sender, each also without a scheme such as Bearer.
+func (c *contentTrail) learnCredentials(b ports.Batch) {
+	marks, _ := url.ParseQuery(b.Meta(payload.MetaCredentials)) // it returns all that it can read
+	for name := range marks {
+		value := b.Meta(name)
+		c.credentials.Add(value, value[strings.LastIndex(value, " ")+1:])
+	}
+}

@@ -1,0 +1,37 @@
+// check returns what is wrong with the formatting and the comparison of the console.
+async function check() {
+  const { formatted, withLayoutOf } = await import('/ui/format.js');
+  const { compare } = await import('/ui/compare.js');
+  const faults = [];
+  const expect = (got, want) => got === want || faults.push(`got ${JSON.stringify(got)}, want ${JSON.stringify(want)}`);
+
+  for (const [source, want] of [
+    ['{"b":1.10,"2":[-0,1E+400],"b":"old\\u00e4\\"{,","e":{}}\n', '{\n  "b": 1.10,\n  "2": [\n    -0,\n    1E+400\n  ],\n  "b": "old\\u00e4\\"{,",\n  "e": {}\n}'],
+    ['\ufeff[ 12345678901234567890 ,\t"old" ]', '[\n  12345678901234567890,\n  "old"\n]'],
+    ['\ufeff<?xml version="1.0"?>\n<a x=\'>\'><b> old&#10;</b>\t<c> </c><!-- <d> --><e/></a>\n',
+      '<?xml version="1.0"?>\n<a x=\'>\'>\n  <b> old&#10;</b>\n  <c> </c>\n  <!-- <d> -->\n  <e/>\n</a>'],
+    ['<a><p><b>1</b> <i>2</i> old</p><q xml:space="preserve"><r/> </q><s><![CDATA[</s>]]></s></a>',
+      '<a>\n  <p><b>1</b> <i>2</i> old</p>\n  <q xml:space="preserve"><r/> </q>\n  <s><![CDATA[</s>]]></s>\n</a>'],
+  ]) {
+    expect(formatted(source), want);
+    expect(withLayoutOf(source, want), source);
+    expect(withLayoutOf(source, want.replace('old', 'new')), source.replace('old', 'new'));
+  }
+  expect(withLayoutOf('{"a":1,"b":2}\n', '{\n  "b": 2,\n  "c": [\n    3.0\n  ]\n}'), '{"b":2,"c":[3.0]}\n');
+  expect(formatted('{"b":[2,1],"a":{}}', true), '{\n  "a": {},\n  "b": [\n    2,\n    1\n  ]\n}');
+  const many = 200000;
+  for (const other of ['', 'a;b', '{"a":1}\n{"a":2}', '{"a":', '<a><b></a>', '<a>', '<a/>text', '['.repeat(many) + ']'.repeat(many), '<a>'.repeat(many),
+    '<!--'.repeat(many), `<${'a'.repeat(many)}`, `<a ${'"'.repeat(many)}`]) expect(formatted(other), null);
+
+  const lists = Array.from({ length: 63 }, (_, i) => [...(i + 1).toString(2).slice(1)]);
+  const longest = (a, b) => a.length && b.length && (a[0] === b[0] ? 1 + longest(a.slice(1), b.slice(1)) : Math.max(longest(a.slice(1), b), longest(a, b.slice(1))));
+  for (const a of lists) {
+    for (const b of lists) {
+      const runs = compare(a, b);
+      expect(runs.flatMap((run) => run.before).join(), a.join());
+      expect(runs.flatMap((run) => (run.same ? run.before : run.after)).join(), b.join());
+      expect(runs.flatMap((run) => (run.same ? run.before : [])).length, longest(a, b));
+    }
+  }
+  return faults.join('\n');
+}
