@@ -115,9 +115,18 @@ func BenchmarkSearch(b *testing.B) {
 	b.Run("words", func(b *testing.B) {
 		defer reportProcessorTime(b)()
 		for number := 4711; b.Loop(); number++ { // the result of the last scan is kept
-			if found, err := h.Search(b.Context(), &historyv1.SearchHistoryRequest{Text: fmt.Sprint("PO-", number)}); len(found.GetMessages()) != 1 {
-				b.Fatalf("%v: %v", found, err)
+			if found, _ := findAll(b, h, &historyv1.SearchHistoryRequest{Text: fmt.Sprint("PO-", number)}); len(found) != 1 {
+				b.Fatal(found)
 			}
 		}
 	})
+}
+
+func BenchmarkThousandLines(b *testing.B) {
+	record := lineRecorder(b)
+	b.ReportAllocs()
+	defer reportProcessorTime(b)()
+	for b.Loop() {
+		record()
+	}
 }

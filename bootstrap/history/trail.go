@@ -24,6 +24,8 @@ const (
 	// maxAnswers is how many different answers one attempt lists.
 	maxAnswers = 5
 	maxPayload = 8 << 20
+	// usualEvents is how many events a trail has room for without an allocation.
+	usualEvents = 4
 	// eventWeight is about the memory of a queued event without its texts.
 	eventWeight = 256
 )
@@ -145,7 +147,7 @@ type trail struct {
 	answer, destination        string
 	answers                    int
 	failures, counted, omitted int
-	room                       [4]event
+	room                       [usualEvents]event
 	// steps is nil until KeepContent.
 	steps *stepContents
 }
@@ -349,11 +351,12 @@ func (t *trail) Keep(payload []byte) {
 	}
 }
 
-// take returns what the trail has collected, which leaves the queue.
-func (t *trail) take() (p pending) {
+// take returns what the trail has collected, which leaves the queue. It copies the events into buffer, so that the next ones fit into room.
+func (t *trail) take(buffer []event) (p pending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p, t.pending = t.pending, pending{}
+	p, t.pending = t.pending, pending{events: t.room[:0]}
+	p.events = append(buffer[:0], p.events...)
 	t.history.queue.weight.Add(-p.weight)
 	return p
 }

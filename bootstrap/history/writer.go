@@ -27,7 +27,9 @@ type writer struct {
 	// recordedLoss is the part of queue.lost that gap records have.
 	recordedLoss uint64
 	spare        []*trail
-	taken        []pending
+	// taken is what writeTrails has taken from its trails, and takenEvents has room for the events.
+	taken       []pending
+	takenEvents [blockRecords][usualEvents]event
 
 	// The block that is being built. Its messages are reused for the next one.
 	block         []*historyv1.Record
@@ -112,7 +114,7 @@ func (w *writer) drain() {
 // writeTrails writes trails of one workflow. Chunks get blocks of their own, which a store.Scan skips.
 func (w *writer) writeTrails(trails []*trail) {
 	for i, t := range trails {
-		w.taken = append(w.taken, t.take())
+		w.taken = append(w.taken, t.take(w.takenEvents[i][:]))
 		if p := &w.taken[i]; p.bulk != nil {
 			w.addChunks(&t.subject, p.firstTime(), p.bulk)
 		}

@@ -29,6 +29,8 @@ type Secrets struct {
 	known map[string]string
 	// lengths has the lengths of those forms in ascending order, by their first prefixLength bytes.
 	lengths map[string][]int
+	// begins has the bytes with which a form may begin.
+	begins [256]bool
 }
 
 // Add adds secrets. It ignores empty texts, booleans, and expressions that are evaluated for each message.
@@ -53,6 +55,7 @@ func (s *Secrets) addForm(form, replacement string) {
 		s.known, s.lengths = map[string]string{}, map[string][]int{}
 	}
 	s.known[form] = replacement
+	s.begins[form[0]] = true
 	prefix := form[:prefixLength]
 	if at, found := slices.BinarySearch(s.lengths[prefix], len(form)); !found {
 		s.lengths[prefix] = slices.Insert(s.lengths[prefix], at, len(form))
@@ -89,7 +92,7 @@ func (s *Secrets) Any() bool {
 
 // Hide returns text without the secrets.
 func (s *Secrets) Hide(text string) string {
-	if !s.Any() {
+	if !s.mayOccurIn(text) {
 		return text
 	}
 	var clean strings.Builder
@@ -103,6 +106,24 @@ func (s *Secrets) Hide(text string) string {
 		at += max(length, 1)
 	}
 	return clean.String() + text[copied:]
+}
+
+// mayOccurIn reports whether a text has the prefix of a secret. It is cheap, because the history hides several texts of each message.
+func (s *Secrets) mayOccurIn(text string) bool {
+	if s.Also != nil && s.Also.mayOccurIn(text) {
+		return true
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.known == nil {
+		return false
+	}
+	for at := 0; at+prefixLength <= len(text); at++ {
+		if s.begins[text[at]] && s.lengths[text[at:at+prefixLength]] != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // longestPrefix finds the secret with which a text begins. It takes the longest, so that nothing is left of one that begins with another.

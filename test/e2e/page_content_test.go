@@ -216,7 +216,8 @@ func TestWaitingFileCountsOnce(t *testing.T) {
     - workflows:
         - id: orders
           consumer: {fs: {directory: %q, poll: 20ms}}
-          producer: {http: {url: %q}}
+          services: [{id: lookup, http: {url: %q, retries: 0}}]
+          producer: {drop: {}}
 `, filepath.Join(dir, "in"), receiver.URL)})
 	node := up(t, c)
 	if err := c.Feed("a.json", []byte("{}")); err != nil {
