@@ -218,6 +218,7 @@ func TestWaitingFileCountsOnce(t *testing.T) {
           consumer: {fs: {directory: %q, poll: 20ms}}
           services: [{id: lookup, http: {url: %q, retries: 0}}]
           producer: {drop: {}}
+          on-error: source
 `, filepath.Join(dir, "in"), receiver.URL)})
 	node := up(t, c)
 	if err := c.Feed("a.json", []byte("{}")); err != nil {
