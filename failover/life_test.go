@@ -15,7 +15,7 @@ func openHello(process uint64, node string, term uint64) string {
 	return fmt.Sprintf("%s\t%d\t%d\n", strings.TrimSuffix(hello(process, node, "orders"), "\n"), term, (3 * delay).Milliseconds())
 }
 
-const deafness = "nothing that it sends is heard here"
+const deafness = "its heartbeats do not arrive here"
 
 // TestDeafStandbyAsks: no datagram reaches a any more. It asks b's host, and takes over only when that does not say any more that it works.
 func TestDeafStandbyAsks(t *testing.T) {

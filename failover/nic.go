@@ -114,11 +114,11 @@ func FindNICs(all []NIC, spec string, only4 bool) ([]NIC, error) {
 		slices.SortStableFunc(found, func(a, b NIC) int { return rank(a.Address) - rank(b.Address) })
 		return found, nil
 	case named:
-		return nil, fmt.Errorf("the interface that %q means has no IPv4 address; this machine has: %s; %s", spec, words(all), IPv6Remedy)
+		return nil, fmt.Errorf("the interface that %q selects has no IPv4 address; this machine has: %s; %s", spec, words(all), IPv6Remedy)
 	case isDown(spec):
 		return nil, fmt.Errorf("the interface %s is down, or has no address; bring it up or name another one; this machine has: %s", spec, words(all))
 	}
-	return nil, fmt.Errorf("there is no such interface: %q is no name, address or network of one that is up; this machine has: %s", spec, words(all))
+	return nil, fmt.Errorf("there is no such interface: %q is not the name, address or network of an interface that is up; this machine has: %s", spec, words(all))
 }
 
 // matcher returns a predicate for the interfaces that match spec, and the text for NIC.Reason.
@@ -135,7 +135,7 @@ func matcher(spec string) (matches func(NIC) bool, reason string, err error) {
 		return func(n NIC) bool { return n.Address == ip }, "it has the address " + ip.String(), nil
 	}
 	if strings.Contains(spec, "/") {
-		return nil, "", fmt.Errorf("%q is no network such as 192.168.1.0/24", spec)
+		return nil, "", fmt.Errorf("%q is not a network such as 192.168.1.0/24", spec)
 	}
 	if spec == "lo" && runtime.GOOS == "windows" { // where the loopback interface has a long, translated name
 		return func(n NIC) bool { return n.Address.IsLoopback() }, "it is the loopback interface", nil

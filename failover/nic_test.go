@@ -43,7 +43,7 @@ func TestChooseNIC(t *testing.T) {
 		{"2001:db8::/32", true, "", "", "has no IPv4 address"},
 		{"10.0.0.0/8", true, "", "", "tun0 (fd00::5)"},
 		{"eth9", true, "", "", "there is no such interface"},
-		{"192.168.1.0/33", true, "", "", "is no network such as 192.168.1.0/24"},
+		{"192.168.1.0/33", true, "", "", "is not a network such as 192.168.1.0/24"},
 		{"", true, "", "", "no interface is named"},
 	} {
 		found, err := failover.FindNICs(all, test.spec, test.only4)

@@ -130,7 +130,7 @@ func TestReplaceMember(t *testing.T) {
 		if _, err := members["b"].ChangeMembers(t.Context(), "a", "a"); err == nil || !strings.Contains(err.Error(), "does not lead") {
 			t.Errorf("asked on a standby: %v", err)
 		}
-		if _, err := members["c"].ChangeMembers(t.Context(), "x", ""); err == nil || !strings.Contains(err.Error(), "no voter") {
+		if _, err := members["c"].ChangeMembers(t.Context(), "x", ""); err == nil || !strings.Contains(err.Error(), "not a voter") {
 			t.Errorf("removed a stranger: %v", err)
 		}
 		list, err := members["c"].ChangeMembers(t.Context(), "a", "a")
@@ -173,7 +173,7 @@ func TestReplaceChecksFirst(t *testing.T) {
 			}
 		}
 		for _, test := range []struct{ old, next, why string }{
-			{"a", "typo", "typo is unreachable"}, {"a", "w", "w only observes"}, {"a", "b", "b votes already"}, {"typo", "d", "typo is no voter"},
+			{"a", "typo", "typo is unreachable"}, {"a", "w", "w only observes"}, {"a", "b", "b votes already"}, {"typo", "d", "typo is not a voter"},
 			{"c", "d", "hand over first"},
 		} {
 			if list, err := c.ChangeMembers(t.Context(), test.old, test.next); err == nil || !strings.Contains(err.Error(), test.why) {

@@ -64,7 +64,7 @@ func (s *FileStore) RecoverAs(node Survivor, lost []string) (Recovery, error) {
 	}
 	for _, id := range lost {
 		if !voters.Has(id) {
-			return r, fmt.Errorf("%s is no voter; the voters are %v", id, voters.IDs)
+			return r, fmt.Errorf("%s is not a voter; the voters are %v", id, voters.IDs)
 		}
 	}
 	isLost := func(id string) bool { return slices.Contains(lost, id) }

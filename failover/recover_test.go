@@ -30,7 +30,7 @@ func TestRecover(t *testing.T) {
 		}
 		for _, test := range []struct {
 			lost, why string
-		}{{"c", "are a majority"}, {"b typo", "typo is no voter"}, {"a b c", "none would be left"}} {
+		}{{"c", "are a majority"}, {"b typo", "typo is not a voter"}, {"a b c", "none would be left"}} {
 			if _, err := disk.RecoverAs(failover.Survivor{WideTerms: true}, strings.Fields(test.lost)); err == nil || !strings.Contains(err.Error(), test.why) {
 				t.Errorf("%+v: %v", test, err)
 			}

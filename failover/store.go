@@ -97,8 +97,8 @@ func (s *FileStore) Load() (Saved, error) {
 	if err := s.loadJSON("pause", &saved.Pause, reset+"; the node then takes the pause from the others"); err != nil {
 		return Saved{}, err
 	}
-	if err := s.loadJSON("boots", &saved.Boots, reset+"; recordings of the earlier lives of other nodes are then"+
-		" believed until the nodes themselves respond"); err != nil {
+	if err := s.loadJSON("boots", &saved.Boots, reset+"; replayed datagrams from earlier starts of other nodes are then"+
+		" accepted until those nodes respond"); err != nil {
 		return Saved{}, err
 	}
 	if data, err := os.ReadFile(s.path("nodes")); err == nil {

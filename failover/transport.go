@@ -84,7 +84,7 @@ func CheckDatagram(datagram []byte) error {
 func ParseAddress(address string) (netip.AddrPort, error) {
 	parsed, err := netip.ParseAddrPort(address)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("the address %q is no IP address with a port, such as 192.0.2.7:2710 or [2001:db8::7]:2710", address)
+		return netip.AddrPort{}, fmt.Errorf("the address %q is not an IP address with a port, such as 192.0.2.7:2710 or [2001:db8::7]:2710", address)
 	}
 	ip := parsed.Addr().Unmap()
 	if parsed.Port() == 0 || ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" || ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {

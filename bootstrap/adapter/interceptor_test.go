@@ -76,7 +76,7 @@ func TestLoadInterceptors(t *testing.T) {
 		t.Errorf("%+v", w)
 	}
 	for setting, want := range map[string]string{
-		"throttle: {per: 1s}":     "throttle.count: missing; want how many messages there may be, such as {count: 100, per: 1s}",
+		"throttle: {per: 1s}":     "throttle.count: missing; want the number of messages for each interval, such as {count: 100, per: 1s}",
 		"throttle: {count: 0}":    `throttle.count: "0" is not allowed`,
 		"throttle: 100":           `throttle: "100" is not allowed; want a mapping with count, per, burst`,
 		"metrics: {slice: 1ms}":   `metrics.slice: "1ms" is not allowed; want a duration from 1s`,

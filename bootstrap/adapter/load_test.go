@@ -140,13 +140,13 @@ func TestLoadFaults(t *testing.T) {
 		"not text":       {"\xff\xfe\x00", []string{"adapter.yaml"}},
 		"two documents":  {workflowText() + "---\nadapter: {}\n", []string{"adapter.yaml:9: a second YAML document"}},
 		"no adapter":     {"adaptor: {}\n", []string{"adapter.yaml:1: adaptor: unknown key; want adapter, tests", "adapter.yaml:1: adapter: missing"}},
-		"too far left":   {"adapter:\nid: orders\n", []string{"adapter.yaml:2: id: stands beside adapter; want it below, so indent it further"}},
+		"too far left":   {"adapter:\nid: orders\n", []string{"adapter.yaml:2: id: belongs below adapter; indent it further"}},
 		"misspelt":       {"adapter:\n  id: orders\n  chanels: []\n", []string{"adapter.yaml:3: adapter.chanels: unknown key; did you mean channels? want id,"}},
 		"a tab":          {"adapter:\n  channels:\n\t- id: files\n", []string{"adapter.yaml:3: this is not YAML", "a tab?"}},
 		"too far right":  {"adapter:\n  id: orders\n    channels: []\n", []string{"adapter.yaml:3: this is not YAML", "is this line indented too far"}},
-		"out of line":    {"adapter:\n  channels:\n    - id: a\n   on-error: store\n", []string{"this is not YAML", "does the indentation of this line"}},
+		"out of line":    {"adapter:\n  channels:\n    - id: a\n   on-error: store\n", []string{"this is not YAML", "check the indentation of this line"}},
 		"far too far left": {
-			strings.Replace(full, "            - archive:", "          - archive:", 1), []string{"adapter.yaml:19: this is not YAML", "does the indentation of this line"},
+			strings.Replace(full, "            - archive:", "          - archive:", 1), []string{"adapter.yaml:19: this is not YAML", "check the indentation of this line"},
 		},
 		"a setting beside its type": {
 			strings.Replace(full, "- archive: {format: tar}", "- id: pack\n              archive:\n              format: tar", 1),
@@ -155,7 +155,7 @@ func TestLoadFaults(t *testing.T) {
 		},
 		"a producer in the consumer": {
 			"adapter:\n  id: a\n  channels:\n  - workflows:\n    - consumer:\n        fs: {directory: in}\n        producer: {fs: {directory: out}}\n",
-			[]string{"adapter.yaml:7: adapter.channels[0].workflows[0].consumer.producer: does not belong to the consumer; want it beside that, so indent it less"},
+			[]string{"adapter.yaml:7: adapter.channels[0].workflows[0].consumer.producer: does not belong to the consumer; indent it less"},
 		},
 		"a type beside its consumer": {
 			"adapter:\n  id: a\n  channels:\n  - workflows:\n    - consumer:\n      fs: {directory: in}\n",

@@ -63,7 +63,7 @@ tests: []
 
 func TestFileOfBenthosFaults(t *testing.T) {
 	for _, test := range [][3]string{
-		{"{benthos: pipe.yaml, services: []}", "{}", "services: stands beside benthos"},
+		{"{benthos: pipe.yaml, services: []}", "{}", "services: cannot be combined with benthos"},
 		{"{benthos: none.yaml}", "{}", "none.yaml: no such file"},
 		{"{benthos: [a]}", "{}", "a list is not allowed; want the name of a file of Benthos"},
 		{"{benthos: pipe.yaml}", "output: {drop: {}}", "consumer: missing"},

@@ -220,7 +220,7 @@ func (p *parser) word(word string) {
 			p.failover()
 		}
 	case p.args.File != "":
-		p.fault("%q: there is a properties file already, %q; want one", word, p.args.File)
+		p.fault("%q: a properties file is already named, %q; name only one", word, p.args.File)
 	case strings.ContainsAny(word, `./\`):
 		p.args.File = word
 	default:
@@ -278,7 +278,7 @@ func (p *parser) load(agent node.Agent) {
 	for _, other := range p.args.Agents {
 		if other.Name == agent.Name {
 			if other.Options != agent.Options {
-				p.fault("agent %s is there twice, with the options %q and %q; name it once", agent.Name, other.Options, agent.Options)
+				p.fault("agent %s is given twice, with the options %q and %q; name it once", agent.Name, other.Options, agent.Options)
 			}
 			return
 		}

@@ -192,13 +192,13 @@ role     master, term 7:a, for 1.5s
 why      promoted
 phase    running
 gate     open, valid for 4.2s
-stalls   2: this process did not run when it should have
-PAUSED   NOBODY IS PROMOTED, whatever happens; paused by c; bootstrap resume ends it
+stalls   2: this process was frozen, or got no processor time
+PAUSED   NO NODE IS PROMOTED, even if the master fails; paused by c; bootstrap resume ends the pause
          w HAS NOT CONFIRMED IT, and may promote itself: unreachable for 9s
 quorum   3 voters (a, b, w), 2 are needed
-lease    a majority has given it for another 3.9s
+lease    granted by a majority for another 3.9s
 vote     withheld: it is young
-next     b, c: in this order, if this node went and the pause was over
+next     b, c: in this order, if this node stopped and the pause was over
 adapter  orders  started
 mirror   leads, standbys in sync: 1, all committed, index 0
          kept on disk in data/mirror, WHICH CANNOT BE WRITTEN: no space left; peers are found by 230.0.0.1:4446
@@ -213,13 +213,13 @@ role      master, term 7:a, for 1.5s
 why       promoted
 phase     running
 gate      open, valid for 4.2s
-stalls    2: this process did not run when it should have
-PAUSED    NOBODY IS PROMOTED, whatever happens; paused by c; bootstrap resume ends it
+stalls    2: this process was frozen, or got no processor time
+PAUSED    NO NODE IS PROMOTED, even if the master fails; paused by c; bootstrap resume ends the pause
           w HAS NOT CONFIRMED IT, and may promote itself: unreachable for 9s
 quorum    3 voters (a, b, w), 2 are needed
-lease     a majority has given it for another 3.9s
+lease     granted by a majority for another 3.9s
 vote      withheld: it is young
-next      b, c: in this order, if this node went and the pause was over
+next      b, c: in this order, if this node stopped and the pause was over
 takeover  the master is silent; detection 5.0 ms, wait 1.0 ms, claim 3.0 ms, after term 6:b
 network   multicast 230.0.0.1:2710 on lo, NOT AUTHENTICATED: failover.key.file is not set; 10 sent, 20 received
 dropped   7 forged, 3 foreign
@@ -322,7 +322,7 @@ func TestStatusOfOthers(t *testing.T) {
 		{"a standby that cannot lead", &controlv1.StatusResponse{
 			Role: failoverv1.Role_ROLE_STANDBY, MasterId: "b", CannotLead: "its check fails: no",
 			Election: &failoverv1.StatusResponse{Sealed: true, Observer: true, Watched: &failoverv1.Watched{NodeId: "b", Address: "127.0.0.1:5"}},
-		}, []string{"master    b", "not for election: its check fails: no", "never acts", ", authenticated;", "by its silence only"}},
+		}, []string{"master    b", "not for election: its check fails: no", "never acts", ", authenticated;", "only by missing heartbeats"}},
 		{"a witness", &controlv1.StatusResponse{
 			Role: failoverv1.Role_ROLE_STANDBY, Election: &failoverv1.StatusResponse{Witness: true, Quorum: &failoverv1.Quorum{Members: 3}},
 		}, []string{"this node votes, and never leads", "not formed yet: 3 voters"}},
@@ -348,8 +348,8 @@ func TestStatusOfOthers(t *testing.T) {
 			Refused: map[string]uint64{"not-ours": 5, "too-many": 7},
 		}}, []string{
 			"b:2710 connected for 1m0s, 3 datagrams dropped\n", "c:2710 NOT CONNECTED for 2s: look up c: no such host\n",
-			"d:2710 is reached over its own connection only: i/o timeout\n", "10.0.0.2:2710 is b:2710\n", "10.0.0.9:2710 connected for 0s, learned of\n",
-			"connections of others: 7 too-many, 5 not-ours",
+			"d:2710 is reached only over the connection that it has opened: i/o timeout\n", "10.0.0.2:2710 is b:2710\n", "10.0.0.9:2710 connected for 0s, discovered\n",
+			"incoming connections: 7 too-many, 5 not-ours",
 		}},
 		{"a node alone", &controlv1.StatusResponse{Alone: true, GateOpen: true}, []string{"runs without failover"}},
 		{"its plugin is down", &controlv1.StatusResponse{}, []string{"the election plugin does not answer"}},

@@ -19,9 +19,9 @@ func TestConfigCheckRefusesWhatCannotStart(t *testing.T) {
 		election + "-Dcachesync.listen=127.0.0.1:1 -Dmanagement.listen=127.0.0.1:1":           "port 1 is also that of management.listen",
 		"-agent:metrics -Dmetrics.listen=127.0.0.1:1 -Dmanagement.listen=127.0.0.1:1":         "port 1 is also that of management.listen",
 		"-Ddata.dir=" + strings.Repeat("d", 110):                                              "choose a shorter data.dir",
-		"-Ddata.dir=used":                                                                     "is no node id",
+		"-Ddata.dir=used":                                                                     "is not a valid node id",
 		"-agent:failover -Dfailover.interface=nowhere0":                                       "failover.interface",
-		"-Dprofiler.plugin.factory=failover,etcd -Dfailover.interface=127.0.0.1":              "failover and etcd both hold an election",
+		"-Dprofiler.plugin.factory=failover,etcd -Dfailover.interface=127.0.0.1":              "failover and etcd are both election plugins",
 		"-Dprofiler.plugin.factory=metrics -Dnode.id=w -Dfailover.witness=w -Dcluster.name=c": "a witness takes part in an election",
 	} {
 		t.Chdir(t.TempDir())

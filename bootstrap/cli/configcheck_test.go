@@ -177,7 +177,7 @@ func TestConfigCheckLooksAtPlugins(t *testing.T) {
 		},
 		{
 			name: "aspects that are narrowed to nothing", lines: "org.aspectj.weaver.loadtime.configuration=aop.xml\n",
-			want: `aop.xml: within="w/stamp" fits no component of `,
+			want: `aop.xml: within="w/stamp" matches no component of `,
 			do: func() error {
 				return os.WriteFile("aop.xml", []byte("<aspectj><aspects><aspect name='adapter'/></aspects><weaver><include within='w/consumer'/>"+
 					"<include within='w/stamp'/></weaver></aspectj>"), 0o600)
@@ -322,11 +322,11 @@ func TestConfigCheckLooksAtTheMachine(t *testing.T) {
 	for _, want := range []string{
 		"bootstrap.properties:2: data.dir: ", "a-file is not a folder", "missing does not exist: create it, or set create: true",
 		"adapter.yaml:9: consumer fs: directory: folder ", "adapter.yaml:11: producer fs: journal: folder ", "adapter.yaml:14: producer file: path: ",
-		"warning: ", "bootstrap.properties:1: management.listen: listen tcp " + address, "that is right if this node runs, and has it",
+		"warning: ", "bootstrap.properties:1: management.listen: listen tcp " + address, "ignore this if the node is already running",
 		"bootstrap.properties:3: management.token.file: token file ", "tokens: line 1: the token, which is the second word, is shorter", "bootstrap.properties:4: management.tls.cert: tls: ",
 		"adapter.yaml:3: http: address: listen tcp ", "adapter.yaml:13: consumer: address: listen tcp ",
-		"adapter.yaml:16: consumer: file begins at the top whenever its workflow starts, so that everything is redelivered",
-		"adapter.yaml:20: consumer: file begins at the top whenever its workflow starts, and by its message-id what was done is known only among the last cachesync.dedupe.count messages",
+		"adapter.yaml:16: consumer: file reads from the beginning whenever its workflow starts, so everything is redelivered",
+		"adapter.yaml:20: consumer: file reads from the beginning whenever its workflow starts, and message-id recognises a finished message only among the last cachesync.dedupe.count messages",
 	} {
 		if code != exitUsage || !strings.Contains(out+log, want) {
 			t.Errorf("exit code %d, nobody says %q in\n%s%s", code, want, out, log)

@@ -133,8 +133,8 @@ func TestNameInAnswers(t *testing.T) {
 		t.Fatal("the status does not say how to end a pause")
 	}
 	for _, test := range []struct{ name, line, want, not string }{
-		{"understudy", "status", "understudy resume ends it", "bootstrap "},
-		{"", "status", "bootstrap resume ends it", "understudy "},
+		{"understudy", "status", "understudy resume ends the pause", "bootstrap "},
+		{"", "status", "bootstrap resume ends the pause", "understudy "},
 		{"understudy", "pause", "until understudy resume", "bootstrap "},
 		{"understudy", "status -o json", `"paused": true`, "understudy resume"},
 	} {

@@ -179,7 +179,7 @@ func printInit(w io.Writer, program string, written scaffold.Written, options sc
 		if options.Members > 0 {
 			join += fmt.Sprint(" --members ", options.Members)
 		}
-		text += fmt.Sprintf("the next machine:  copy %s there, by scp or another protected way; then run there\n                   %s", written.Key, join)
+		text += fmt.Sprintf("the next machine:  copy %s there, by scp or another secure method; then run there\n                   %s", written.Key, join)
 		if len(options.Program) > 0 {
 			text += " -- " + scaffold.JoinWords(options.Program)
 		}

@@ -32,7 +32,7 @@ func TestProgramInAnInterlokCluster(t *testing.T) {
 		t.Errorf("exit code %d, want a fault that says %q: %s", code, want, text)
 	}
 	if code, text := check("workload.stop.timeout=2700", "failover.retries=3", "failover.delay=100"); code != exitOK ||
-		!strings.Contains(text, "warning: bootstrap.properties:2: failover.retries: means nothing with failover.wire=interlok") {
+		!strings.Contains(text, "warning: bootstrap.properties:2: failover.retries: has no effect with failover.wire=interlok") {
 		t.Errorf("exit code %d, want a warning about failover.retries: %s", code, text)
 	}
 }

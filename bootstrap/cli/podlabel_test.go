@@ -81,7 +81,7 @@ func TestPodLabel(t *testing.T) {
 
 func TestPodLabelElsewhere(t *testing.T) {
 	code, _, errs := runAs(t, "understudy", "pod-label", "master", "3:node-1", "node-1")
-	if code != exitUsage || !strings.Contains(errs, "this is no pod of Kubernetes") {
+	if code != exitUsage || !strings.Contains(errs, "this node is not in a Kubernetes pod") {
 		t.Errorf("%d %s", code, errs)
 	}
 }

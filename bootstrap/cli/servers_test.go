@@ -28,7 +28,7 @@ func TestServersHoldTheRole(t *testing.T) {
 		return status.String() + members.String()
 	}
 	sound := text()
-	for _, want := range []string{"the servers ask for no login", "the NATS servers decide who leads, and the nodes do not vote", "ready"} {
+	for _, want := range []string{"the servers require no login", "the NATS servers decide who leads, and the nodes do not vote", "ready"} {
 		if !strings.Contains(sound, want) {
 			t.Errorf("it does not say %q:\n%s", want, sound)
 		}

@@ -124,14 +124,14 @@ func printNode(t *rows, s *controlv1.StatusResponse) {
 	case s.GateOpen:
 		gate = "open"
 	case s.GateLapsed:
-		gate = "SHUT: the lease lapsed " + node.Age(-s.GateValidNanos) + " ago; the work waits for it to come back in this term"
+		gate = "SHUT: the lease lapsed " + node.Age(-s.GateValidNanos) + " ago; work continues in this term if the lease is renewed"
 	}
 	t.row("gate", "%s", gate)
 	if !s.Alone && !s.CanLead && s.Role != failoverv1.Role_ROLE_MASTER {
 		t.row("stands", "not for election: %s", s.CannotLead)
 	}
 	if s.Stalls > 0 {
-		t.row("stalls", "%d: this process did not run when it should have", s.Stalls)
+		t.row("stalls", "%d: this process was frozen, or got no processor time", s.Stalls)
 	}
 }
 
@@ -139,7 +139,7 @@ func printNode(t *rows, s *controlv1.StatusResponse) {
 func printElection(t *rows, s *controlv1.StatusResponse) {
 	e := s.Election
 	if e.Paused {
-		t.row("PAUSED", "NOBODY IS PROMOTED, whatever happens; paused by %s; bootstrap resume ends it", e.PausedBy)
+		t.row("PAUSED", "NO NODE IS PROMOTED, even if the master fails; paused by %s; bootstrap resume ends the pause", e.PausedBy)
 		for _, node := range e.PauseUnconfirmed {
 			t.row("", "%s HAS NOT CONFIRMED IT, and may promote itself: %s", node.NodeId, lastHeard(node, s.PatienceNanos))
 		}
@@ -161,7 +161,7 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 			order += ": in this order"
 		}
 		if e.Risk == "" {
-			t.row("next", "%s, if this node went %s", order, when)
+			t.row("next", "%s, if this node stopped %s", order, when)
 		} else {
 			t.row("next", "%s, at a handover; but %s", order, e.Risk)
 		}
@@ -177,7 +177,7 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 		t.detail("takeover", "%s", line)
 	}
 	if w := e.Watched; w != nil {
-		connected := "not connected: its crash would be noticed by its silence only"
+		connected := "not connected: a crash would be detected only by missing heartbeats"
 		if w.Connected {
 			connected = "connected"
 		}
@@ -188,7 +188,7 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 	case e.Sealed:
 		sealed = "authenticated"
 	case e.Servers != "":
-		sealed = "NOT AUTHENTICATED: the servers ask for no login"
+		sealed = "NOT AUTHENTICATED: the servers require no login"
 	}
 	t.detail("network", "%s, %s; %d sent, %d received", e.Transport, sealed, e.Sent, e.Received)
 	for _, l := range e.Links {
@@ -199,7 +199,7 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 		}
 	}
 	if refused := dropLine(e.Refused); refused != "" {
-		t.detail("refused", "connections of others: %s", refused)
+		t.detail("refused", "incoming connections: %s", refused)
 	}
 	if dropped := dropLine(e.Dropped); dropped != "" {
 		t.detail("dropped", "%s", dropped)
@@ -215,7 +215,7 @@ func linkLine(l *failoverv1.Link) string {
 	case l.SameAs != "":
 		return "is " + l.SameAs
 	case l.Dials:
-		line = "is reached over its own connection only"
+		line = "is reached only over the connection that it has opened"
 	default:
 		line = "NOT CONNECTED for " + node.Age(l.ForNanos)
 	}
@@ -223,7 +223,7 @@ func linkLine(l *failoverv1.Link) string {
 		line += ": " + l.Fault
 	}
 	if l.Learned {
-		line += ", learned of"
+		line += ", discovered"
 	}
 	if l.Dropped > 0 {
 		line += fmt.Sprintf(", %d datagrams dropped", l.Dropped)
@@ -251,7 +251,7 @@ func printQuorum(t *rows, q *failoverv1.Quorum, s *controlv1.StatusResponse) {
 	switch {
 	case s.Role != failoverv1.Role_ROLE_MASTER:
 	case q.LeaseNanos > 0:
-		t.row("lease", "a majority has given it for another %s", node.Age(q.LeaseNanos))
+		t.row("lease", "granted by a majority for another %s", node.Age(q.LeaseNanos))
 	default:
 		t.row("lease", "LAPSED: no majority has responded in time")
 	}
@@ -369,7 +369,7 @@ func printWork(w io.Writer, s *controlv1.StatusResponse) error {
 	workflows := s.Workflows
 	title := ""
 	if len(s.Others) > 0 && s.Role != failoverv1.Role_ROLE_MASTER {
-		title = "on this node, which does not work; no master has answered:\n"
+		title = "on this node, which is not the master; no master has answered:\n"
 	}
 	if s.Worker {
 		title = "on this worker:\n"

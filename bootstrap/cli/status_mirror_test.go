@@ -125,7 +125,7 @@ func TestStatusWhileTheMasterIsSilent(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	if err := printWork(&out, s); err != nil || !strings.Contains(out.String(), "on this node, which does not work") {
+	if err := printWork(&out, s); err != nil || !strings.Contains(out.String(), "on this node, which is not the master") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

@@ -68,7 +68,7 @@ func (a *analyzer) tree(spec ports.Spec) tree {
 		}
 	}
 	if _, ok := kinds[spec.Kind]; !ok {
-		wrong = append(wrong, a.source(spec.File).Fault(root.Node.Line, "%s: a %s is no component", spec.Path, spec.Kind))
+		wrong = append(wrong, a.source(spec.File).Fault(root.Node.Line, "%s: a %s is not a component", spec.Path, spec.Kind))
 	}
 	a.trees[spec] = tree{root, slices.Concat(faults, document.Without(wrong, faults))}
 	return a.trees[spec]
@@ -110,7 +110,7 @@ func (a *analyzer) options(s *steptree.Step) *component.Config {
 func (a *analyzer) instance(s *steptree.Step) (_ *bridge.Instance, faults []error) {
 	for key := range document.Pairs(ownNode(s)) {
 		if key.Value != s.Type {
-			faults = append(faults, a.source(s.File).Fault(key.Line, "%s: unknown key %q beside %s; it has its options below it", s.Kind, key.Value, s.Type))
+			faults = append(faults, a.source(s.File).Fault(key.Line, "%s: unknown key %q beside %s; if it is an option, indent it below the type", s.Kind, key.Value, s.Type))
 		}
 	}
 	built, err := bridge.Build(*s.Definition, a.options(s), a.env(s))

@@ -91,7 +91,7 @@ func (a *analyzer) nestedServices(s *steptree.Step) (services []*bridge.Service,
 		}
 		made := instance.Service()
 		if loop := inner.Closest(func(outer *steptree.Step) bool { return outer.Type == "while" || outer.Type == "retry" }); loop != nil && !made.Pure() {
-			faults = append(faults, inner.Fault(inner.Node.Line, "cannot stand inside %s, because it has one key for each part; "+
+			faults = append(faults, inner.Fault(inner.Node.Line, "cannot be used inside %s, because it has one key for each part; "+
 				"to repeat it after a failure, set retry: {steps: all} for the workflow", loop.Type))
 		}
 		services = append(services, made)
@@ -102,7 +102,7 @@ func (a *analyzer) nestedServices(s *steptree.Step) (services []*bridge.Service,
 // misplaced reports registered services outside the services of a workflow, where a part has no message id or term yet, or no single step.
 func misplaced(what string, s *steptree.Step) (faults []error) {
 	for _, inner := range s.Registered() {
-		faults = append(faults, document.Source{File: s.File}.Fault(inner.Node.Line, "%s: the service %s cannot stand here; move it to the "+
+		faults = append(faults, document.Source{File: s.File}.Fault(inner.Node.Line, "%s: the service %s cannot be used here; move it to the "+
 			"services of the workflow, where it may be inside branch, switch or try", what, inner.Type))
 	}
 	return faults

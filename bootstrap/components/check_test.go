@@ -50,12 +50,12 @@ func TestCheck(t *testing.T) {
 			"folder-permissions: 0o750, fsync: false}", nil},
 		"more fs faults": {consumer, "fs:\n  directory: in\n  filter: ['*', {a: b}]\n  exclude: 'regexp:('\n  too-large: in\n  orphan-after: never\n  direction: left", []string{
 			"adapter.yaml:3: consumer fs: filter: want a list of texts", `adapter.yaml:4: consumer fs: exclude: "regexp:(": want a pattern for file names, such as *.json, or a regular expression`,
-			"adapter.yaml:5: consumer fs: too-large: |is a part of what is consumed", "adapter.yaml:6: consumer fs: orphan-after: |want a duration",
+			"adapter.yaml:5: consumer fs: too-large: |is among the folders that the consumer reads", "adapter.yaml:6: consumer fs: orphan-after: |want a duration",
 			"adapter.yaml:7: consumer fs: direction: |down, up"}},
 		"path pattern without recursive": {consumer, "fs: {directory: in, filter: 'a/*'}", []string{"adapter.yaml:1: consumer fs: filter: a pattern with / is for paths below the folder, which only recursive: true looks at"}},
 		"fs producer faults": {producer, "fs:\n  directory: out\n  permissions: rw\n  folder-permissions: 0\n  if-exists: append\n  subfolders: [a]", []string{
 			`adapter.yaml:3: producer fs: permissions: "rw": want permissions as octal digits, such as "0640"`, "adapter.yaml:4: producer fs: folder-permissions: ",
-			"adapter.yaml:5: producer fs: if-exists: append wants a name", "adapter.yaml:6: producer fs: subfolders: want true or false"}},
+			"adapter.yaml:5: producer fs: if-exists: append needs a name", "adapter.yaml:6: producer fs: subfolders: want true or false"}},
 		"bad bloblang inline": {service, "\n\nmapping: 'root = ('", []string{"adapter.yaml:3: |"}},
 		"wrong type":          {producer, "file:\n  path: [a]", []string{"adapter.yaml:2: |"}},
 		"missing variables": {consumer, "generate:\n  mapping: root = \"${NOPE}\"\n  count: ${NADA}\n  interval: ${SPAN:1s}", []string{
@@ -72,7 +72,7 @@ func TestCheck(t *testing.T) {
 			"adapter.yaml:8: consumer fs: filter: |pattern", "adapter.yaml:9: consumer fs: poll: |too short"}},
 		"key beside fs":      {producer, "fs: {directory: out}\ndirectory: out", []string{`adapter.yaml:2: producer: unknown key "directory"`}},
 		"fs name":            {producer, "fs:\n  directory: out\n  name: '${! nope( }'", []string{"adapter.yaml:3: producer fs: name: |"}},
-		"key twice":          {consumer, "fs: {directory: a, directory: b}", []string{`adapter.yaml:1: key "directory" is there twice`}},
+		"key twice":          {consumer, "fs: {directory: a, directory: b}", []string{`adapter.yaml:1: key "directory" is given twice`}},
 		"unserved input":     {consumer, "http_server: {path: /a}", []string{"adapter.yaml:1: consumer: it has no address"}},
 		"served input":       {consumer, "http_server: {path: /a, address: '127.0.0.1:0'}", nil},
 		"unserved in broker": {consumer, "broker:\n  inputs:\n    - http_server: {path: /a}", []string{"adapter.yaml:3: consumer: it has no address"}},
@@ -85,8 +85,8 @@ func TestCheck(t *testing.T) {
 			"adapter.yaml:2: producer: fan_out_fail_fast can report success although an output failed|use fan_out_sequential_fail_fast"}},
 		"outputs in turn": {producer, "broker: {pattern: fan_out_sequential_fail_fast, outputs: [{drop: {}}, {reject: no}]}", nil},
 		"ours inside of others": {consumer, "broker:\n  inputs:\n  - fs: {directory: in}\n    processors: []\n  - cron: {schedule: '@daily'}\n  - sequence: {inputs: [{type: jetstream}]}\n  - fsx: {}", []string{
-			"adapter.yaml:3: consumer broker: fs can only be a workflow's consumer or producer, and cannot be inside of this component|make a workflow for each; or take file,",
-			"adapter.yaml:5: consumer broker: cron can only be|or take generate,", "adapter.yaml:6: consumer broker: jetstream can only be|make a workflow for each",
+			"adapter.yaml:3: consumer broker: fs can only be a workflow's consumer or producer, and cannot be inside of this component|make a workflow for each; or use Benthos's file",
+			"adapter.yaml:5: consumer broker: cron can only be|or use Benthos's generate,", "adapter.yaml:6: consumer broker: jetstream can only be|make a workflow for each",
 			"adapter.yaml:7: consumer broker: unable to infer component type: fsx"}},
 		"ours in an output": {producer, "broker: {outputs: [{fs: {directory: a}}, {drop: {}}]}", []string{"adapter.yaml:1: producer broker: fs can only be"}},
 		"aliases":           {consumer, "broker:\n  inputs:\n    - &one\n      generate: {mapping: root = 1, count: 1}\n    - *one\n    - <<: *one\n      processors: []", nil},

@@ -54,7 +54,7 @@ func (v *survey) uncaughtErrors(steps []*steptree.Step) {
 	passes := rule == ports.ErrorsAsBenthos ||
 		rule == ports.ErrorsByStep && steps[0].Marked && slices.ContainsFunc(steps, func(s *steptree.Step) bool { return v.traits(s).Catches })
 	if failing := v.failingBefore(steps, func(s *steptree.Step) bool { return s.Kind == profiler.KindProducer && !v.traits(s).Catches }); passes && failing != nil {
-		v.advise(failing, true, "a message that fails here is delivered all the same, because no catch follows; "+remedy)
+		v.advise(failing, true, "a message that fails here is still delivered, because no catch follows; "+remedy)
 	}
 	v.wideCatch(steps)
 	for _, root := range steps {

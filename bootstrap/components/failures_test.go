@@ -24,7 +24,7 @@ func TestWhereFailedMessagesCome(t *testing.T) {
 		catch    = `catch: [{mapping: root = "caught"}]`
 		file     = "{file: {path: DIR/out, codec: lines}}"
 		rejects  = "{fallback: [{reject_errored: " + file + "}, {file: {path: DIR/out, codec: 'delim:, rejected\n'}}]}"
-		noCatch  = "service: catch never runs as a service of its own"
+		noCatch  = "service: catch never runs as a separate service"
 		noReject = "producer: reject_errored rejects nothing here"
 	)
 	for name, test := range map[string]struct {
@@ -67,10 +67,10 @@ func TestDedupeIsWarnedOf(t *testing.T) {
 	const resources = "adapter:\n  resources:\n    cache_resources: [{label: c, memory: {}}]\n    processor_resources: [{label: d, dedupe: {cache: c, key: a}}]\n"
 	for name, test := range map[string]struct{ consumer, service, producer, want string }{
 		"nowhere":       {"generate: {mapping: root = 1}", "noop: {}", "drop: {}", ""},
-		"a service":     {"generate: {mapping: root = 1}", "dedupe: {cache: c, key: a}", "drop: {}", "adapter.yaml:12: service: dedupe takes"},
-		"in a service":  {"generate: {mapping: root = 1}", "try: [{resource: d}]", "drop: {}", "adapter.yaml:12: service: dedupe takes"},
-		"in a producer": {"generate: {mapping: root = 1}", "noop: {}", "broker: {outputs: [{drop: {}, processors: [{resource: d}]}]}", "adapter.yaml:13: producer: dedupe takes"},
-		"in a consumer": {"broker: {inputs: [{generate: {mapping: root = 1}, processors: [{resource: d}]}]}", "noop: {}", "drop: {}", "adapter.yaml:11: consumer: dedupe takes"},
+		"a service":     {"generate: {mapping: root = 1}", "dedupe: {cache: c, key: a}", "drop: {}", "adapter.yaml:12: service: dedupe mistakes"},
+		"in a service":  {"generate: {mapping: root = 1}", "try: [{resource: d}]", "drop: {}", "adapter.yaml:12: service: dedupe mistakes"},
+		"in a producer": {"generate: {mapping: root = 1}", "noop: {}", "broker: {outputs: [{drop: {}, processors: [{resource: d}]}]}", "adapter.yaml:13: producer: dedupe mistakes"},
+		"in a consumer": {"broker: {inputs: [{generate: {mapping: root = 1}, processors: [{resource: d}]}]}", "noop: {}", "drop: {}", "adapter.yaml:11: consumer: dedupe mistakes"},
 	} {
 		t.Run(strings.ReplaceAll(name, " ", "-"), func(t *testing.T) {
 			text := workflow("consumer: {"+test.consumer+"}", "services: [{"+test.service+"}]", "producer: {"+test.producer+"}")
@@ -88,9 +88,9 @@ func TestDedupeIsWarnedOf(t *testing.T) {
 func TestWhatCannotBeBuilt(t *testing.T) {
 	for producer, want := range map[string]string{
 		"file: {path: out, codec: nonsense}":                   "codec was not recognised",
-		"http_client: {url: 'http://127.0.0.1:1', timeout: 5}": `adapter.yaml:9: producer: timeout: "5" is no duration`,
+		"http_client: {url: 'http://127.0.0.1:1', timeout: 5}": `adapter.yaml:9: producer: timeout: "5" is not a duration`,
 		"fallback: [{drop: {}}, {http_client: {url: 'http://127.0.0.1:1', tls: {enabled: true, root_cas_file: /none}}}]": "/none",
-		"broker: {outputs: [{drop: {}}], batching: {count: 2, period: soon}}":                                            `adapter.yaml:9: producer: period: "soon" is no duration`,
+		"broker: {outputs: [{drop: {}}], batching: {count: 2, period: soon}}":                                            `adapter.yaml:9: producer: period: "soon" is not a duration`,
 		"http_client: {url: 'http://127.0.0.1:1', jwt: {enabled: false, claims: {period: monthly}}}":                     "",
 		"http_client: {url: 'http://127.0.0.1:1', timeout: 5s}":                                                          "",
 	} {

@@ -85,7 +85,7 @@ func TestInnerBatchingIsWarnedOf(t *testing.T) {
 		file := workflow("consumer: {generate: {mapping: root = 1}}", "producer: {"+text+"}")
 		cfg, made, err := configure(t, t.TempDir(), strings.Replace(file, "adapter:\n", resources, 1), components.Options{})
 		must(t, err)
-		if _, warnings := made.Survey(cfg.Specs); (len(warnings) == 1 && strings.Contains(warnings[0].Error(), "a batching inside")) != want {
+		if _, warnings := made.Survey(cfg.Specs); (len(warnings) == 1 && strings.Contains(warnings[0].Error(), "batching gets at most")) != want {
 			t.Errorf("%s: warned of %v", text, warnings)
 		}
 	}

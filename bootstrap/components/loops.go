@@ -48,8 +48,8 @@ func (f *loopFinder) loops() (warnings []error) {
 	for i, p := range f.producers {
 		for _, c := range f.consumers {
 			if place, takes := feeds(p, c); takes && f.leads(c.owner, i, map[string]bool{}) {
-				warnings = append(warnings, p.source.Fault(p.line, "producer %s: the consumer of line %d takes what this writes into %s, and it comes back here, "+
-					"for ever; unless that is meant, give one of them another folder, or that consumer a filter", p.Spec.Name, c.line, place))
+				warnings = append(warnings, p.source.Fault(p.line, "producer %s: the consumer of line %d reads the files that this producer writes into %s, so they loop "+
+					"forever; unless you intend that, give one of them another folder, or give that consumer a filter", p.Spec.Name, c.line, place))
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func TestWorkflowThatFeedsItself(t *testing.T) {
 	} {
 		said := surveyed(t, fmt.Sprintf("consumer: {fs: {directory: in, create: true, %s}}, producer: {fs: {directory: ./in/, create: true, %s}}",
 			test.consumer, test.producer))
-		const want = "adapter.yaml:6: producer fs: the consumer of line 6 takes what this writes into in, and it comes back here, for ever; "
+		const want = "adapter.yaml:6: producer fs: the consumer of line 6 reads the files that this producer writes into in, so they loop forever; "
 		if test.loops != strings.HasPrefix(said, want) || !test.loops && said != "" {
 			t.Errorf("%q, %q: %q", test.consumer, test.producer, said)
 		}
@@ -81,7 +81,7 @@ func TestWorkflowsThatFeedEachOther(t *testing.T) {
 			t.Errorf("nobody says %q in\n%s", want, said)
 		}
 	}
-	if said := surveyed(t, flow("a", "b")+", on-error: {fs: {directory: a, create: true}}"); !strings.Contains(said, "comes back here") {
+	if said := surveyed(t, flow("a", "b")+", on-error: {fs: {directory: a, create: true}}"); !strings.Contains(said, "loop forever") {
 		t.Errorf("what fails comes again, for ever, and nobody says so: %q", said)
 	}
 }

@@ -220,13 +220,13 @@ func TestErrorsInNestedServices(t *testing.T) {
 		plain + "[{try: [{noop: {}},\n        {book: {tga: x}}]}]":                                          `adapter.yaml:11: service book: unknown option "tga"`,
 		plain + "[{try: [{book: {}, noop: {}}]}]":                                                           `unknown key "noop" beside book`,
 		plain + "[{try: [{sql: {url: 'postgres://127.0.0.1/x'}}]}]":                                         "service sql: statement is missing",
-		plain + "[{retry: {processors: [{try: [{book: {}}]}]}}]":                                            "service book: cannot stand inside retry",
-		plain + "[{while: {check: 'true', processors: [{book: {}}]}}]":                                      "service book: cannot stand inside while",
+		plain + "[{retry: {processors: [{try: [{book: {}}]}]}}]":                                            "service book: cannot be used inside retry",
+		plain + "[{while: {check: 'true', processors: [{book: {}}]}}]":                                      "service book: cannot be used inside while",
 		plain + "[{try: [{book: {}}, {mapping: 'root = ('}]}]":                                              "adapter.yaml:10: service try:",
 		plain + "[{try: [{understudy_service: 0}]}]":                                                        "understudy_service",
-		"consumer: {broker: {inputs: [{stdin: {}, processors: [{book: {}}]}]}}\n      producer: {drop: {}}": "adapter.yaml:8: consumer: the service book cannot stand here",
-		"consumer: {stdin: {}}\n      producer: {fallback: [{drop: {}, processors: [{stamp: {}}]}]}":        "adapter.yaml:9: producer: the service stamp cannot stand here",
-		plain + "[]\n  resources: {processor_resources: [{label: b, book: {}}]}":                            "adapter.yaml:11: resources: the service book cannot stand here",
+		"consumer: {broker: {inputs: [{stdin: {}, processors: [{book: {}}]}]}}\n      producer: {drop: {}}": "adapter.yaml:8: consumer: the service book cannot be used here",
+		"consumer: {stdin: {}}\n      producer: {fallback: [{drop: {}, processors: [{stamp: {}}]}]}":        "adapter.yaml:9: producer: the service stamp cannot be used here",
+		plain + "[]\n  resources: {processor_resources: [{label: b, book: {}}]}":                            "adapter.yaml:11: resources: the service book cannot be used here",
 	} {
 		_, registry := newBookings(t)
 		_, _, err := configure(t, t.TempDir(), workflow(text), components.Options{Registry: registry})

@@ -24,7 +24,7 @@ func (a *analyzer) checkRateLimit(s *steptree.Step, instance *bridge.Instance) [
 	if !is || limited.RateLimit() == "" || a.runtime.HasRateLimit(limited.RateLimit()) {
 		return nil
 	}
-	return []error{s.Fault(instance.Config.Line("rate_limit"), "rate_limit: %q is no label in the rate_limit_resources of the adapter", limited.RateLimit())}
+	return []error{s.Fault(instance.Config.Line("rate_limit"), "rate_limit: %q is not a label in the rate_limit_resources of the adapter", limited.RateLimit())}
 }
 
 // limitRate connects a consumer with its rate limit, if it names one.

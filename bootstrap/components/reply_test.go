@@ -89,8 +89,8 @@ func TestFaultsOfRoutesAndReplies(t *testing.T) {
 		"path /a/ belongs to":                      "{" + server + "path: '/a/*'" + drop + ", {" + server + "path: /a/" + drop,
 		"with other TLS settings":                  "{" + server + "path: /a" + drop + ", {" + server + "path: /b, cert_file: c, key_file: k" + drop,
 		"needs a consumer whose sender waits":      "{consumer: {fs: {directory: .}}, producer: {reply: {}}}",
-		`"99" is no status code`:                   "{" + server + "}}, producer: {reply: {status: 99}}}",
-		"no header that a reply can set":           "{" + server + "}}, producer: {reply: {headers: {content-length: 1}}}}",
+		`"99" is not a status code`:                "{" + server + "}}, producer: {reply: {status: 99}}}",
+		"not a header that a reply can set":        "{" + server + "}}, producer: {reply: {headers: {content-length: 1}}}}",
 		"on-error.producer: missing":               "{on-error: {original: true}, " + server + drop,
 		"does not record the services of an on-er": "{on-error: {services: [{noop: {}, checkpoint: true}], producer: {drop: {}}}, " + server + drop,
 	} {

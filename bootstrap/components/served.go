@@ -95,7 +95,7 @@ func (h *servers) conflictLocked(key pathKey, wanted pathOwner) error {
 	}
 	for _, other := range h.paths[key] {
 		if method, shares := other.SharesMethod(wanted.Route); shares {
-			return fmt.Errorf("path %s belongs to %s (line %d) already, for %s; want one of its own, other allowed_verbs, or another address",
+			return fmt.Errorf("path %s belongs to %s (line %d) already, for %s; choose another path, other allowed_verbs, or another address",
 				path, other.component, other.Line, cmp.Or(method, "every method"))
 		}
 	}

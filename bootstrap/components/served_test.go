@@ -223,7 +223,7 @@ func TestSharedPathTwice(t *testing.T) {
 	}
 	got := strings.Split(err.Error(), "\n")
 	want := []string{
-		"adapter.yaml:12: consumer http_server: path /post belongs to a/c/one/consumer (line 8) already|want one of its own",
+		"adapter.yaml:12: consumer http_server: path /post belongs to a/c/one/consumer (line 8) already|choose another path",
 		`adapter.yaml:21: consumer http_server: path "/orders/{id": |`,
 		"adapter.yaml:27: consumer http_server: path /lines/{id}/{number} belongs to a/c/six/consumer (line 24) already",
 	}

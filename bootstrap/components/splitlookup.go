@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/config/steptree"
 )
 
-const adviceOnSplitLookup = "a lookup behind split reads the table that this statement changes, but runs for all rows before the first is written; " +
-	"read the file as records, or put split behind the lookup if it need not see the earlier rows"
+const adviceOnSplitLookup = "a lookup after split reads the table that this statement changes, but runs for all rows before the first is written; " +
+	"read the file as records, or put split after the lookup if it need not see the earlier rows"
 
 var changedTable = regexp.MustCompile("(?i)(?:^|;)\\s*(?:insert\\s+into|merge\\s+into|delete\\s+from|update)\\s+(?:[\"`\\w]+\\.)?[\"`]?(\\w+)")
 

@@ -26,7 +26,7 @@ func TestLookupThatMissesEarlierRowsIsWarnedOf(t *testing.T) {
 			text = strings.Replace(text, "adapter:\n", "adapter:\n  compatibility: '0.5'\n", 1)
 			cfg, made, err := configure(t, t.TempDir(), text, components.Options{Level: compatibility.V05})
 			must(t, err)
-			if _, warnings := made.Survey(cfg.Specs); strings.Contains(fmt.Sprint(warnings), "a lookup behind split") != want {
+			if _, warnings := made.Survey(cfg.Specs); strings.Contains(fmt.Sprint(warnings), "a lookup after split") != want {
 				t.Errorf("%s, %s: %v", services, producer, warnings)
 			}
 		}

@@ -104,7 +104,7 @@ func (v *survey) visit(s *steptree.Step) {
 	case s.Kind == profiler.KindConsumer:
 		warn(skipsAmendments(s.Spec), adviceOnRepeats)
 		name := v.runtime.Rereads(node)
-		warn(name != "", name+" begins at the top whenever its workflow starts, "+again(s.Spec))
+		warn(name != "", name+" reads from the beginning whenever its workflow starts, "+again(s.Spec))
 	}
 }
 
@@ -118,8 +118,8 @@ func hasOption(s *steptree.Step, names ...string) bool {
 	return false
 }
 
-const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +
-	"without a period it waits for ever for the rest; give it a period, or make it the batching of the producer itself"
+const adviceOnBatching = "inside another output or a resource, batching gets at most as many messages as the workflow's pool, so " +
+	"without a period it waits forever for a full batch; give it a period, or move batching to the producer itself"
 
 // starves returns a warning if a producer waits for more messages than its consumer has in flight.
 func (v *survey) starves(producer *steptree.Step) string {
@@ -133,19 +133,19 @@ func (v *survey) starves(producer *steptree.Step) string {
 	return "it waits for several messages, but " + why
 }
 
-const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
-	"A message-id of the workflow detects duplicates without that; fs supplies ids automatically, and jetstream with message-id: header"
+const adviceOnDedupe = "dedupe mistakes a message that is retried after a failure or a takeover for a duplicate, so the message is lost. " +
+	"Use the workflow's message-id instead; fs supplies ids automatically, and jetstream with message-id: header"
 
 // inVain explains why a component that handles failed messages never gets any. Benthos marks a failed message and passes it on, but here a
 // failure ends its way through the workflow.
 func (v *survey) inVain(spec ports.Spec, node *yaml.Node) string {
 	switch {
 	case spec.Kind == profiler.KindService && spec.Type == "catch":
-		return "catch never runs as a service of its own: a message that a service before it has failed goes to the on-error, and does not come " +
-			"here; make them one service, processors: [..., {catch: [...]}]"
+		return "catch never runs as a separate service, because a message that fails in an earlier service goes to the on-error; " +
+			"combine them into one service: processors: [..., {catch: [...]}]"
 	case spec.Kind == profiler.KindProducer && v.runtime.Has(node, "reject_errored") && !v.runtime.Has(node, "processors"):
-		return "reject_errored rejects nothing here: a message that a service has failed does not come to the producer but to the on-error, " +
-			"without Benthos's mark; leave it out"
+		return "reject_errored rejects nothing here, because a message that fails in a service goes to the on-error, " +
+			"without Benthos's error flag; remove it"
 	}
 	return ""
 }
@@ -161,14 +161,14 @@ func skipsAmendments(consumer ports.Spec) bool {
 
 // again warns of the consequences of a consumer that rereads its source at each start.
 func again(spec ports.Spec) string {
-	const remembered = "among the last cachesync.dedupe.count messages at most (100000 by default), for cachesync.dedupe.time (24h), " +
+	const remembered = "among the last cachesync.dedupe.count messages (100000 by default), for cachesync.dedupe.time (24h), " +
 		"and with cachesync.store=memory until all nodes are down"
 	if spec.MessageID != nil {
-		return "and by its message-id what was done is known only " + remembered +
-			"; if the source has more, everything is redelivered: raise these, or take fs, which consumes each file once"
+		return "and message-id recognises a finished message only " + remembered +
+			"; if the source has more, everything is redelivered: raise these limits, or use fs, which consumes each file once"
 	}
-	return "so that everything is redelivered after a restart and a takeover; take fs, which consumes each file once, or give the workflow a " +
-		"message-id, by which what was done is known " + remembered
+	return "so everything is redelivered after a restart or a takeover; use fs, which consumes each file once, or give the workflow a " +
+		"message-id, which recognises a finished message " + remembered
 }
 
 // registered asks a registered component for its findings, and adds it to the search for loops.
@@ -303,9 +303,9 @@ func Listenable(address string) (fault, warning error) {
 	case err == nil:
 		return listener.Close(), nil
 	case errors.Is(err, iofs.ErrPermission):
-		return fmt.Errorf("%w: take a port above 1023, or permit it", err), nil
+		return fmt.Errorf("%w: choose a port above 1023, or give the node the right to use this one", err), nil
 	}
-	return nil, fmt.Errorf("%w: that is right if this node runs, and has it; else it could not work: end what has it, or take another address", err)
+	return nil, fmt.Errorf("%w: ignore this if the node is already running and uses that address; otherwise stop the program that uses it, or choose another address", err)
 }
 
 // surveyOpenPaths warns of paths that a message can direct anywhere.
@@ -324,7 +324,7 @@ func surveyOpenPaths(source document.Source, node *yaml.Node) (warnings []error)
 		case "command":
 			if strings.Contains(options["name"], "${!") {
 				warnings = append(warnings, source.Fault(component.Line, "command: name is a path with an expression, so a message chooses "+
-					"the program; no text of a sender may get into it"))
+					"the program; make sure that the expression uses no text from a sender"))
 			}
 		}
 	}

@@ -355,7 +355,7 @@ func (l *loader) judge(p property.Property, s setting) bool {
 	case err != nil:
 		l.faultIn(s, p.Key, "%v", err)
 	case hinted:
-		l.warnAt(s.from, cmp.Or(s.spelled, p.Key), "%s counts as it is written: %s; did you mean %s?", property.Quote(s.value), why, meant)
+		l.warnAt(s.from, cmp.Or(s.spelled, p.Key), "%s is taken literally: %s; did you mean %s?", property.Quote(s.value), why, meant)
 	}
 	return err == nil
 }

@@ -231,7 +231,7 @@ func TestPrecedence(t *testing.T) {
 	}.with().write(t)
 	c, warnings := mustLoad(t, dir, config.Options{Defines: define("failover.ttl", "3", "failover.ttl", "4", "other", "")})
 	checkLines(t, "warnings", warnings, []string{
-		"bootstrap.properties:4: failover.delay: given twice; this line counts, not bootstrap.properties:3",
+		"bootstrap.properties:4: failover.delay: given twice; this line overrides bootstrap.properties:3",
 	})
 	tests := []struct{ key, value, origin string }{
 		{"failover.port", "2710", "default"},

@@ -71,8 +71,8 @@ func (l *loader) crossCheckElection() {
 		return // No votes, no evidence, no preemption.
 	}
 	if evidence, _ := l.given(evidenceKey); l.config.FailoverMembers > 0 && l.config.FailoverEvidence == ToggleOn {
-		l.warnAt(evidence.from, evidenceKey, "with failover.members the promise of one master at any time now hangs on every firewall "+
-			"between the nodes: one that resets connections in a master's name can feign its death")
+		l.warnAt(evidence.from, evidenceKey, "with failover.members this setting can result in two masters: a firewall "+
+			"between the nodes that resets connections makes a working master appear to have crashed")
 	}
 	if members, _ := l.given(membersKey); l.config.FailoverMembers == 2 {
 		l.warnAt(members.from, membersKey, "with 2 voters no node works when either of them is down; want 3, of which one may be a witness")
@@ -85,8 +85,8 @@ func (l *loader) crossCheckElection() {
 		if _, given := l.given(key); !given {
 			key = "failover.retries"
 		}
-		l.warnAt(l.config.settings[key].from, key, "with failover.socket.mode=tcp a master that is silent for delay x retries = %s may just have "+
-			"lost a packet, which the system sends again after 200 ms at the earliest: another node would take over from it; want %s at least",
+		l.warnAt(l.config.settings[key].from, key, "with failover.socket.mode=tcp the detection time, delay x retries = %s, is too short: "+
+			"TCP resends a lost packet after 200 ms at the earliest, so one lost packet can cause a takeover; want at least %s",
 			silence, leastSilenceTCP)
 	}
 	if timeout := l.config.machineTimeout; timeout > 0 && timeout < minMachineTimeout {
@@ -96,7 +96,7 @@ func (l *loader) crossCheckElection() {
 			"failover.members, a longer detection time, and a node without workload.command and hooks.on.role")
 	}
 	if delay, given := l.given("failover.preempt.delay"); given && l.value("failover.preempt") != string(ToggleOn) {
-		l.warnAt(delay.from, "failover.preempt.delay", "counts with failover.preempt=true only")
+		l.warnAt(delay.from, "failover.preempt.delay", "has no effect without failover.preempt=true")
 	}
 }
 

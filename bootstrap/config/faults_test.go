@@ -31,7 +31,7 @@ func TestFaults(t *testing.T) {
 			"bootstrap.properties: is larger than 1 MiB; is this a properties file?",
 		}},
 		{"no text", props("a=b\x00"), config.Options{}, []string{
-			`bootstrap.properties: has zero bytes; want a text in UTF-8`,
+			`bootstrap.properties: contains NUL bytes; want a text in UTF-8`,
 		}},
 		{"a comment behind a number", props("failover.port=2710 # the port"), config.Options{}, []string{
 			at + `failover.port: "2710 # the port" is not allowed; want a whole number from 1 to 65535; a comment needs a line of its own: did you mean 2710?`,
@@ -123,13 +123,13 @@ func TestFaults(t *testing.T) {
 			at + `failover.key.file: config: is not a regular file; want a key file`,
 		}},
 		{"tokens that cross the network", props("management.token.file=bootstrap.properties", "management.listen=0.0.0.0:9180"), config.Options{}, []string{
-			at + `management.token.file: tokens would cross the network for everybody to read; set management.tls.cert and management.tls.key, or listen on 127.0.0.1 only`,
+			at + `management.token.file: tokens would cross the network unencrypted; set management.tls.cert and management.tls.key, or listen on 127.0.0.1 only`,
 		}},
 		{"tokens that nobody can use", props("management.token.file=bootstrap.properties"), config.Options{}, []string{
 			at + `management.token.file: management.listen is not set, so no operator could log in`,
 		}},
 		{"a page with half of a certificate", props("management.tls.cert=bootstrap.properties", "management.listen=[::1]:9180"), config.Options{}, []string{
-			at + `management.tls.cert: management.tls.key is not set; both belong together`,
+			at + `management.tls.cert: management.tls.key is not set; set both or neither`,
 		}},
 		{"tcp without peers", props("failover.socket.mode=tcp"), config.Options{}, []string{
 			at + `failover.socket.mode: tcp needs failover.tcp.peers: at least one other node; the others learn of this one`,
@@ -194,12 +194,12 @@ func TestValues(t *testing.T) {
 		{"log.level", "loud", `"loud" is not allowed; want trace, debug, info, warn or error`},
 		{"plugin.checksums", "true", `"true" is not allowed; want auto, enforce, warn or off`},
 		{"stop.timeout", "1", ""},
-		{"stop.timeout", "0", `"0" is too short; the least is 1ms`},
-		{"stop.timeout", "25h", `"25h" is too long; the most is 24h0m0s`},
-		{"stop.timeout", "30 s", `"30 s"` + noDuration + "; a unit is ms, s, m or h, without a blank: did you mean 30s?"},
+		{"stop.timeout", "0", `"0" is too short; the minimum is 1ms`},
+		{"stop.timeout", "25h", `"25h" is too long; the maximum is 24h0m0s`},
+		{"stop.timeout", "30 s", `"30 s"` + noDuration + "; a unit is ms, s, m or h, without a space: did you mean 30s?"},
 		{"stop.timeout", "", `""` + noDuration},
 		{"stop.timeout", "9223372036854775807", "9223372036854775807 milliseconds are out of range"},
-		{"plugin.start.timeout", "99ms", `"99ms" is too short; the least is 100ms`},
+		{"plugin.start.timeout", "99ms", `"99ms" is too short; the minimum is 100ms`},
 		{"profiler.plugin.factory", " , ", ""},
 		{"profiler.plugin.factory", "failover,../evil", `"../evil"` + noPlugin},
 		{"profiler.plugin.factory", "..", `".."` + noPlugin},
@@ -212,8 +212,8 @@ func TestValues(t *testing.T) {
 		{"failover.port", "0", `"0" is not allowed; want a whole number from 1 to 65535`},
 		{"failover.port", "27.1", `"27.1" is not allowed; want a whole number from 1 to 65535`},
 		{"failover.delay", "10", ""},
-		{"failover.delay", "9ms", `"9ms" is too short; the least is 10ms`},
-		{"failover.delay", "-1000", `"-1000" is too short; the least is 10ms`},
+		{"failover.delay", "9ms", `"9ms" is too short; the minimum is 10ms`},
+		{"failover.delay", "-1000", `"-1000" is too short; the minimum is 10ms`},
 		{"failover.delay", "soon", `"soon"` + noDuration},
 		{"failover.retries", "3", ""},
 		{"failover.retries", "1", `"1" is not allowed; want a whole number from 3 to 1000`},
@@ -232,7 +232,7 @@ func TestValues(t *testing.T) {
 		{"failover.drift", "NaN", `"NaN" is not allowed; want a number from 0 to 0.2, 0.05 for 5 %`},
 		{"failover.drift", "5", `"5" is not allowed; want a number from 0 to 0.2, 0.05 for 5 %`},
 		{"failover.drift", "5%", `"5%" is not allowed; want a number from 0 to 0.2, 0.05 for 5 %`},
-		{"failover.socket.mode", "jgroups", `"jgroups" is not spoken here; set tcp or multicast on all members first, Java's too`},
+		{"failover.socket.mode", "jgroups", `"jgroups" is not supported; set tcp or multicast on all members first, Java's too`},
 		{"failover.socket.mode", "udp", `"udp" is not allowed; want multicast or tcp`},
 		{"failover.tcp.peers", "a:1; [fd00::7]:2 ;", ""},
 		{"failover.tcp.peers", "fd00::7:2710", `"fd00::7:2710"` + noPeer},
@@ -255,7 +255,7 @@ func TestValues(t *testing.T) {
 		{"cachesync.listen", "10.0.0.7", `"10.0.0.7"` + noAddress},
 		{"cachesync.listen", "10.0.0.7:65536", `"10.0.0.7:65536"` + noAddress},
 		{"cachesync.listen", "a b:1", `"a b:1"` + noAddress},
-		{"cachesync.lag.timeout", "0", `"0" is too short; the least is 10ms`},
+		{"cachesync.lag.timeout", "0", `"0" is too short; the minimum is 10ms`},
 		{"cachesync.store", "disk", ""},
 		{"cachesync.store", "tape", `"tape" is not allowed; want memory or disk`},
 		{"cachesync.min.insync", "63", ""},
@@ -265,7 +265,7 @@ func TestValues(t *testing.T) {
 		{"cachesync.alone", "stop", `"stop" is not allowed; want go-on or wait`},
 		{"cachesync.alone.after", "", ""},
 		{"cachesync.alone.after", "0", ""},
-		{"cachesync.alone.after", "25h", `"25h" is too long; the most is 24h0m0s`},
+		{"cachesync.alone.after", "25h", `"25h" is too long; the maximum is 24h0m0s`},
 		{"cachesync.alone.after", "later", `"later"` + noDuration},
 		{"cachesync.dedupe.count", "0", ""},
 		{"cachesync.dedupe.count", "-1", `"-1" is not allowed; want a whole number from 0 to 100000000`},
@@ -312,7 +312,7 @@ func TestAllFaultsAtOnce(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	const onlyInterlok = "counts with failover.wire=interlok only; failover.delay and failover.retries are the times of this cluster"
+	const onlyInterlok = "has no effect without failover.wire=interlok; this cluster uses failover.delay and failover.retries"
 	tests := []struct {
 		name    string
 		files   files
@@ -326,8 +326,8 @@ func TestWarnings(t *testing.T) {
 			"bootstrap.properties:1: adapterConfigUrl: read as adapter.config",
 			"bootstrap.properties:2: failover.multicast.group: read as failover.group",
 			"bootstrap.properties:3: failover.multicast.port: read as failover.port",
-			"bootstrap.properties:4: managementComponents: means nothing here: there is neither JMX nor Jetty to start; " +
-				"management.listen and metrics.listen are for who watches a node",
+			"bootstrap.properties:4: managementComponents: has no effect here: there is neither JMX nor Jetty to start; " +
+				"use management.listen and metrics.listen to monitor a node",
 			"config/adp-profiler.properties:1: com.adaptris.profiler.plugin.factory: read as profiler.plugin.factory",
 			"config/adp-profiler.properties:1: com.adaptris.profiler.plugin.factory: com.adaptris.failover.plugin.FailoverInterlokPluginFactory is read as failover",
 		}},
@@ -351,8 +351,8 @@ func TestWarnings(t *testing.T) {
 			"bootstrap.properties:1: failover.members: with 2 voters no node works when either of them is down; want 3, of which one may be a witness",
 		}},
 		{"a silence that tcp does not bear", props("failover.socket.mode=tcp", "failover.tcp.peers=b:2710", "failover.delay=20"), nil, []string{
-			"bootstrap.properties:3: failover.delay: with failover.socket.mode=tcp a master that is silent for delay x retries = 100ms may just have " +
-				"lost a packet, which the system sends again after 200 ms at the earliest: another node would take over from it; want 1s at least",
+			"bootstrap.properties:3: failover.delay: with failover.socket.mode=tcp the detection time, delay x retries = 100ms, is too short: " +
+				"TCP resends a lost packet after 200 ms at the earliest, so one lost packet can cause a takeover; want at least 1s",
 		}},
 		{"one that it bears, and a group that is not used", props(
 			"failover.socket.mode=tcp", "failover.tcp.peers=b:2710", "failover.delay=200", "cachesync.port=2710",
@@ -371,23 +371,23 @@ func TestWarnings(t *testing.T) {
 				"Interlok's documentation has this key, but Interlok itself never read it",
 			"bootstrap.properties:2: interval.instance.timeout.seconds: " + onlyInterlok,
 			"bootstrap.properties:3: failover.ping.interval.seconds: " + onlyInterlok,
-			"bootstrap.properties:4: failover.jgroups.cluster.name: means nothing here: JGroups is not spoken here; " +
-				"failover.socket.mode=tcp does without multicast",
-			"bootstrap.properties:5: adapterConfigUrl.1: means nothing here: there is no second adapter to fall back to; adapterConfigUrl.0 is the only one of the list that is read",
-			"bootstrap.properties:6: startAdapterQuietly: means nothing here: a node whose adapter does not start logs that, " +
-				"gives the role up and does not stand for election; it is never quiet about it",
+			"bootstrap.properties:4: failover.jgroups.cluster.name: has no effect here: JGroups is not supported; " +
+				"failover.socket.mode=tcp needs no multicast",
+			"bootstrap.properties:5: adapterConfigUrl.1: has no effect here: there is no second adapter to fall back to; adapterConfigUrl.0 is the only one of the list that is read",
+			"bootstrap.properties:6: startAdapterQuietly: has no effect here: a node whose adapter does not start always logs the error, " +
+				"steps down, and does not stand for election",
 			"-D: interlok.config.url: read as adapter.config",
-			"-D: interlok.failover.debug: means nothing here: log.level=debug shows what the election does",
+			"-D: interlok.failover.debug: has no effect here: log.level=debug shows what the election does",
 		}},
 		{"what a JVM would have started", props(
 			"jmxserviceurl=service:jmx:jmxmp://localhost:5555", "webServerConfigUrl=./config/jetty.xml",
 			"loggingConfigUrl=file://localhost/./config/log4j2.xml", "enableLocalJndiServer=true",
 		), nil, []string{
-			"bootstrap.properties:1: jmxserviceurl: means nothing here: there is no JMX; bootstrap status asks a node, metrics.listen is for monitoring",
-			"bootstrap.properties:2: webServerConfigUrl: means nothing here: there is no Jetty; the address at which workflows listen stands " +
+			"bootstrap.properties:1: jmxserviceurl: has no effect here: there is no JMX; bootstrap status asks a node, metrics.listen is for monitoring",
+			"bootstrap.properties:2: webServerConfigUrl: has no effect here: there is no Jetty; the address at which workflows listen is set " +
 				"in the adapter file, under http",
-			"bootstrap.properties:3: loggingConfigUrl: means nothing here: there is no log4j; log.level and log.format control what is logged, and how",
-			"bootstrap.properties:4: enableLocalJndiServer: means nothing here: there is no JNDI; what workflows share stands in the adapter file, " +
+			"bootstrap.properties:3: loggingConfigUrl: has no effect here: there is no log4j; log.level and log.format control what is logged, and how",
+			"bootstrap.properties:4: enableLocalJndiServer: has no effect here: there is no JNDI; shared components are defined in the adapter file, " +
 				"under resources",
 		}},
 		{"a member of an Interlok cluster", props("failover.wire=interlok", "failover.ping.interval.seconds=3"), nil, nil},
@@ -396,16 +396,16 @@ func TestWarnings(t *testing.T) {
 		}},
 		{"a position and a priority", props("failover.slave.position=1", "failover.priority=-1"), nil, []string{
 			"bootstrap.properties:1: failover.slave.position: read as failover.secondary.position",
-			"bootstrap.properties:1: failover.slave.position: failover.priority is given too, and has the same purpose in another way: " +
-				"position k is the priority 10000 - k; keep one of them",
+			"bootstrap.properties:1: failover.slave.position: failover.priority is also set, and has the same purpose: " +
+				"position k equals the priority 10000 - k; keep one of them",
 		}},
 		{"evidence and a quorum", props("failover.members=3", "failover.evidence=true"), nil, []string{
-			"bootstrap.properties:2: failover.evidence: with failover.members the promise of one master at any time now hangs on every " +
-				"firewall between the nodes: one that resets connections in a master's name can feign its death",
+			"bootstrap.properties:2: failover.evidence: with failover.members this setting can result in two masters: a " +
+				"firewall between the nodes that resets connections makes a working master appear to have crashed",
 		}},
 		{"keys that need others", props("failover.witness=w", "failover.preempt.delay=5s", "failover.machine.timeout=1s"), nil, []string{
 			"bootstrap.properties:1: failover.witness: there is nothing to vote on without failover.members",
-			"bootstrap.properties:2: failover.preempt.delay: counts with failover.preempt=true only",
+			"bootstrap.properties:2: failover.preempt.delay: has no effect without failover.preempt=true",
 			"bootstrap.properties:3: failover.machine.timeout: has no effect: it needs the built-in election over TCP, " +
 				"failover.members, a longer detection time, and a node without workload.command and hooks.on.role",
 		}},

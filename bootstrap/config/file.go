@@ -74,7 +74,7 @@ func (l *loader) readFile(path string, rank int) {
 			continue
 		}
 		if before, ok := seen[key]; ok {
-			l.warnAt(at, key, "given twice; this line counts, not %s", before)
+			l.warnAt(at, key, "given twice; this line overrides %s", before)
 		}
 		seen[key] = at
 		l.entries = append(l.entries, entry{key: key, value: value, from: at, path: lostBackslashes(written.Text, value)})
@@ -108,7 +108,7 @@ func readText(path string) (string, error) {
 	}
 	text, err := textfile.UTF8(data)
 	if err == nil && bytes.IndexByte(text, 0) >= 0 {
-		err = errors.New("has zero bytes; want a text in UTF-8")
+		err = errors.New("contains NUL bytes; want a text in UTF-8")
 	}
 	return string(text), err
 }

@@ -69,7 +69,7 @@ func hintDuration(p property.Property, value string) (meant, why string) {
 		if meant == value || p.Check(meant) != nil {
 			return "", ""
 		}
-		return meant, "a unit is ms, s, m or h, without a blank"
+		return meant, "a unit is ms, s, m or h, without a space"
 	}
 	ms, err := property.ParseDuration(value)
 	if err != nil || ms <= 0 || p.Unit == "ms" || strings.Trim(value, "0123456789") != "" {

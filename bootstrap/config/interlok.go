@@ -32,17 +32,17 @@ func aliasNote(alias string) string {
 // A name that ends in a dot stands for all that begin with it.
 func deadKeys() map[string]string {
 	return map[string]string{
-		"failover.jgroups.": "JGroups is not spoken here; failover.socket.mode=tcp does without multicast",
+		"failover.jgroups.": "JGroups is not supported; failover.socket.mode=tcp needs no multicast",
 		"adapterConfigUrl.": "there is no second adapter to fall back to; adapterConfigUrl.0 is the only one of the list that is read",
-		"startAdapterQuietly": "a node whose adapter does not start logs that, gives the role up and does not stand for election; " +
-			"it is never quiet about it",
+		"startAdapterQuietly": "a node whose adapter does not start always logs the error, steps down, " +
+			"and does not stand for election",
 		"interlok.failover.debug": "log.level=debug shows what the election does",
 		"operationTimeout":        "stop.timeout is how long a stop may take",
-		"managementComponents":    "there is neither JMX nor Jetty to start; management.listen and metrics.listen are for who watches a node",
+		"managementComponents":    "there is neither JMX nor Jetty to start; use management.listen and metrics.listen to monitor a node",
 		"jmxserviceurl":           "there is no JMX; bootstrap status asks a node, metrics.listen is for monitoring",
-		"webServerConfigUrl":      "there is no Jetty; the address at which workflows listen stands in the adapter file, under http",
+		"webServerConfigUrl":      "there is no Jetty; the address at which workflows listen is set in the adapter file, under http",
 		"loggingConfigUrl":        "there is no log4j; log.level and log.format control what is logged, and how",
-		"enableLocalJndiServer":   "there is no JNDI; what workflows share stands in the adapter file, under resources",
+		"enableLocalJndiServer":   "there is no JNDI; shared components are defined in the adapter file, under resources",
 	}
 }
 
@@ -167,8 +167,8 @@ func (l *loader) checkInterlok() {
 	}
 	for _, key := range []string{pingIntervalKey, instanceTimeoutKey} {
 		if s, given := l.given(key); given {
-			l.warnAt(s.from, cmp.Or(s.spelled, key), "counts with failover.wire=interlok only; "+
-				"failover.delay and failover.retries are the times of this cluster")
+			l.warnAt(s.from, cmp.Or(s.spelled, key), "has no effect without failover.wire=interlok; "+
+				"this cluster uses failover.delay and failover.retries")
 		}
 	}
 	l.checkPosition()
@@ -180,14 +180,14 @@ func (l *loader) checkInterlokTimes(times Interlok) {
 	most := 20 * (interlokListen + interlokPoll - times.Interval - times.Interval/4) // See lease and steady.
 	switch {
 	case most < least:
-		l.faultTime(pingIntervalKey, instanceTimeoutKey, "a ping every %s is too seldom: a Java member that has just started leads when it has "+
+		l.faultTime(pingIntervalKey, instanceTimeoutKey, "a ping every %s is too infrequent: a Java member that has just started leads when it has "+
 			"received none for %s; want at most 5 on all members", times.Interval, interlokListen+interlokPoll)
 	case times.Timeout < least:
 		l.faultTime(instanceTimeoutKey, pingIntervalKey, "a timeout of %s is too short for a ping every %s: one lost ping would make a second "+
 			"primary; want at least %s on all members, Java's too", times.Timeout, times.Interval, least)
 	case !times.steady():
 		l.faultTime(instanceTimeoutKey, pingIntervalKey, "a timeout of %s is too long for a ping every %s: a Java member that has just started "+
-			"leads after %s, and what is left of them for clocks that differ is no lease; want at most %s on all members",
+			"leads after %s, which leaves no time for a lease after allowing for clock drift; want at most %s on all members",
 			times.Timeout, times.Interval, interlokListen+interlokPoll, most)
 	}
 }
@@ -203,7 +203,7 @@ func (l *loader) faultTime(key, other, format string, args ...any) {
 // checkInterlokPort: all members have this one's port in their lists, so it cannot be guessed.
 func (l *loader) checkInterlokPort() {
 	if _, given := l.given(tcpPortKey); l.value(socketModeKey) == "tcp" && !given {
-		l.faultIn(l.config.settings[socketModeKey], socketModeKey, "tcp needs %s: Interlok has no default for it; give the port that stands "+
+		l.faultIn(l.config.settings[socketModeKey], socketModeKey, "tcp needs %s: Interlok has no default for it; use the port that is listed "+
 			"in %s of the other members", tcpPortKey, tcpPeersKey)
 	}
 }
@@ -237,7 +237,7 @@ func (l *loader) checkPromises() {
 		l.faultIn(at, key, "an Interlok cluster has no voting, so this node cannot be its witness; give it an adapter, or leave it out")
 	}
 	if s, given := l.given(uncleanKey); given && s.value == string(ToggleOff) {
-		l.faultIn(s, uncleanKey, "cannot be promised: in an Interlok cluster the positions decide who leads, the mirror is not asked; leave it out")
+		l.faultIn(s, uncleanKey, "cannot be promised: in an Interlok cluster the positions decide which node leads, regardless of the mirror; leave it out")
 	}
 }
 
@@ -245,7 +245,7 @@ func (l *loader) checkPromises() {
 // they ask for nothing, and the reason.
 func unheard() []struct{ key, nothing, reason string } {
 	const (
-		silence  = "nothing but silence counts in an Interlok cluster"
+		silence  = "an Interlok cluster detects a failure only by missing pings"
 		sticky   = "no node can take the role from a healthy primary of an Interlok cluster"
 		noQuorum = "an Interlok cluster has no voting"
 	)
@@ -258,7 +258,7 @@ func unheard() []struct{ key, nothing, reason string } {
 		{"failover.preempt.delay", "", sticky},
 		{witnessKey, "", noQuorum},
 		{"failover.drift", "", noQuorum},
-		{uncleanKey, string(ToggleOff), "in an Interlok cluster the positions decide who leads, the mirror is not asked"},
+		{uncleanKey, string(ToggleOff), "in an Interlok cluster the positions decide which node leads, regardless of the mirror"},
 	}
 }
 
@@ -268,7 +268,7 @@ func (l *loader) warnUnheard() {
 		s, given := l.given(u.key)
 		refused := u.key == witnessKey && l.config.Witness
 		if given && !refused && s.value != u.nothing {
-			l.warnAt(s.from, cmp.Or(s.spelled, u.key), "means nothing with failover.wire=interlok: %s", u.reason)
+			l.warnAt(s.from, cmp.Or(s.spelled, u.key), "has no effect with failover.wire=interlok: %s", u.reason)
 		}
 	}
 	if mode := l.config.settings[socketModeKey]; mode.value == "tcp" && l.config.CacheSyncEnabled != ToggleOff {
@@ -276,7 +276,7 @@ func (l *loader) warnUnheard() {
 			"multicast (cachesync.group): where there is none MESSAGES IN FLIGHT ARE NOT MIRRORED")
 	}
 	if s, given := l.given(keyFileKey); given {
-		l.warnAt(s.from, keyFileKey, "counts for the mirror only: PINGS OF AN INTERLOK CLUSTER ARE NOT AUTHENTICATED, whoever is on its "+
+		l.warnAt(s.from, keyFileKey, "applies only to the mirror: PINGS OF AN INTERLOK CLUSTER ARE NOT AUTHENTICATED, so any sender on its "+
 			"network can forge them")
 	}
 }
@@ -288,8 +288,8 @@ func (l *loader) checkPosition() {
 		return
 	}
 	if _, both := l.given(priorityKey); both {
-		l.warnAt(position.from, cmp.Or(position.spelled, positionKey), "failover.priority is given too, and has the same purpose in "+
-			"another way: position k is the priority 10000 - k; keep one of them")
+		l.warnAt(position.from, cmp.Or(position.spelled, positionKey), "failover.priority is also set, and has the same "+
+			"purpose: position k equals the priority 10000 - k; keep one of them")
 		return
 	}
 	delete(l.config.settings, priorityKey)

@@ -88,19 +88,19 @@ func TestInterlokFaults(t *testing.T) {
 			at + `failover.wire: an Interlok cluster has no voting, so this node cannot be its witness; give it an adapter, or leave it out`,
 		}},
 		{"the most complete mirror", []string{"failover.wire=interlok", "failover.unclean=false"}, config.Options{}, []string{
-			at + `failover.unclean: cannot be promised: in an Interlok cluster the positions decide who leads, the mirror is not asked; leave it out`,
+			at + `failover.unclean: cannot be promised: in an Interlok cluster the positions decide which node leads, regardless of the mirror; leave it out`,
 		}},
 		{"tcp without a port", []string{"failover.wire=interlok", "failover.socket.mode=tcp", "failover.tcp.peers=b:4000"}, config.Options{}, []string{
-			at + `failover.socket.mode: tcp needs failover.tcp.port: Interlok has no default for it; give the port that stands in ` +
+			at + `failover.socket.mode: tcp needs failover.tcp.port: Interlok has no default for it; use the port that is listed in ` +
 				`failover.tcp.peers of the other members`,
 		}},
 		{"tcp without anything", []string{"failover.wire=interlok", "failover.socket.mode=tcp"}, config.Options{}, []string{
 			at + `failover.socket.mode: tcp needs failover.tcp.peers: at least one other node; the others learn of this one`,
-			at + `failover.socket.mode: tcp needs failover.tcp.port: Interlok has no default for it; give the port that stands in ` +
+			at + `failover.socket.mode: tcp needs failover.tcp.port: Interlok has no default for it; use the port that is listed in ` +
 				`failover.tcp.peers of the other members`,
 		}},
 		{"jgroups", []string{"failover.wire=interlok", "failover.socket.mode=jgroups"}, config.Options{}, []string{
-			at + `failover.socket.mode: "jgroups" is not spoken here; set tcp or multicast on all members first, Java's too`,
+			at + `failover.socket.mode: "jgroups" is not supported; set tcp or multicast on all members first, Java's too`,
 		}},
 		{"a timeout of two pings", []string{"failover.wire=interlok", "failover.instance.timeout.seconds=8"}, config.Options{}, []string{
 			at + `failover.instance.timeout.seconds: a timeout of 8s is too short for a ping every 3s: one lost ping would make a second ` +
@@ -112,10 +112,10 @@ func TestInterlokFaults(t *testing.T) {
 		}},
 		{"a timeout without a lease", []string{"failover.wire=interlok", "failover.instance.timeout.seconds=126"}, config.Options{}, []string{
 			at + `failover.instance.timeout.seconds: a timeout of 2m6s is too long for a ping every 3s: a Java member that has just started ` +
-				`leads after 10s, and what is left of them for clocks that differ is no lease; want at most 2m5s on all members`,
+				`leads after 10s, which leaves no time for a lease after allowing for clock drift; want at most 2m5s on all members`,
 		}},
 		{"seldom pings", []string{"failover.wire=interlok", "failover.ping.interval.seconds=8"}, config.Options{}, []string{
-			at + `failover.ping.interval.seconds: a ping every 8s is too seldom: a Java member that has just started leads when it has ` +
+			at + `failover.ping.interval.seconds: a ping every 8s is too infrequent: a Java member that has just started leads when it has ` +
 				`received none for 10s; want at most 5 on all members`,
 		}},
 		{"a host that no ping has room for", []string{"failover.wire=interlok", "failover.tcp.host=" + strings.Repeat("x", 41)}, config.Options{}, []string{
@@ -157,7 +157,7 @@ func TestInterlokFaults(t *testing.T) {
 
 // TestInterlokWarnings: what means nothing to such a cluster is named, and what asks for nothing is not.
 func TestInterlokWarnings(t *testing.T) {
-	const nothing = "means nothing with failover.wire=interlok: "
+	const nothing = "has no effect with failover.wire=interlok: "
 	files := props("failover.wire=interlok", "failover.retries=7", "failover.evidence=true", "failover.liveness.listen=10.0.0.7:4711",
 		"failover.priority=2", "failover.preempt=true", "failover.preempt.delay=5s", "failover.witness=w", "failover.drift=0.01",
 		"failover.unclean=true", "failover.key.file=cluster.keys", "failover.slave.position=2", "failover.delay=500")
@@ -166,16 +166,16 @@ func TestInterlokWarnings(t *testing.T) {
 	checkLines(t, "warnings", warnings, []string{
 		"bootstrap.properties:2: failover.retries: " + nothing + "failover.instance.timeout.seconds is how long a member may be silent; " +
 			"failover.delay is how often the host reports",
-		"bootstrap.properties:3: failover.evidence: " + nothing + "nothing but silence counts in an Interlok cluster",
-		"bootstrap.properties:4: failover.liveness.listen: " + nothing + "nothing but silence counts in an Interlok cluster",
+		"bootstrap.properties:3: failover.evidence: " + nothing + "an Interlok cluster detects a failure only by missing pings",
+		"bootstrap.properties:4: failover.liveness.listen: " + nothing + "an Interlok cluster detects a failure only by missing pings",
 		"bootstrap.properties:5: failover.priority: " + nothing + "an Interlok cluster uses only positions; failover.secondary.position counts",
 		"bootstrap.properties:6: failover.preempt: " + nothing + "no node can take the role from a healthy primary of an Interlok cluster",
 		"bootstrap.properties:7: failover.preempt.delay: " + nothing + "no node can take the role from a healthy primary of an Interlok cluster",
 		"bootstrap.properties:8: failover.witness: " + nothing + "an Interlok cluster has no voting",
 		"bootstrap.properties:9: failover.drift: " + nothing + "an Interlok cluster has no voting",
-		"bootstrap.properties:10: failover.unclean: " + nothing + "in an Interlok cluster the positions decide who leads, the mirror is not asked",
-		"bootstrap.properties:11: failover.key.file: counts for the mirror only: PINGS OF AN INTERLOK CLUSTER ARE NOT AUTHENTICATED, " +
-			"whoever is on its network can forge them",
+		"bootstrap.properties:10: failover.unclean: " + nothing + "in an Interlok cluster the positions decide which node leads, regardless of the mirror",
+		"bootstrap.properties:11: failover.key.file: applies only to the mirror: PINGS OF AN INTERLOK CLUSTER ARE NOT AUTHENTICATED, " +
+			"so any sender on its network can forge them",
 		"bootstrap.properties:12: failover.slave.position: read as failover.secondary.position",
 	})
 	if c.FailoverEvidence != config.ToggleOff || c.FailoverKeyFile == "" {

@@ -85,7 +85,7 @@ func (l *loader) merge() {
 		case strings.HasPrefix(name, property.WorkloadEnv):
 			// The rest is the name of a variable.
 		case deadReason(name) != "":
-			l.warnAt(e.from, name, "means nothing here: %s", deadReason(name))
+			l.warnAt(e.from, name, "has no effect here: %s", deadReason(name))
 		default:
 			most := len(name) / 8 // java.io.tmpdir is nobody's typing error
 			if inNamespace(name) {

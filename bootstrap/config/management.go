@@ -40,7 +40,7 @@ func (l *loader) management() {
 	m.TokenFile = l.readable(tokenFileKey, "; write a line into it for each operator, a name and a token", "; want a file with a name and a token on each line")
 	for _, pair := range [][2]string{{managementCertKey, managementKeyKey}, {managementKeyKey, managementCertKey}} {
 		if s, given := l.given(pair[0]); given && l.value(pair[1]) == "" {
-			l.faultIn(s, pair[0], "%s is not set; both belong together", pair[1])
+			l.faultIn(s, pair[0], "%s is not set; set both or neither", pair[1])
 		}
 	}
 	l.oidc()
@@ -53,7 +53,7 @@ func (l *loader) management() {
 		case m.Listen == "":
 			l.faultIn(s, key, "%s is not set, so no operator could log in", listenKey)
 		case l.value(managementCertKey) == "" && !onLoopback(m.Listen):
-			l.faultIn(s, key, "tokens would cross the network for everybody to read; set %s and %s, or listen on 127.0.0.1 only", managementCertKey, managementKeyKey)
+			l.faultIn(s, key, "tokens would cross the network unencrypted; set %s and %s, or listen on 127.0.0.1 only", managementCertKey, managementKeyKey)
 		}
 	}
 }

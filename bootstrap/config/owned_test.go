@@ -27,7 +27,7 @@ func TestOwned(t *testing.T) {
 		"bootstrap.properties:4: audit.colour: not a key of this plugin; it has audit.file, audit.keep, audit.mode",
 	})
 	c, _ = mustLoad(t, props("audit.keep=1m").write(t), config.Options{})
-	if _, _, err := c.Owned(rows); err == nil || err.Error() != `bootstrap.properties:1: audit.keep: "1m" is too short; the least is 1h0m0s` {
+	if _, _, err := c.Owned(rows); err == nil || err.Error() != `bootstrap.properties:1: audit.keep: "1m" is too short; the minimum is 1h0m0s` {
 		t.Errorf("%v", err)
 	}
 }

@@ -79,7 +79,7 @@ func (l *loader) resolveWorkload(program []string) {
 		if s.from.isDefault() {
 			delete(l.config.settings, name)
 		} else if s.value != "" {
-			l.warnAt(s.from, name, "means nothing without workload.command")
+			l.warnAt(s.from, name, "has no effect without workload.command")
 		}
 	}
 }

@@ -74,7 +74,7 @@ func TestWorkloadFaults(t *testing.T) {
 	if err != nil || c.Workload.Enabled() {
 		t.Fatal(err)
 	}
-	if all := strings.Join(warnings, "\n"); !strings.Contains(all, "workload.restart: means nothing without workload.command") ||
+	if all := strings.Join(warnings, "\n"); !strings.Contains(all, "workload.restart: has no effect without workload.command") ||
 		!strings.Contains(all, "did you mean workload.command?") {
 		t.Errorf("%s", all)
 	}

@@ -55,7 +55,7 @@ func readOperators(path string) ([]operator, error) {
 	case err != nil:
 		return nil, fmt.Errorf("token file: %w", err)
 	case !info.Mode().IsRegular() || info.Size() > maxTokenFile:
-		return nil, fmt.Errorf("token file %s: it is no small regular file", path)
+		return nil, fmt.Errorf("token file %s: it is too large, or not a regular file", path)
 	}
 	if err := textfile.CheckPrivate(info, path); err != nil {
 		return nil, fmt.Errorf("token file %s: %w", path, err)

@@ -24,7 +24,7 @@ func TestReadOperators(t *testing.T) {
 		"a " + secret + "\na " + secret + "1":  "line 2",
 		"a " + secret + "\nb " + secret:        "line 2",
 		"a\x1b[2J " + secret:                   "cannot be seen",
-		"alice " + strings.Repeat("x", 70<<10): "no small regular file",
+		"alice " + strings.Repeat("x", 70<<10): "not a regular file",
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

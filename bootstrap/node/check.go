@@ -133,7 +133,7 @@ func (s *checker) warnOfClusterWithoutElection() {
 
 func (s *checker) checkOneElection() error {
 	if all := s.elections(); len(all) > 1 {
-		return s.placed(fmt.Sprintf("profiler.plugin.factory: %s and %s both hold an election; name one", all[0], all[1]))
+		return s.placed(fmt.Sprintf("profiler.plugin.factory: %s and %s are both election plugins; name one", all[0], all[1]))
 	}
 	return nil
 }
@@ -154,11 +154,11 @@ func (s *checker) checkWitness() error {
 	}
 	var faults []error
 	if s.cfg.ClusterName == "" {
-		faults = append(faults, errors.New("cluster.name: a witness has no adapter to take the cluster's name from; set what the other "+
-			"nodes have, by default the id of their adapter"))
+		faults = append(faults, errors.New("cluster.name: a witness has no adapter to take the cluster's name from; set it as on the other "+
+			"nodes, where it defaults to the id of their adapter"))
 	}
 	if s.cfg.FailoverMembers == 0 {
-		faults = append(faults, errors.New("failover.members: without it there are no voters, so a witness is of no use; set what the other nodes have"))
+		faults = append(faults, errors.New("failover.members: without it there are no voters, so a witness has no purpose; set it as on the other nodes"))
 	}
 	if !slices.ContainsFunc(s.cfg.Factories, func(name string) bool {
 		return name != property.Metrics && name != property.Trace && name != mirrorPlugin
@@ -174,7 +174,7 @@ func (s *setup) checkAspects(gated bool) error {
 	if !gated || s.cfg.Witness || s.weave.HasKind(profiler.KindAdapter) {
 		return nil
 	}
-	return fmt.Errorf("%s: the AdapterAspect is not woven, so no plugin would be asked before this node starts its work; take a weave file "+
+	return fmt.Errorf("%s: the AdapterAspect is not woven, so no plugin would be asked before this node starts its work; use a weave file "+
 		"that has it (META-INF/profiler-aop.xml is built in), or remove profiler.plugin.factory", s.weaveFile())
 }
 
@@ -183,7 +183,7 @@ func (s *checker) checkPatterns() {
 	included, excluded := s.weave.Narrowed()
 	for _, pattern := range slices.Concat(included, excluded) {
 		if !slices.ContainsFunc(s.adapter.Components(), func(c spec.Component) bool { return profiler.Within(pattern, c.Path, c.Type) }) {
-			s.warnings = append(s.warnings, fmt.Sprintf("%s: within=%q fits no component of %s; want an id, a type, or the end of a path such as workflow/service",
+			s.warnings = append(s.warnings, fmt.Sprintf("%s: within=%q matches no component of %s; want an id, a type, or the end of a path such as workflow/service",
 				s.weaveFile(), pattern, s.adapter.File))
 		}
 	}

@@ -71,7 +71,7 @@ func (s *preflight) checkElection(sound bool) error {
 	}
 	properties := s.cfg.Properties()
 	// An id that is yet to be drawn has no fault, and is not known until then.
-	properties["node.id"], properties["cluster.name"] = cmp.Or(s.cfg.NodeID, "(not drawn yet)"), s.cluster()
+	properties["node.id"], properties["cluster.name"] = cmp.Or(s.cfg.NodeID, "(not generated yet)"), s.cluster()
 	if s.cfg.Witness {
 		properties["failover.witness"] = properties["node.id"]
 	}
@@ -121,7 +121,7 @@ func (s *preflight) checkOwnPlace(election failover.Config, properties map[strin
 	}
 	// Older levels keep their exit code: the network may not be up yet, or this is the build of an image.
 	s.blocked = true
-	s.warnings = append(s.warnings, "failover.interface: the node cannot start as the network is now: "+err.Error())
+	s.warnings = append(s.warnings, "failover.interface: the node cannot start with the current network: "+err.Error())
 	return nil
 }
 

@@ -91,7 +91,7 @@ func readNodeID(file string) (string, error) {
 	}
 	id := strings.TrimSpace(string(content))
 	if id == "" || strings.ContainsAny(id, " \t\r\n/") {
-		return "", fmt.Errorf("%s: %q is no node id; set node.id, which replaces this file", file, id)
+		return "", fmt.Errorf("%s: %q is not a valid node id; set node.id, which replaces this file", file, id)
 	}
 	return id, nil
 }

@@ -25,7 +25,7 @@ func TestNodeIDIsDrawnOnce(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir.path, "node-id"), []byte("a b"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := dir.nodeID(""); err == nil || !strings.Contains(err.Error(), "is no node id") {
+	if _, err := dir.nodeID(""); err == nil || !strings.Contains(err.Error(), "is not a valid node id") {
 		t.Error(err)
 	}
 	if err := dir.Close(); err != nil {

@@ -82,7 +82,7 @@ func (k *keyForm) notes(level compatibility.Level) []string {
 		return []string{fmt.Sprintf("this upgraded cluster keeps the keys of 0.3.0, which its receivers have stored; with adapter.compatibility %q, "+
 			"a reused id and an edited message get keys of their own", compatibility.Newest)}
 	case k.Get() == keysKept:
-		return []string{fmt.Sprintf("level %q gives new messages another form of keys, for good: HTTP, JetStream and AMQP receivers cannot recognise "+
+		return []string{fmt.Sprintf("level %q gives new messages another form of keys, permanently: HTTP, JetStream and AMQP receivers cannot recognise "+
 			"the repeat of an earlier message that the mirror has forgotten", level)}
 	}
 	return nil

@@ -111,7 +111,7 @@ func (l *inheritedLevel) load(dataDir string, set *replicated.Set) error {
 			l.set(level, true)
 		}
 		if level != l.Get() {
-			return fmt.Errorf("%.20q is no compatibility level; copy the file from another node", level)
+			return fmt.Errorf("%.20q is not a compatibility level; copy the file from another node", level)
 		}
 		return nil
 	}}

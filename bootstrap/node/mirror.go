@@ -75,7 +75,7 @@ func lostMirrors(s *controlv1.StatusResponse) (warnings []string) {
 	}
 	way := fmt.Sprintf("cachesync.group and .port (%s here) have to be the same on all nodes, and open between them for UDP", m.Group)
 	if s.GetElection().GetLinks() != nil {
-		way = "the TCP port of each mirror has to be open (cachesync.listen fixes it)"
+		way = "the TCP port of each mirror has to be open (cachesync.listen sets it)"
 		if s.GetElection().GetSealed() { // The TLS handshake is the first thing that needs full-size packets.
 			way += "; if it is, compare the MTU of the machines and of the network between them"
 		}

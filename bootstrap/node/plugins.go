@@ -130,7 +130,7 @@ func (set *plugins) introduceAgents(ctx context.Context, premain contract.Premai
 		_, err = p.first.Failover()
 		if p.election = err == nil; p.election {
 			if other := set.election(p); other != nil {
-				return ConfigurationError{fmt.Errorf("profiler.plugin.factory: %s and %s both hold an election; name one", other.name, p.name)}
+				return ConfigurationError{fmt.Errorf("profiler.plugin.factory: %s and %s are both election plugins; name one", other.name, p.name)}
 			}
 		}
 		p.link = host.NewAgentLink(p.name, p.manifest.Interests, log)

@@ -58,8 +58,8 @@ func (s *checker) checkProgram() error {
 		}
 	}
 	if s.cfg.ClusterName == "" && s.cfg.WithoutAdapter && len(s.cfg.Factories) > 0 {
-		faults = append(faults, errors.New("cluster.name: a program has no id that the cluster could be called by, and two clusters of one name on "+
-			"a network would be one; set it"))
+		faults = append(faults, errors.New("cluster.name: a cluster that runs a program has no default name; set it to a name that no other cluster on "+
+			"this network has"))
 	}
 	if len(s.cfg.Factories) > 0 {
 		if err := s.fit(cfg.StopTimeout); err != nil {

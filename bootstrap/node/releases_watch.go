@@ -164,7 +164,7 @@ func (w *releaseWatch) compare(peers []rollout.Peer, leads bool) {
 	for _, id := range standbys {
 		if since[id] = cmp.Or(w.differSince[id], time.Now()); time.Since(since[id]) >= releaseGrace {
 			if !slices.Contains(w.logged, id) {
-				r.log.Warn("a standby has another release than the master: what is in flight may not be resumed there", "standby", id)
+				r.log.Warn("a standby has another release than the master: messages in flight may not be resumed there", "standby", id)
 			}
 			lasting = append(lasting, id)
 			reasons = append(reasons, health.Reason{

@@ -279,7 +279,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 // checkGate refuses to start a node that would not wait for its promotion.
 func (r *runner) checkGate() error {
 	if r.setup.cfg.Witness && !r.gated {
-		return ConfigurationError{errors.New("profiler.plugin.factory: none of the plugins holds an election, so there is nothing for a witness to vote in")}
+		return ConfigurationError{errors.New("profiler.plugin.factory: none of the plugins is an election plugin, so there is nothing for a witness to vote in")}
 	}
 	if err := r.setup.checkAspects(r.gated); err != nil {
 		return ConfigurationError{err}

@@ -55,7 +55,7 @@ func (s *startup) text() string {
 	case s.over:
 		return ""
 	case len(s.plugins) == 0:
-		return "it puts its parts together"
+		return "it is initialising"
 	case len(s.plugins) == 1:
 		return fmt.Sprintf("it waits for the plugin %s to %s", s.plugins[0], s.step)
 	}

@@ -174,7 +174,7 @@ func (r *runner) otherAdapters(s *controlv1.StatusResponse) (warnings []string) 
 		if s.AdapterDigest == "" || !r.engine.differs(p.AdapterDigest) || p.Witness {
 			continue
 		}
-		warnings = append(warnings, fmt.Sprintf("%s has another adapter file (digest %.8s, this node's is %.8s): what is in flight may be held for an operator "+
+		warnings = append(warnings, fmt.Sprintf("%s has another adapter file (digest %.8s, this node's is %.8s): messages in flight may be held for an operator "+
 			"at a takeover; run bootstrap deploy, or make the files equal and run bootstrap reload on each node", p.NodeId, p.AdapterDigest, s.AdapterDigest))
 	}
 	return warnings

@@ -75,7 +75,7 @@ func (s *Settings) Warnings(modeIsSet bool) []string {
 func (s *Settings) parse(name string, from io.Reader) error {
 	data, err := io.ReadAll(io.LimitReader(from, maxEhcache+1))
 	if err == nil && len(data) > maxEhcache {
-		err = fmt.Errorf("more than %d bytes are no ehcache.xml", maxEhcache)
+		err = fmt.Errorf("an ehcache.xml can have at most %d bytes", maxEhcache)
 	}
 	if err == nil {
 		data, err = textfile.UTF8(data)

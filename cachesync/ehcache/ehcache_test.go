@@ -141,7 +141,7 @@ func TestEhcacheFaultsHaveTheirPlace(t *testing.T) {
 		"async": {"<ehcache><cache name='FAILOVER_CACHE'><cacheEventListenerFactory class='RMICacheReplicatorFactory' properties='replicateAsynchronously=no'/></cache></ehcache>",
 			"replicateAsynchronously=no: want true or false"},
 		"ttl":  {"<ehcache><cache name='FAILOVER_CACHE' timeToLiveSeconds='-1'/></ehcache>", "timeToLiveSeconds=-1"},
-		"huge": {"<ehcache>" + strings.Repeat("<a/>", 1<<18) + "</ehcache>", "no ehcache.xml"},
+		"huge": {"<ehcache>" + strings.Repeat("<a/>", 1<<18) + "</ehcache>", "can have at most"},
 	} {
 		if _, err := parse(t, c.text); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)

@@ -78,7 +78,7 @@ func (r ChangeMembers) check(current quorum.Voters, nodes electorate) string {
 	case r.Remove == "" && r.Add == "":
 		return "one node has to be named"
 	case r.Remove != "" && !current.Has(r.Remove):
-		return fmt.Sprintf("%s is no voter; the voters are %v", r.Remove, current.IDs)
+		return fmt.Sprintf("%s is not a voter; the voters are %v", r.Remove, current.IDs)
 	case r.Remove != "" && len(current.IDs) == 1:
 		return "the last voter cannot be removed"
 	case r.Add == "":

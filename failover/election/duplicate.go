@@ -81,7 +81,7 @@ func (i *identity) laterIsForged() bool { return i.later >= math.MaxInt64 }
 // obstacle explains to an operator why an unheard node cannot lead.
 func (i *identity) obstacle() string {
 	if i.laterIsForged() {
-		return "a sender uses the id " + i.id + " with a boot number that no start can have: the others ignore this node; give it another node.id"
+		return "a sender uses the id " + i.id + " with an invalid boot number: the others ignore this node; give it another node.id"
 	}
 	return fmt.Sprintf("another node uses the id %s, or this one used it before it lost data.dir: "+
 		"the others ignore this one until that has been silent for %v", i.id, i.suspicion)

@@ -204,7 +204,7 @@ func (m *Machine) adoptVoters(v quorum.Voters) {
 	}
 	switch was, is := mine.Has(m.cfg.ID), v.Has(m.cfg.ID); {
 	case !mine.Settled && len(mine.IDs) > 0 && !v.Equal(mine) && v.Stamp.Number == 0:
-		m.report(Disagreement, "", "the cluster was born with the voters %v, and not with %v, to which this node has agreed", v.IDs, mine.IDs)
+		m.report(Disagreement, "", "the cluster was formed with the voters %v, and not with %v, to which this node has agreed", v.IDs, mine.IDs)
 	case !was && is && !v.Counts(m.cfg.ID, m.vote.Disk):
 		m.report(Disagreement, "", "this node is on the list of voters and does not vote: %s", m.electorate().lostVoteRemedy(v, m.cfg.ID))
 	case !was && is:

@@ -24,7 +24,7 @@ func (m *Machine) noteFormatVersion(p *peer) {
 	if behind && !p.forms.behind {
 		m.do(Report{
 			Kind: Disagreement, Peer: p.id, Subject: "version",
-			Text: "it is of an older version: messages keep the forms that it understands until it is upgraded, or has been away for an hour",
+			Text: "it runs an older version: the cluster keeps its format version until that node is upgraded, or has been down for an hour",
 		})
 	}
 	p.forms.behind = behind

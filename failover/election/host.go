@@ -25,7 +25,7 @@ func (h *ownHost) responsive(now time.Duration) bool { return now-h.at <= h.pati
 // silence describes why there is no valid report of the host.
 func (h *ownHost) silence(now time.Duration) string {
 	if h.at == never {
-		return "the host has gone, or has broken with this process"
+		return "the host has exited, or has disconnected from this plugin"
 	}
 	return fmt.Sprintf("the host has been silent for %v", (now - h.at).Round(time.Millisecond))
 }

@@ -40,7 +40,7 @@ func TestSetsWithoutEffectForgetNoNode(t *testing.T) {
 			}
 			c.startAll(c.nodes[:3])
 			c.run(4 * simRetries * simDelay)
-			if why := b.machine.State().Reason; len(c.masters()) > 0 || !strings.Contains(why, "one of [d] is waited for") {
+			if why := b.machine.State().Reason; len(c.masters()) > 0 || !strings.Contains(why, "waits for one of [d]") {
 				t.Fatalf("masters %v; b says: %s", c.masters(), why)
 			}
 			c.start(d)

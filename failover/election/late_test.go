@@ -251,7 +251,7 @@ func TestStatusNamesWhoIsWaitedFor(t *testing.T) {
 	}
 	c.startAll(rest)
 	c.run(4 * simRetries * simDelay)
-	if why := rest[0].machine.State().Reason; len(c.masters()) > 0 || !strings.Contains(why, "one of [b] is waited for: start it") {
+	if why := rest[0].machine.State().Reason; len(c.masters()) > 0 || !strings.Contains(why, "waits for one of [b]: start it") {
 		t.Errorf("masters %v; a says: %s", c.masters(), why)
 	}
 	c.start(b)

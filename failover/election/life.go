@@ -24,8 +24,8 @@ type hostAnswer struct {
 }
 
 // hostOnlyText is the advice to the operator when the master's host answers but no heartbeats arrive.
-const hostOnlyText = "its process says that it works, but nothing that it sends is heard here: look at failover.port (UDP; over tcp failover.tcp.port) " +
-	"in the firewalls, at multicast in the network, and at failover.interface"
+const hostOnlyText = "its process is running, but its heartbeats do not arrive here: check failover.port (UDP; over tcp failover.tcp.port) " +
+	"in the firewalls, multicast in the network, and failover.interface"
 
 // missedAt returns when a master counts as silent unless another heartbeat, or an answer of its host, arrives.
 func (m *Machine) missedAt(l *leader) time.Duration {

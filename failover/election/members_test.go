@@ -278,7 +278,7 @@ func TestRequestsThatChangeNothing(t *testing.T) {
 	for request, want := range map[election.ChangeMembers]string{
 		{}:                      "one node has to be named",
 		{Remove: "x", Add: "b"}: "",
-		{Remove: "x", Add: "y"}: "x is no voter; the voters are [a b c]",
+		{Remove: "x", Add: "y"}: "x is not a voter; the voters are [a b c]",
 	} {
 		request.At = a.local(c.now)
 		c.step(a, request)

@@ -36,7 +36,7 @@ func (m *Machine) takePause(p Pause) {
 	case p.On && !was:
 		m.report(Paused, p.Node, "promotions are paused: if the master fails no node takes over until 'bootstrap resume'")
 	case !p.On && was:
-		m.report(Resumed, p.Node, "the pause has ended: who can lead may be promoted again")
+		m.report(Resumed, p.Node, "the pause has ended: nodes can be promoted again")
 		m.turn.from, m.resumedAt = never, m.now
 	}
 }

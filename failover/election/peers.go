@@ -208,7 +208,7 @@ func (m *Machine) compareAdapters(p *peer) {
 		p.adapterReported = true
 		m.do(Report{
 			Kind: Disagreement, Peer: p.id, Subject: "adapter",
-			Text: fmt.Sprintf("it has another adapter file (%.8s, this node has %.8s): what is in flight may not be resumed there", other, own),
+			Text: fmt.Sprintf("it has another adapter file (%.8s, this node has %.8s): messages in flight may not be resumed there", other, own),
 		})
 	}
 }

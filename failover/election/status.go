@@ -68,7 +68,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 		for _, id := range m.vote.Voters.IDs {
 			if q.Abstaining[id] == "" && m.unacknowledged(master, id) {
 				q.Abstaining[id] = "it is reachable, and has not acknowledged this master for " + m.cfg.Suspicion().String() +
-					": either nothing that it sends to this node alone arrives here, or it has granted a later claim, and the next election frees it " +
+					": either its unicast datagrams do not arrive here, or it has voted in a later term, which the next election resolves " +
 					"('bootstrap handover')"
 			}
 		}

@@ -102,7 +102,7 @@ func (m *Machine) withheld() string {
 		return fmt.Sprintf("the cluster has not formed yet: for the first election all %d voters have to run, and reach each other", m.cfg.Members)
 	case !m.vote.Voters.Settled:
 		return fmt.Sprintf("the cluster has not formed yet: %v must still agree to the voters %v; if one of them, or its disk, is lost for good, or it "+
-			"keeps to other voters, %s", m.undecided(), m.vote.Voters.IDs, discardVotes)
+			"has agreed to other voters, %s", m.undecided(), m.vote.Voters.IDs, discardVotes)
 	case !m.vote.Voters.Has(m.cfg.ID):
 		return "it is not on the list of voters"
 	case !m.enrolled():

@@ -23,9 +23,9 @@ func (m *Machine) noteQuorum(p *peer) {
 // quorumObstacle explains why a node without failover.members must not lead in a cluster with a quorum: it would bypass the majority.
 func (m *Machine) quorumObstacle() string {
 	if m.quorumKnownBy != "" {
-		return "failover.members is not set here, and " + m.quorumKnownBy + " has a quorum: set it as there"
+		return "failover.members is not set here, and " + m.quorumKnownBy + " has a quorum: set the same value here"
 	}
-	return "failover.members is not set here, and the vote file records a quorum: set it as on the other nodes, or, if none shall have one any more, " +
+	return "failover.members is not set here, and the vote file records a quorum: set it as on the other nodes, or, to give up the quorum on all nodes, " +
 		discardVotes
 }
 

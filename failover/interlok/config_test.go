@@ -80,7 +80,7 @@ func TestConfigRefuses(t *testing.T) {
 		want       string
 		properties map[string]string
 	}{
-		{`failover.socket.mode: "jgroups" is not spoken here; set tcp or multicast on all members first`, map[string]string{"failover.socket.mode": "jgroups"}},
+		{`failover.socket.mode: "jgroups" is not supported; set tcp or multicast on all members first`, map[string]string{"failover.socket.mode": "jgroups"}},
 		{`failover.socket.mode: "udp" is not allowed; want multicast or tcp`, map[string]string{"failover.socket.mode": "udp"}},
 		{`failover.tcp.port: "0" is not allowed; want a whole number from 1 to 65535`, map[string]string{"failover.socket.mode": "tcp", "failover.tcp.peers": "b:1"}},
 		{"failover.tcp.peers: there are none", map[string]string{"failover.socket.mode": "tcp", "failover.tcp.port": "1"}},

@@ -88,7 +88,7 @@ func Open(cfg Config) (*Transport, error) {
 
 func open(cfg Config) (*Transport, error) {
 	if !cfg.Group.Is4() || !cfg.Group.IsMulticast() {
-		return nil, errors.New("the group is no IPv4 multicast address; take one between 224.0.0.0 and 239.255.255.255")
+		return nil, errors.New("the group is not an IPv4 multicast address; choose one between 224.0.0.0 and 239.255.255.255")
 	}
 	if cfg.Port < 1 || cfg.Port > 65535 {
 		return nil, errors.New("the port must be between 1 and 65535")

@@ -18,7 +18,7 @@ const readBuffer = 4 << 20
 func listenGroup(group netip.AddrPort) (*net.UDPConn, error) {
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(group))
 	if err != nil {
-		return nil, fmt.Errorf("%w; is another program using the port for itself? Free it or choose another one", err)
+		return nil, fmt.Errorf("%w; is another program using the port exclusively? Free it or choose another one", err)
 	}
 	if err := onlyOwnGroups(conn); err != nil {
 		return nil, errors.Join(fmt.Errorf("ignore groups that other sockets have joined: %w", err), conn.Close())

@@ -68,7 +68,7 @@ func (s site) choosePlace() (Place, error) {
 			return Place{Listen: ip, Advertised: ip, Reason: keyHost}, nil
 		}
 	}
-	return Place{Advertised: found[0], Reason: keyHost + ", which is no address of this machine: all of its addresses are listened on"}, nil
+	return Place{Advertised: found[0], Reason: keyHost + ", which is not an address of this machine: all of its addresses are listened on"}, nil
 }
 
 func isOwn(nics []failover.NIC, ip netip.Addr) bool {

@@ -84,7 +84,7 @@ func checkHost(host string) error {
 	ip, err := netip.ParseAddr(host)
 	switch {
 	case err == nil && (ip.IsMulticast() || ip.Zone() != ""):
-		return fmt.Errorf("%s: %s is no address at which other nodes could reach this one", keyHost, host)
+		return fmt.Errorf("%s: %s is not an address at which other nodes could reach this one", keyHost, host)
 	case err != nil && !isName(host):
 		return fmt.Errorf("%s: %q is neither an IP address nor a host name; the port is %s", keyHost, host, keyPort)
 	}
@@ -96,14 +96,14 @@ func splitPeer(peer string) (host string, port uint16, err error) {
 	host, portText, err := net.SplitHostPort(peer)
 	number, wrong := strconv.ParseUint(portText, 10, 16)
 	if err != nil || wrong != nil || number == 0 {
-		return "", 0, fmt.Errorf("%q is no peer; write host:port;host:port, an IPv6 address in brackets, [2001:db8::7]:2710", peer)
+		return "", 0, fmt.Errorf("%q is not a peer; write host:port;host:port, an IPv6 address in brackets, [2001:db8::7]:2710", peer)
 	}
 	ip, err := netip.ParseAddr(host)
 	switch {
 	case err == nil && (ip.IsMulticast() || ip.IsUnspecified()):
 		return "", 0, fmt.Errorf("%q is not the address of one node", peer)
 	case err != nil && !isName(host):
-		return "", 0, fmt.Errorf("%q is no peer: %q is neither an IP address nor a host name", peer, host)
+		return "", 0, fmt.Errorf("%q is not a peer: %q is neither an IP address nor a host name", peer, host)
 	}
 	return host, uint16(number), nil
 }

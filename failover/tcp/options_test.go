@@ -41,7 +41,7 @@ func TestValidate(t *testing.T) {
 		Host: "192.0.2.1:2710", Port: 70000,
 		Peers: append(slices.Repeat([]string{"a:1"}, tcp.MaxConfigured), "b"),
 	}.Validate()
-	for _, want := range []string{"failover.tcp.port: 70000", `failover.tcp.host: "192.0.2.1:2710"`, "there are 65 peers", `"b" is no peer`} {
+	for _, want := range []string{"failover.tcp.port: 70000", `failover.tcp.host: "192.0.2.1:2710"`, "there are 65 peers", `"b" is not a peer`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want also %q", err, want)
 		}
@@ -72,7 +72,7 @@ func TestPlace(t *testing.T) {
 		{"IPv6", tcp.Options{Host: "2001:db8::1"}, "2001:db8::1", "2001:db8::1", "(failover.tcp.host)"},
 		{"a name", tcp.Options{Host: "a.example"}, "198.18.1.1", "198.18.1.1", "(failover.tcp.host)"},
 		{"everything", tcp.Options{Host: "0.0.0.0"}, "", "198.18.0.1", "all addresses are listened on"},
-		{"translated", tcp.Options{Host: "203.0.113.5"}, "", "203.0.113.5", "no address of this machine"},
+		{"translated", tcp.Options{Host: "203.0.113.5"}, "", "203.0.113.5", "not an address of this machine"},
 		{"in the list by name", tcp.Options{Peers: []string{"b.example:2710", "a.example:2710"}}, "198.18.1.1", "198.18.1.1", "among failover.tcp.peers"},
 		{"its own name is loopback", tcp.Options{Peers: []string{"self.example:2710", "b.example:2710"}}, "198.18.1.1", "198.18.1.1", "the system's route to 198.18.1.9"},
 		{"a name that is loopback", tcp.Options{Host: "self.example", Peers: []string{"b.example:2710"}}, "198.18.1.1", "198.18.1.1", "self.example has only a loopback address here"},

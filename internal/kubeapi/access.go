@@ -45,7 +45,7 @@ func (s Secret) read() (string, error) {
 func InPod(env func(string) string, account string) (Access, error) {
 	host, port := env("KUBERNETES_SERVICE_HOST"), env("KUBERNETES_SERVICE_PORT")
 	if host == "" {
-		return Access{}, errors.New("this is no pod of Kubernetes: KUBERNETES_SERVICE_HOST is not set")
+		return Access{}, errors.New("this node is not in a Kubernetes pod: KUBERNETES_SERVICE_HOST is not set")
 	}
 	if port == "" {
 		port = "443"

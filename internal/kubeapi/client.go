@@ -175,7 +175,7 @@ func (c *Client) request(ctx context.Context, method, path string, body []byte, 
 
 func refusal(code int, message string, after time.Duration) *Refusal {
 	if code == http.StatusUnauthorized { // for which the server gives no reason
-		message = "the server does not take the token or the certificate"
+		message = "the server rejects the token or the certificate"
 	}
 	return &Refusal{
 		Code: code, Status: strings.TrimSpace(fmt.Sprint(code, " ", http.StatusText(code))), Message: cmp.Or(message, "no reason was given"), After: max(after, 0),

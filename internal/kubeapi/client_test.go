@@ -141,7 +141,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestElsewhere(t *testing.T) {
-	if _, err := InPod(func(string) string { return "" }, t.TempDir()); err == nil || !strings.Contains(err.Error(), "this is no pod") {
+	if _, err := InPod(func(string) string { return "" }, t.TempDir()); err == nil || !strings.Contains(err.Error(), "this node is not in a Kubernetes pod") {
 		t.Error(err)
 	}
 	if _, err := InPod(func(string) string { return "10.0.0.1" }, t.TempDir()); err == nil || !strings.Contains(err.Error(), "service account whose token is mounted") {

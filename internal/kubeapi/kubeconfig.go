@@ -98,7 +98,7 @@ func (k kubeconfig) access(folder string) (Access, error) {
 			continue
 		}
 		if c.Cluster.Insecure {
-			return a, fmt.Errorf("cluster %s: insecure-skip-tls-verify would have this node believe any server; name its certificate-authority", cluster)
+			return a, fmt.Errorf("cluster %s: insecure-skip-tls-verify would make this node trust any server; name its certificate-authority", cluster)
 		}
 		var err error
 		a.Server, a.ServerName = c.Cluster.Server, c.Cluster.ServerName

@@ -133,10 +133,10 @@ func (p Property) checkDuration(value string) error {
 		return err
 	}
 	if least := bound(p.Min, math.MinInt64, ParseDuration); d < least {
-		return fmt.Errorf("%s is too short; the least is %s", Quote(value), least)
+		return fmt.Errorf("%s is too short; the minimum is %s", Quote(value), least)
 	}
 	if most := bound(p.Max, math.MaxInt64, ParseDuration); d > most {
-		return fmt.Errorf("%s is too long; the most is %s", Quote(value), most)
+		return fmt.Errorf("%s is too long; the maximum is %s", Quote(value), most)
 	}
 	return nil
 }

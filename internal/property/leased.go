@@ -17,7 +17,7 @@ func CheckLeased(plugin string, properties map[string]string) error {
 		{"failover.witness", "", "the servers vote, so that no witness is needed"},
 		{"failover.observe", "true", "only the failover plugin supports observers"},
 		{"failover.preempt", "true", "a master keeps the role until it stops or fails; bootstrap handover moves it"},
-		{"failover.wire", "interlok", "an Interlok cluster does not look at the servers"},
+		{"failover.wire", "interlok", "an Interlok cluster does not use the servers"},
 	} {
 		value := strings.TrimSpace(properties[other.key])
 		if value == "" || value == "0" || other.value != "" && !strings.EqualFold(value, other.value) {

@@ -52,7 +52,7 @@ func TestCheck(t *testing.T) {
 	for _, test := range []struct{ key, value, fault string }{
 		{"failover.delay", "250ms", ""},
 		{"failover.delay", "250", ""},
-		{"failover.delay", "5", `"5" is too short; the least is 10ms`},
+		{"failover.delay", "5", `"5" is too short; the minimum is 10ms`},
 		{"failover.retries", "2", `"2" is not allowed; want a whole number from 3 to 1000`},
 		{"failover.retries", "", `"" is not allowed`},
 		{"failover.members", "", ""},

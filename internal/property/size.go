@@ -26,9 +26,9 @@ func (p Property) checkSize(value string) error {
 	case err != nil:
 		return err
 	case size < bound(p.Min, 0, parseSize):
-		return fmt.Errorf("%s is too small; the least is %s", Quote(value), p.Min)
+		return fmt.Errorf("%s is too small; the minimum is %s", Quote(value), p.Min)
 	case size > bound(p.Max, math.MaxInt64, parseSize):
-		return fmt.Errorf("%s is too large; the most is %s", Quote(value), p.Max)
+		return fmt.Errorf("%s is too large; the maximum is %s", Quote(value), p.Max)
 	}
 	return nil
 }

@@ -179,7 +179,7 @@ func noSingleVoter(value string) error {
 // noJGroups refuses Interlok's third socket mode, JGroups.
 func noJGroups(value string) error {
 	if value == "jgroups" {
-		return errors.New(`"jgroups" is not spoken here; set tcp or multicast on all members first, Java's too`)
+		return errors.New(`"jgroups" is not supported; set tcp or multicast on all members first, Java's too`)
 	}
 	return nil
 }

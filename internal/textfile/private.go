@@ -22,7 +22,7 @@ func CheckPrivate(info fs.FileInfo, path string) error {
 	if owner == 0 && user != 0 {
 		remedy += " and give it to the node's user; for a Secret of Kubernetes, set defaultMode: 0440 and fsGroup"
 	}
-	return fmt.Errorf("it may be read or changed by others than its owner (mode %04o): %s", info.Mode().Perm(), remedy)
+	return fmt.Errorf("it may be read or changed by other users (mode %04o): %s", info.Mode().Perm(), remedy)
 }
 
 // tooOpen reports whether others than the node may read or change a file. A file of root may be readable by a group of the node: that is how

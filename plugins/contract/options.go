@@ -25,7 +25,7 @@ func ParseOptions(options string, known ...string) (map[string]string, error) {
 		case !slices.Contains(known, key):
 			faults = append(faults, fmt.Errorf("option %q is not known; the known ones are %s", key, strings.Join(known, ", ")))
 		case twice:
-			faults = append(faults, fmt.Errorf("option %q is there twice", key))
+			faults = append(faults, fmt.Errorf("option %q is given twice", key))
 		default:
 			values[key] = value
 		}

@@ -25,7 +25,7 @@ func TestParseOptions(t *testing.T) {
 
 func TestParseOptionsFaults(t *testing.T) {
 	_, err := contract.ParseOptions("listen,maximum=1,max=1,max=2", "listen", "max")
-	for _, want := range []string{`"listen": want key=value`, `"maximum" is not known; the known ones are listen, max`, `"max" is there twice`} {
+	for _, want := range []string{`"listen": want key=value`, `"maximum" is not known; the known ones are listen, max`, `"max" is given twice`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want %q in it", err, want)
 		}

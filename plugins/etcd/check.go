@@ -71,7 +71,7 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 			faults = append(faults, fmt.Errorf("etcd.endpoints: %s has version %s; the election needs %s or a later one", f.url, f.version, oldest))
 		}
 		if f.cluster != first.cluster {
-			faults = append(faults, fmt.Errorf("etcd.endpoints: %s and %s are not of one etcd cluster: each would have a master of its own", first.url, f.url))
+			faults = append(faults, fmt.Errorf("etcd.endpoints: %s and %s are not in the same etcd cluster: each would have a master of its own", first.url, f.url))
 		}
 		for _, alarm := range f.alarms {
 			warnings = append(warnings, fmt.Sprintf("etcd.endpoints: %s reports: %s; etcdctl alarm list", f.url, strings.TrimSpace(alarm)))

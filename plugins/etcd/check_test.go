@@ -35,7 +35,7 @@ func TestCheck(t *testing.T) {
 		{name: "sound", endpoints: sound},
 		{name: "one server of two is away", endpoints: nobody + "," + sound, warning: "etcd.endpoints: " + nobody + ": dial tcp"},
 		{name: "no server", endpoints: nobody, fault: "etcd.endpoints: " + nobody + ": dial tcp"},
-		{name: "servers that do not know each other", endpoints: sound + "," + other, fault: "are not of one etcd cluster"},
+		{name: "servers that do not know each other", endpoints: sound + "," + other, fault: "are not in the same etcd cluster"},
 		{name: "a full database", endpoints: full.Members[0].URL, fault: "etcdctl alarm disarm", warning: "NOSPACE"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -65,7 +65,7 @@ func parseMember(text string) (string, error) {
 	case err != nil:
 		return "", errors.New("etcd.endpoints: an address cannot be read: " + want) // The error has the text in it, and that may have a password.
 	case parsed.User != nil:
-		return "", errors.New("etcd.endpoints: the user and the password stand in etcd.login.file, not in the address")
+		return "", errors.New("etcd.endpoints: the user and the password belong in etcd.login.file, not in the address")
 	case parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Hostname() == "" || parsed.Port() == "" || strings.Trim(parsed.Path, "/") != "":
 		return "", fmt.Errorf("etcd.endpoints: %q: %s", redact.URL(text), want)
 	}

@@ -40,7 +40,7 @@ func TestConfig(t *testing.T) {
 		{"etcd.endpoints=http://a", `etcd.endpoints: "http://a": want http://HOST:PORT`},
 		{"etcd.endpoints=http://a:1,https://b:1", "etcd.endpoints: some servers have http:// and some https://"},
 		{"etcd.endpoints=http://x:secret@a:port", "etcd.endpoints: an address cannot be read"},
-		{"etcd.endpoints=http://x:secret@a:1", "etcd.endpoints: the user and the password stand in etcd.login.file"},
+		{"etcd.endpoints=http://x:secret@a:1", "etcd.endpoints: the user and the password belong in etcd.login.file"},
 		{"etcd.login.file=/not/there", "etcd.login.file: stat /not/there"},
 		{"etcd.login.file=" + none, "want one line USER:PASSWORD"},
 		{"etcd.login.file=" + file("open", "a:secret", 0o644), "chmod 600"},

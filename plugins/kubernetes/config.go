@@ -26,7 +26,7 @@ func configure(v contract.PropertyValues, env func(string) string, account strin
 	c := config{lease: v.String("kubernetes.lease")}
 	var faults []error
 	if c.lease != "" && !leaseName.MatchString(c.lease) {
-		faults = append(faults, fmt.Errorf("kubernetes.lease: %q: want at most 63 small letters, digits, dots and dashes", c.lease))
+		faults = append(faults, fmt.Errorf("kubernetes.lease: %q: want at most 63 lowercase letters, digits, dots and dashes", c.lease))
 	}
 	var err error
 	if path := v.String("kubernetes.kubeconfig"); path != "" {

@@ -101,7 +101,7 @@ func TestConfig(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	_, err := read(map[string]string{"kubernetes.lease": "Orders"}, "")
-	for _, want := range []string{`kubernetes.lease: "Orders": want`, "profiler.plugin.factory=kubernetes: this is no pod", "set kubernetes.kubeconfig"} {
+	for _, want := range []string{`kubernetes.lease: "Orders": want`, "profiler.plugin.factory=kubernetes: this node is not in a Kubernetes pod", "set kubernetes.kubeconfig"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

@@ -81,7 +81,7 @@ func Decode(value []byte) (Record, error) {
 		err = errors.New("no lease lasts so long")
 	}
 	if err != nil {
-		return Record{}, fmt.Errorf("the value of the role's key makes no sense: %w", err)
+		return Record{}, fmt.Errorf("the value of the role's key is invalid: %w", err)
 	}
 	return r, nil
 }

@@ -60,7 +60,7 @@ func (s *server) Check(ctx context.Context) (warnings []string, err error) {
 				faults = append(faults, fmt.Errorf("nats.url: %s has version %s; the election needs %s or a later one", f.url, f.version, oldest))
 			}
 			if first := reached[0]; fault == nil && f.answered && first.answered && !f.created.Equal(first.created) {
-				faults = append(faults, fmt.Errorf("nats.url: %s and %s are not of one NATS cluster: each would have a bucket, and a master, of its own", first.url, f.url))
+				faults = append(faults, fmt.Errorf("nats.url: %s and %s are not in the same NATS cluster: each would have a bucket, and a master, of its own", first.url, f.url))
 			}
 		}
 	}

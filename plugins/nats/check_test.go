@@ -36,7 +36,7 @@ func TestCheck(t *testing.T) {
 		{name: "a bucket with too few copies", url: sound.URL(), replicas: "3", warning: "nats.replicas: the bucket is kept on 1 of the 3 servers"},
 		{name: "one server of two is away", url: sound.URL() + "," + nobody, replicas: "1", warning: nobody + " cannot be reached: nothing listens there"},
 		{name: "no server", url: nobody, replicas: "1", fault: "nats.url: " + nobody + " cannot be reached"},
-		{name: "servers that do not know each other", url: sound.URL() + "," + other.URL(), replicas: "1", fault: "are not of one NATS cluster"},
+		{name: "servers that do not know each other", url: sound.URL() + "," + other.URL(), replicas: "1", fault: "are not in the same NATS cluster"},
 		{name: "more copies than servers", url: login("all"), replicas: "3", fault: "nats.replicas: the servers cannot keep 3 copies"},
 		{name: "no JetStream", url: bare.URL(), replicas: "1", fault: "nats.url: the servers run without JetStream"},
 		{name: "no login", url: guarded.URL(), replicas: "1", fault: "refuses the login"},

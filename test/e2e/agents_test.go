@@ -391,7 +391,7 @@ func TestUpgradeToABadFile(t *testing.T) {
 	if err := cluster.WriteChecksums(binaries.Lib); err != nil {
 		t.Fatal(err)
 	}
-	refused("ended before it shook hands", "no licence")
+	refused("exited before the handshake", "no licence")
 	if _, err := node.Command(within(t), "plugins", "restart", "audit"); err == nil || !strings.Contains(err.Error(), "it runs: example") {
 		t.Errorf("%v", err)
 	}

@@ -77,7 +77,7 @@ func TestBadPlugin(t *testing.T) {
 		{
 			name:   "a lib folder that everybody may write to",
 			change: func(lib string) error { return os.Chmod(lib, 0o777) },
-			says:   []string{"may be written by everybody", "chmod o-w"},
+			says:   []string{"is writable by all users", "chmod o-w"},
 		},
 		{name: "exits at once", change: script("failover", "exit 3\n"), says: []string{"failover"}},
 		{

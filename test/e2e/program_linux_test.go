@@ -286,10 +286,10 @@ func TestProgramConfiguration(t *testing.T) {
 	}{
 		{"workload.stop.timeout=10s does not fit into the lease: failover.delay 1s x failover.retries 5 = 5s",
 			[]string{"-Dworkload.stop.timeout=10s", "bootstrap.properties", "--", "/bin/true"}},
-		{"cluster.name: a program has no id", []string{"-Dcluster.name=", "bootstrap.properties", "--", "/bin/true"}},
+		{"cluster.name: a cluster that runs a program has no default name", []string{"-Dcluster.name=", "bootstrap.properties", "--", "/bin/true"}},
 		{"-- needs a program", []string{"bootstrap.properties", "--"}},
 		{"workload.ready: is not set", []string{"-Dworkload.promote=SIGUSR1", "bootstrap.properties", "--", "/bin/true"}},
-		{`workload.stop.signal: "SIGNONE" is no signal`, []string{"-Dworkload.stop.signal=SIGNONE", "bootstrap.properties", "--", "/bin/true"}},
+		{`workload.stop.signal: "SIGNONE" is not a signal`, []string{"-Dworkload.stop.signal=SIGNONE", "bootstrap.properties", "--", "/bin/true"}},
 	} {
 		from := node.Log.Len()
 		if err := node.StartArgs(test.args...); err != nil {

@@ -27,10 +27,10 @@ func usualCause(text, line, fault string) string {
 		}
 	}
 	for says, means := range map[string]string{
-		"cannot start any token":         "a tab? YAML is indented with blanks",
+		"cannot start any token":         "a tab? YAML is indented with spaces",
 		"mapping values are not allowed": "is this line indented too far, or is a colon in a text without quotes?",
 		"could not find expected ':'":    "does this line belong to the text above it? Then indent it as far as that",
-		"did not find expected":          "does the indentation of this line, or of one above it, fit those beside it?",
+		"did not find expected":          "check the indentation of this line and of those above it",
 	} {
 		if strings.Contains(fault, says) {
 			return "; " + means

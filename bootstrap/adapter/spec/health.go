@@ -57,7 +57,7 @@ func (r *reader) expectation(n *yaml.Node, path string) *health.Expectation {
 	case e.Deadline == (v["every"] != nil):
 		r.fault(n, path, "want either every or by, such as {every: 1h} or {by: \"06:00\", zone: Europe/Berlin}")
 	case e.Deadline && v["until"] != nil:
-		r.fault(v["until"], path+".until", "does not go with by, which is the end of the period; remove it")
+		r.fault(v["until"], path+".until", "cannot be combined with by, which is the end of the period; remove it")
 	case v["zone"] == nil && (e.Deadline || v["from"] != nil || v["until"] != nil || v["days"] != nil):
 		r.fault(n, path+".zone", "missing; times of day and days need a time zone, such as Europe/Berlin or UTC")
 	}

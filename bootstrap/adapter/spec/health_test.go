@@ -29,7 +29,7 @@ func TestHealthSettings(t *testing.T) {
 		"health: {expect: {every: 1h, days: [mon]}}":                   "expect.zone: missing",
 		"health: {expect: {by: '06:00', zone: Local}}":                 "is not a time zone",
 		"health: {expect: {by: '25:00', zone: UTC}}":                   "want a time of day",
-		"health: {expect: {by: '06:00', until: '07:00', zone: UTC}}":   "does not go with by",
+		"health: {expect: {by: '06:00', until: '07:00', zone: UTC}}":   "cannot be combined with by",
 		"health: {expect: {by: '06:00', days: [], zone: UTC}}":         "days: is empty",
 		"health: {expect: {by: '06:00', days: [weekdays], zone: UTC}}": "\"weekdays\" is not allowed",
 	} {

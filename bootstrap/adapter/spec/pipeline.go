@@ -34,7 +34,7 @@ func (r *reader) pipeline(v values, at *yaml.Node, path string) (restoreFile fun
 	}
 	for _, key := range []string{"consumer", "services", "producer"} {
 		if v[key] != nil {
-			r.fault(v[key], path+"."+key, "stands beside benthos, whose file has it; remove one of them")
+			r.fault(v[key], path+"."+key, "cannot be combined with benthos, whose file defines it; remove one of them")
 			return restoreFile
 		}
 	}
@@ -112,7 +112,7 @@ func (r *reader) sections(v values, root, at *yaml.Node) {
 			r.http = value
 		case key.Value == "tests": // for bootstrap test
 		case ignoredSections[key.Value] != "":
-			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: %s has no meaning in a workflow; here it is %s", r.file, key.Line, key.Value, ignoredSections[key.Value]))
+			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: %s has no meaning in a workflow; it is replaced by %s", r.file, key.Line, key.Value, ignoredSections[key.Value]))
 		default:
 			r.fault(key, clip(key.Value), "unknown section; want input, pipeline, output and resources")
 		}

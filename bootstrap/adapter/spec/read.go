@@ -189,7 +189,7 @@ func (r *reader) component(n *yaml.Node, path string, kind profiler.Kind, place,
 			continue
 		}
 		if slices.Contains(stepKeys, key.Value) {
-			r.fault(key, path+"."+key.Value, "does not belong to the %s; want it beside that, so indent it less", kind)
+			r.fault(key, path+"."+key.Value, "does not belong to the %s; indent it less", kind)
 			continue
 		}
 		types = append(types, key)
@@ -262,7 +262,7 @@ func (r *reader) unknown(key *yaml.Node, path string, allowed []string) {
 	})
 	switch {
 	case path == wholeFile && slices.Contains(adapterKeys(), name):
-		r.fault(key, name, "stands beside adapter; want it below, so indent it further")
+		r.fault(key, name, "belongs below adapter; indent it further")
 	case path == wholeFile:
 		r.fault(key, name, "unknown key; want %s", list(allowed...))
 	case levenshtein.ComputeDistance(name, nearest) <= 1+len(nearest)/5:

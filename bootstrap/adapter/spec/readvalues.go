@@ -79,7 +79,7 @@ func (r *reader) throttle(v values, path string) Throttle {
 	path += ".throttle"
 	own := r.mapping(n, path, "count", "per", "burst")
 	if _, given := own["count"]; own != nil && !given {
-		r.fault(n, path+".count", "missing; want how many messages there may be, such as {count: 100, per: 1s}")
+		r.fault(n, path+".count", "missing; want the number of messages for each interval, such as {count: 100, per: 1s}")
 	}
 	return Throttle{
 		Count: r.number(own, path, "count", 1, 1, maxThrottle), Burst: r.number(own, path, "burst", 1, 1, maxThrottle),

@@ -58,7 +58,7 @@ func (v Variables) Expand() error {
 		if finished, begun := done[name]; finished {
 			return nil
 		} else if begun {
-			return fmt.Errorf("the variable %s is defined by itself", name)
+			return fmt.Errorf("the variable %s refers to itself", name)
 		}
 		done[name] = false
 		size := 0

@@ -57,7 +57,7 @@ func TestInvalidVariableFiles(t *testing.T) {
 		doubling += "\n" + string(rune('b'+i)) + "0=" + strings.Repeat("${"+string(rune('a'+i))+"0}", 2)
 	}
 	for properties, want := range map[string]string{
-		"a=${b}\nb=${a}":     "defined by itself",
+		"a=${b}\nb=${a}":     "refers to itself",
 		doubling:             "has more than",
 		"in=http://host/in":  "neither a path nor a file URL",
 		"password=\\u12 abc": "not a valid properties file",

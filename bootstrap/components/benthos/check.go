@@ -181,8 +181,8 @@ func (r *Runtime) lintFaults(source document.Source, kind Kind, what string, lin
 
 // substitutes has advice on what to use inside of a component of Benthos in place of a registered type.
 var substitutes = map[string]string{
-	"fs":   "; or take file, which is Benthos's own",
-	"cron": "; or take generate, which is Benthos's own, with the schedule as interval",
+	"fs":   "; or use Benthos's file",
+	"cron": "; or use Benthos's generate, with the schedule as interval",
 }
 
 // standaloneFault returns a better reason if the type that Benthos does not know is a registered consumer or producer; else "".
@@ -283,7 +283,7 @@ func unusable(source document.Source, what string, node *yaml.Node) (faults []er
 	for key, value := range document.Within(node) {
 		if slices.Contains(durations, key.Value) && value.Kind == yaml.ScalarNode && value.Value != "" {
 			if _, err := time.ParseDuration(value.Value); err != nil {
-				faults = append(faults, source.Fault(value.Line, "%s: %s: %q is no duration; want 5s, 100ms and the like", what, key.Value, value.Value))
+				faults = append(faults, source.Fault(value.Line, "%s: %s: %q is not a duration; want one such as 5s or 100ms", what, key.Value, value.Value))
 			}
 		}
 		if lacksComponent(key, value) {

@@ -287,7 +287,7 @@ func (h *Handling) readIfGrown(options *component.Config) {
 func (c *ConsumerConfig) CheckArchive(options *component.Config, directory string) {
 	below, err := filepath.Rel(directory, c.Archive.Directory)
 	if err == nil && filepath.IsLocal(below) && (below == "." || c.Recursive && !hidden(filepath.ToSlash(below))) {
-		options.Errorf("archive", "%s is a part of what is consumed; choose a folder elsewhere, or a hidden one", c.Archive.Directory)
+		options.Errorf("archive", "%s is among the folders that the consumer reads; choose a folder elsewhere, or a hidden one", c.Archive.Directory)
 	}
 }
 

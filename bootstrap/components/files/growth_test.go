@@ -150,7 +150,7 @@ func TestFilesThatArePassedOverShowInHealth(t *testing.T) {
 		{"filter: '*.csv'", "A.CSV", "lower case"},
 		{"filter: '*.csv', after: keep", "A.CSV", "lower case"},
 		{"filter: '*.csv'", "a.txt", "no filter takes"},
-		{"", "a.wip", "no claim"},
+		{"", "a.wip", "not claimed"},
 		{"max-size: 1", "a", "too large"},
 		{"filter: '*.csv', exclude: '*.txt'", "a.txt", ""},
 		{"filter: '*.csv', after: keep", "a.txt", ""},

@@ -27,8 +27,8 @@ type cause struct{ what, remedy string }
 var (
 	unmatched = cause{"no filter takes", "Correct `filter`, or add the file to `exclude`."}
 	otherCase = cause{"no filter takes, because upper and lower case differ", "Add a pattern with the other case to `filter`, or to `exclude`."}
-	reserved  = cause{"ends with " + ClaimSuffix + ", but is no claim", "If the file is complete, remove that suffix. Otherwise delete the file."}
-	unusable  = cause{"is a link or a special file, is too large, or has a name that is no path", "Replace the file, or add it to `exclude`."}
+	reserved  = cause{"ends with " + ClaimSuffix + ", but was not claimed by a node", "If the file is complete, remove that suffix. Otherwise delete the file."}
+	unusable  = cause{"is a link or a special file, is too large, or has a name that is not a valid path", "Replace the file, or add it to `exclude`."}
 )
 
 // Neighbours are the open consumers of a process. The zero value is ready for concurrent use.

@@ -141,7 +141,7 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 		config.PlainNames = options.String("number-parts") == "if-equal" && !config.Idempotent
 		config.SharedName = config.PlainNames && !readsContent.MatchString(name)
 	} else if config.IfExists == ExistsAppend {
-		options.Errorf("if-exists", "append wants a name, such as name: 'log-${! now().ts_format(\"2006-01-02\") }.txt'; "+
+		options.Errorf("if-exists", "append needs a name, such as name: 'log-${! now().ts_format(\"2006-01-02\") }.txt'; "+
 			"without one each message has a file of its own")
 	}
 	if options.Has("collect") {

@@ -14,7 +14,7 @@ var (
 	position  = regexp.MustCompile(`(?m)^(\S.*?):(\d+): `)
 	component = regexp.MustCompile(`: (?:consumer|service|producer) \w+: `)
 	// structural matches the errors that no value of a variable corrects.
-	structural = regexp.MustCompile(`unknown (?:option|key|type)|not recognised|unrecognised (?:function|method)| is missing; | is there twice|` +
+	structural = regexp.MustCompile(`unknown (?:option|key|type)|not recognised|unrecognised (?:function|method)| is missing; | is given twice|` +
 		`expected (?:query|line break|function argument|method|end quote|\W)`)
 	// malformed matches the errors that a value has whatever the other values are.
 	malformed      = regexp.MustCompile(`: (?:want|expected) `)

@@ -100,7 +100,7 @@ type Written struct {
 }
 
 // ErrNoKey is returned for a node that joins a cluster without its key.
-var ErrNoKey = errors.New("the key of the cluster is not here")
+var ErrNoKey = errors.New("the cluster key is missing")
 
 // Write writes a configuration. It changes no file that is there.
 func Write(machine Machine, options Options) (Written, error) {
@@ -110,7 +110,7 @@ func Write(machine Machine, options Options) (Written, error) {
 	at := func(name string) string { return filepath.Join(options.Dir, name) }
 	for _, name := range []string{propertiesFile, profilerFile, adapterFile} {
 		if _, err := os.Lstat(at(name)); !errors.Is(err, fs.ErrNotExist) {
-			return Written{}, fmt.Errorf("%s is there already, and nothing was written; edit it, or name another folder with --dir", at(name))
+			return Written{}, fmt.Errorf("%s already exists, and nothing was written; edit it, or name another folder with --dir", at(name))
 		}
 	}
 	network, others, err := choose(machine.Networks, options.Join)

@@ -71,7 +71,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "adapter.yaml"), []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := scaffold.Write(machine, scaffold.Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "adapter.yaml is there already") {
+	if _, err := scaffold.Write(machine, scaffold.Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "adapter.yaml already exists") {
 		t.Errorf("the error is %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "cluster.key")); err == nil {

@@ -35,24 +35,24 @@ func (l *Library) explain(ctx context.Context, p *process, err error) error {
 	cause := context.Cause(ctx)
 	switch {
 	case spoke && !isHandshake(hello):
-		return fmt.Errorf("%sits first line on standard output is %q and not the handshake; a plugin must print nothing there before it calls contract.Serve, and other programs are no plugins (%s)%s",
+		return fmt.Errorf("%sits first line on standard output is %q and not the handshake; a plugin must print nothing there before it calls contract.Serve, and other programs cannot be used as plugins (%s)%s",
 			what, cut(hello, tailWidth), p.ending(), p.output.lastLines())
 	case spoke && explainHandshake(hello) != nil:
 		return fmt.Errorf("%s%w", what, explainHandshake(hello))
 	case errors.Is(cause, errStartTimeout) && spoke:
-		return fmt.Errorf("%sit shook hands but did not answer within plugin.start.timeout=%s%s",
+		return fmt.Errorf("%sit completed the handshake but did not answer within plugin.start.timeout=%s%s",
 			what, l.options.StartTimeout, p.output.lastLines())
 	case errors.Is(cause, errStartTimeout):
-		return fmt.Errorf("%sit did not shake hands within plugin.start.timeout=%s; if the machine is that slow, set a longer one%s",
+		return fmt.Errorf("%sit did not complete the handshake within plugin.start.timeout=%s; if the machine is that slow, set a longer one%s",
 			what, l.options.StartTimeout, p.output.lastLines())
 	case cause != nil:
-		return fmt.Errorf("%sits start was given up: %w", what, cause)
+		return fmt.Errorf("%sits start was cancelled: %w", what, cause)
 	case !spoke && p.started() && p.killedByUs():
-		return fmt.Errorf("%sit closed its standard output before it shook hands%s", what, p.output.lastLines())
+		return fmt.Errorf("%sit closed its standard output before the handshake%s", what, p.output.lastLines())
 	case !spoke && p.started():
-		return fmt.Errorf("%sit ended before it shook hands: %s%s", what, p.ending(), p.output.lastLines())
+		return fmt.Errorf("%sit exited before the handshake: %s%s", what, p.ending(), p.output.lastLines())
 	case spoke && p.started() && !p.killedByUs():
-		return fmt.Errorf("%sit shook hands, and then ended: %s%s", what, p.ending(), p.output.lastLines())
+		return fmt.Errorf("%sit exited after the handshake: %s%s", what, p.ending(), p.output.lastLines())
 	}
 	return fmt.Errorf("%s%w%s", what, err, p.output.lastLines())
 }
@@ -103,11 +103,11 @@ func explainStart(path string, err error) error {
 		return fmt.Errorf("this system (%s/%s) cannot run it: it is %s; build it with GOOS=%s GOARCH=%s",
 			runtime.GOOS, runtime.GOARCH, format(path), runtime.GOOS, runtime.GOARCH)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("this system does not allow to run it (is the folder mounted noexec?): %w", err)
+		return fmt.Errorf("this system does not permit running it (is the folder mounted noexec?): %w", err)
 	case errors.Is(err, fs.ErrNotExist) && isScript:
-		return fmt.Errorf("its first line asks for %q, which is not there", interpreter) // quoted, since it may end with a \r
+		return fmt.Errorf("its first line asks for %q, which does not exist", interpreter) // quoted, since it may end with a \r
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("a loader or interpreter that it needs is not there; build it with CGO_ENABLED=0: %w", err)
+		return fmt.Errorf("a loader or interpreter that it needs is missing; build it with CGO_ENABLED=0: %w", err)
 	case errors.Is(err, syscall.ETXTBSY):
 		return fmt.Errorf("another process is writing to it; put a new version beside it and rename it: %w", err)
 	case errors.Is(err, syscall.EMFILE):

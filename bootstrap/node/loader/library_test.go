@@ -195,17 +195,17 @@ func TestLaunchRefuses(t *testing.T) {
 		"":         {"without a path"},
 		".hidden":  {"without a path"},
 		"notes":    {"is not executable", "chmod +x"},
-		"open":     {"written by everybody", "chmod o-w"},
+		"open":     {"writable by all users", "chmod o-w"},
 		"folder":   {"not a regular file"},
 		"text":     {"cannot run it", "not a program", "GOARCH=" + runtime.GOARCH},
 		"foreign":  {"cannot run it", "S390"},
-		"crash":    {"before it shook hands", "exit status 3", "cannot read my own file"},
+		"crash":    {"before the handshake", "exit status 3", "cannot read my own file"},
 		"panics":   {"panic: no licence", "main_test.go"},
 		"hollow":   {"the file is empty"},
-		"windows":  {`asks for "/bin/sh\r", which is not there`},
+		"windows":  {`asks for "/bin/sh\r", which does not exist`},
 		"shot":     {"killed, and not by this node"},
 		"silent":   {"closed its standard output before"},
-		"brief":    {"shook hands, and then ended: exit status 4", "no licence"},
+		"brief":    {"exited after the handshake: exit status 4", "no licence"},
 		"astray":   {"is a link to /nowhere/at/all"},
 		"endless":  {`"xxx`, "not the handshake"},
 		"garbage":  {`"hello, I am a plugin"`, "not the handshake"},
@@ -257,7 +257,7 @@ func TestLaunchTimesOut(t *testing.T) {
 		_, err := open(t, loader.Options{Dir: lib(t, name), StartTimeout: timeout, Checksums: loader.Off}).Launch(t.Context(), name)
 		return fmt.Sprint(err)
 	}
-	const silent = "did not shake hands within plugin.start.timeout="
+	const silent = "did not complete the handshake within plugin.start.timeout="
 	if err := launch("hang", 100*time.Millisecond); !strings.Contains(err, silent+"100ms") {
 		t.Error(err)
 	}

@@ -119,7 +119,7 @@ func (o *output) lastLines() string {
 	if len(o.tail) == 0 {
 		return ""
 	}
-	return "\nthe last it wrote to standard error:\n    " + strings.Join(o.tail, "\n    ")
+	return "\nits last output on standard error:\n    " + strings.Join(o.tail, "\n    ")
 }
 
 // lines calls each for every line, without its line ending; the slice is valid until each returns. An overlong line is passed in pieces.

@@ -16,7 +16,7 @@ import (
 func TestDeathIsTold(t *testing.T) {
 	library := open(t, loader.Options{Dir: lib(t, "actor"), Checksums: loader.Off})
 	for what, want := range map[string]string{
-		"exit": "exit status 7\nthe last it wrote to standard error:\n    no licence", "panic": "panic: no way out",
+		"exit": "exit status 7\nits last output on standard error:\n    no licence", "panic": "panic: no way out",
 	} {
 		p := launch(t, library, "actor")
 		if err := p.ExitError(); err != nil {

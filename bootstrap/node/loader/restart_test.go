@@ -106,7 +106,7 @@ func TestRestartWithABadFile(t *testing.T) {
 	}
 	refused("has the SHA-256 ")
 	list("agent")
-	refused("ended before it shook hands: exit status 3")
+	refused("exited before the handshake: exit status 3")
 	put(t, dir, "agent", "agent")
 	list("agent")
 	if err := w.supervisor.Restart(t.Context()); err != nil {

@@ -23,7 +23,7 @@ func (f *Folder) find(name string) (string, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if target, err := os.Readlink(path); err == nil {
-			return "", fmt.Errorf("plugin %s: %s is a link to %s, and that is not there", name, path, target)
+			return "", fmt.Errorf("plugin %s: %s is a link to %s, which does not exist", name, path, target)
 		}
 		return "", f.missing(name, path)
 	}
@@ -70,7 +70,7 @@ func checkWritable(path string) error {
 		return err
 	}
 	if isWorldWritable(info) {
-		return fmt.Errorf("%s may be written by everybody (%s), so anybody could choose what runs here; run: chmod o-w %s",
+		return fmt.Errorf("%s is writable by all users (%s), so any of them could replace a plugin; run: chmod o-w %s",
 			path, info.Mode(), path)
 	}
 	return nil

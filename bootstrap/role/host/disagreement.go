@@ -30,7 +30,7 @@ func (e *election) disagreementLocked(now time.Duration) string {
 	}
 	remedy := "give all nodes the same failover.group, failover.port and failover.socket.mode, and let that traffic through each firewall"
 	if e.leased {
-		remedy = "this passes when the servers of the election answer this node again; if it stays, give all nodes the same servers and cluster.name"
+		remedy = "this ends when the servers of the election answer this node again; if it persists, give all nodes the same servers and cluster.name"
 	}
 	return fmt.Sprintf("its mirror reports that %s leads (term %s), but its election receives nothing from that node: %s; separate clusters need a "+
 		"cachesync.port of their own", s.term.Node, s.term, remedy)

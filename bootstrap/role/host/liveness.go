@@ -253,7 +253,7 @@ func (c LivenessConfig) addresses() (listen string, advertise netip.Addr, err er
 	own, advertise, err := c.Own()
 	switch {
 	case err != nil:
-		return "", netip.Addr{}, fmt.Errorf("find the address at which the others reach this node: %w; one in failover.liveness.listen counts, too", err)
+		return "", netip.Addr{}, fmt.Errorf("find the address at which the others reach this node: %w; you can also set it in failover.liveness.listen", err)
 	case c.Listen != "":
 		return c.Listen, advertise, nil
 	case !own.IsValid():

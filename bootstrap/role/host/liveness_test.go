@@ -172,8 +172,8 @@ func TestLivenessAddresses(t *testing.T) {
 		}
 	}
 	for want, cfg := range map[string]host.LivenessConfig{
-		"failover.liveness.listen":                        {Listen: "nonsense"},
-		"no such interface; one in failover.liveness.lis": {Own: func() (a, b netip.Addr, err error) { return a, b, errors.New("no such interface") }},
+		"failover.liveness.listen": {Listen: "nonsense"},
+		"no such interface; you can also set it in failover.liveness.listen": {Own: func() (a, b netip.Addr, err error) { return a, b, errors.New("no such interface") }},
 	} {
 		if _, err := host.ListenLiveness(cfg, "a", "c", nil, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want a word about %s", cfg, err, want)

@@ -76,7 +76,7 @@ func (c Config) Validate() error {
 		name, value, found := strings.Cut(entry, "=")
 		switch {
 		case !found || name == "" || strings.ContainsFunc(name, unicode.IsSpace):
-			fault("workload.env."+name, "is no name of an environment variable")
+			fault("workload.env."+name, "is not a valid name for an environment variable")
 		case strings.ContainsRune(value, 0):
 			fault("workload.env."+name, "the value has a zero byte")
 		case strings.HasPrefix(name, "UNDERSTUDY_"):
@@ -115,7 +115,7 @@ func (c Config) Find() (string, error) {
 func (c Config) CheckDir() error {
 	info, err := os.Stat(c.Dir)
 	if err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is no folder", c.Dir)
+		return fmt.Errorf("%s is not a folder", c.Dir)
 	}
 	return err
 }

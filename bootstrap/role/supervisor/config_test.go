@@ -49,7 +49,7 @@ func TestFitPings(t *testing.T) {
 	}
 	const want = "workload.stop.timeout=3s does not fit into the lease of 9s that failover.ping.interval.seconds and " +
 		"failover.instance.timeout.seconds leave: less 6s for 2 late pings, less 280ms for the kill and the drift of the clocks, " +
-		"leaves 2.72s; want less, or, on all members, pings that come more often"
+		"leaves 2.72s; lower it, or shorten the ping interval on all members"
 	if err := supervisor.FitPings(3*time.Second, interval, lease); err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
@@ -85,7 +85,7 @@ func TestValidate(t *testing.T) {
 		}
 	}
 	good.StopSignal = "SIGSTOP"
-	if err := good.Validate(); err == nil || !strings.Contains(err.Error(), "SIGSTOP ends no program") {
+	if err := good.Validate(); err == nil || !strings.Contains(err.Error(), "SIGSTOP does not stop a program") {
 		t.Error(err)
 	}
 	good.StopSignal = "int"

@@ -63,6 +63,6 @@ func FitPings(stop, interval, lease time.Duration) error {
 	}
 	return fmt.Errorf("workload.stop.timeout=%s does not fit into the lease of %s that failover.ping.interval.seconds and "+
 		"failover.instance.timeout.seconds leave: less %s for %d late pings, less %s for the kill and the drift of the clocks, leaves %s; "+
-		"want less, or, on all members, pings that come more often",
+		"lower it, or shorten the ping interval on all members",
 		stop, lease, lateBeats*interval, lateBeats, margin, max(most, 0))
 }

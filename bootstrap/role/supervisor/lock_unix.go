@@ -61,7 +61,7 @@ func waitForLock(ctx context.Context, f *os.File, prefix string, timeout time.Du
 				return err
 			}
 			if late && boottime.Now() >= deadline+lockSlack {
-				return fmt.Errorf("%s is still locked by a process that this node does not know; end it", f.Name())
+				return fmt.Errorf("%s is still locked by an unknown process; stop that process", f.Name())
 			}
 		}
 		select {

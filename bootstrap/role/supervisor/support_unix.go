@@ -40,9 +40,9 @@ func stopSignal(name string) (syscall.Signal, error) {
 	signal := unix.SignalNum(full)
 	switch signal {
 	case 0:
-		return 0, fmt.Errorf("%q is no signal; want a name, such as SIGTERM or SIGINT", name)
+		return 0, fmt.Errorf("%q is not a signal; want a name, such as SIGTERM or SIGINT", name)
 	case unix.SIGSTOP, unix.SIGCONT, unix.SIGCHLD, unix.SIGTSTP:
-		return 0, fmt.Errorf("%s ends no program; want a signal such as SIGTERM or SIGINT", full)
+		return 0, fmt.Errorf("%s does not stop a program; want a signal such as SIGTERM or SIGINT", full)
 	}
 	return signal, nil
 }

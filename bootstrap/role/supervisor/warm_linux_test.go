@@ -217,7 +217,7 @@ func TestWarmConfigErrors(t *testing.T) {
 		"workload.ready: is not set":         func(c *supervisor.Config) { c.Warm.Ready = nil },
 		"workload.ready: a signal has no":    func(c *supervisor.Config) { c.Warm.Ready = supervisor.Action{"SIGUSR1"} },
 		"cannot confirm SIGUSR2":             func(c *supervisor.Config) { c.Warm.Demote = supervisor.Action{"SIGUSR2"} },
-		`"SIGNONE" is no signal`:             func(c *supervisor.Config) { c.Warm.Promote = supervisor.Action{"SIGNONE"} },
+		`"SIGNONE" is not a signal`:          func(c *supervisor.Config) { c.Warm.Promote = supervisor.Action{"SIGNONE"} },
 		"workload.demote: is not a valid":    func(c *supervisor.Config) { c.Warm.Demote = supervisor.Action{"PUT", "http://"} },
 		"a warm program is always restarted": func(c *supervisor.Config) { c.Restart = supervisor.RestartNever },
 	} {

@@ -189,7 +189,7 @@ func TestNoSuchProgram(t *testing.T) {
 		{filepath.Join(t.TempDir(), "absent"), "", "workload.command:"},
 		{"no-such-program-anywhere", "", "workload.command:"},
 		{os.Args[0], "/nowhere", "workload.dir:"},
-		{os.Args[0], os.Args[0], "is no folder"},
+		{os.Args[0], os.Args[0], "is not a folder"},
 	} {
 		opt.Config.Command, opt.Config.Dir = []string{test.program}, test.dir
 		w := supervisor.New(opt)

@@ -93,8 +93,8 @@ func (s *Sets) Explain(l Lack, claimant Mirror) string {
 		return "its mirror is not in sync with the master " + s.Master + "; it catches up automatically, unless its disk or its connection to " +
 			s.Master + " is slow or has failed"
 	}
-	const hint = "%s %v that was recorded last; one of %v is waited for: start it, or, if none will come back, set failover.unclean=true on the others " +
-		"and restart them, and messages in flight that only these had are lost"
+	const hint = "%s %v that was recorded last; the election waits for one of %v: start it. If none will return, set failover.unclean=true on the others " +
+		"and restart them; that loses the messages in flight that only the missing nodes had"
 	switch l {
 	case LeftOut:
 		return fmt.Sprintf(hint, "its mirror is not in the in-sync set", s.Last, s.awaited(claimant.Node))
@@ -102,8 +102,8 @@ func (s *Sets) Explain(l Lack, claimant Mirror) string {
 		return fmt.Sprintf(hint, "its mirror has lost what it had in the in-sync set", s.Last, s.awaited(claimant.Node))
 	case Behind:
 		best := s.best(claimant)
-		return fmt.Sprintf("the mirror of %s was in a later in-sync set, %v/%d: that node has to lead; if it cannot, repair it, or stop it, and messages in "+
-			"flight that only it had are lost", best.Node, best.Holds.Term, best.Holds.Version)
+		return fmt.Sprintf("the mirror of %s was in a later in-sync set, %v/%d: that node has to lead; if it cannot, repair it, or stop it, which loses the messages in "+
+			"flight that only it had", best.Node, best.Holds.Term, best.Holds.Version)
 	}
 	return ""
 }

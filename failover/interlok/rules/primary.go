@@ -51,7 +51,7 @@ func (m *Machine) mute(why string) {
 // silence explains why the host no longer counts as alive.
 func (m *Machine) silence() string {
 	if m.hostAt == never {
-		return "the host has gone, or has broken with this process"
+		return "the host has exited, or has disconnected from this plugin"
 	}
 	return fmt.Sprintf("the host has been silent for %v", m.now-m.hostAt)
 }

@@ -186,7 +186,7 @@ func (c Config) peerConfig(boot string) (peer.Config, error) {
 	}
 	listen, advertised, err := c.place()
 	if err != nil {
-		return peer.Config{}, fmt.Errorf("find this node's address: %w; one in cachesync.listen counts, too", err)
+		return peer.Config{}, fmt.Errorf("find this node's address: %w; you can also set it in cachesync.listen", err)
 	}
 	p.Advertise = advertised.String()
 	switch {

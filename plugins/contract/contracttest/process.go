@@ -163,7 +163,7 @@ func begin(t testing.TB, path string, further ...string) *rawProcess {
 	select {
 	case p.hello = <-hello:
 	case <-within(t).Done():
-		t.Fatal("it did not shake hands")
+		t.Fatal("it did not complete the handshake")
 	}
 	if p.hello == "" {
 		t.Fatal("it ended, or wrote an empty line, where the handshake should be")

@@ -47,7 +47,7 @@ func Load(path string) (Ring, error) {
 // usable reports why a file cannot be a key file.
 func usable(info fs.FileInfo, path string) error {
 	if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return errors.New("it is no small regular file")
+		return errors.New("it is too large, or not a regular file")
 	}
 	return textfile.CheckPrivate(info, path)
 }
@@ -69,7 +69,7 @@ func explain(err error, path string) error {
 func (r Ring) Create(path string) error {
 	file, err := osfile.CreatePrivate(path)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists already: a key that other nodes use is not thrown away; 'bootstrap keygen --add %s' adds a new one", path, path)
+		return fmt.Errorf("%s exists already: it is not replaced, because other nodes may use its key; 'bootstrap keygen --add %s' adds a new one", path, path)
 	}
 	if err != nil {
 		return fmt.Errorf("key file: %w", err)

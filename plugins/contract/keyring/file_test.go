@@ -20,7 +20,7 @@ func TestLoadIsCareful(t *testing.T) {
 	if err := os.WriteFile(path, bytes.Repeat([]byte("#\n"), 40<<10), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keyring.Load(path); err == nil || !strings.Contains(err.Error(), "small") {
+	if _, err := keyring.Load(path); err == nil || !strings.Contains(err.Error(), "too large") {
 		t.Errorf("too large: %v", err)
 	}
 	if _, err := keyring.Load(t.TempDir()); err == nil {

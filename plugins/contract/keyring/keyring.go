@@ -150,7 +150,7 @@ func Parse(text []byte, name string) (Ring, error) {
 		}
 		for _, other := range ring.keys {
 			if other == key {
-				return Ring{}, fmt.Errorf("%s:%d: the same key stands in the file twice", name, number)
+				return Ring{}, fmt.Errorf("%s:%d: the same key is in the file twice", name, number)
 			}
 		}
 		if len(ring.keys) == MaxKeys {

@@ -95,7 +95,7 @@ type directory map[string]peer
 func (d directory) update(now time.Duration, e Entry) error {
 	var m member
 	if err := json.Unmarshal(e.Value, &m); err != nil || m.Node == "" {
-		return fmt.Errorf("the key %s makes no sense and is ignored: %q", e.Key, e.Value[:min(len(e.Value), 100)])
+		return fmt.Errorf("the key %s is invalid and is ignored: %q", e.Key, e.Value[:min(len(e.Value), 100)])
 	}
 	// A new watch may begin with a lower revision, if the servers have come back with old data.
 	before, known := d[m.Node]

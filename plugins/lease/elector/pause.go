@@ -17,7 +17,7 @@ func (c *campaign) pause(ctx context.Context, on bool) error {
 	c.mu.Lock()
 	if outdated := c.outdatedPeersLocked(); on && len(outdated) > 0 {
 		c.mu.Unlock()
-		return fmt.Errorf("%s is of an older version, which takes over all the same: upgrade it first", outdated[0].NodeID)
+		return fmt.Errorf("%s runs an older version, which ignores a pause: upgrade it first", outdated[0].NodeID)
 	}
 	c.machine.SetPause(on)
 	c.publishLocked()

@@ -52,7 +52,7 @@ func (c *campaign) checkChangeLocked(change contract.MembersChange) error {
 	case change.Remove == c.node:
 		return errors.New("the master cannot remove itself: hand over first")
 	case p.Rules < rosterRules && p.recent(c.clock(), c.timing.TTL):
-		return fmt.Errorf("%s is of an older version, which ignores its removal: stop it first", change.Remove)
+		return fmt.Errorf("%s runs an older version, which ignores its removal: stop it first", change.Remove)
 	}
 	return nil
 }

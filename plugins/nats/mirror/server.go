@@ -115,7 +115,7 @@ func (s *server) explain(err error) error {
 	}
 	switch refusal.ErrorCode {
 	case replicasNotSupported:
-		return fmt.Errorf("%w: this server stands alone; set nats.replicas=1 if the loss of one server may stop the work", err)
+		return fmt.Errorf("%w: this server is not in a cluster; set nats.replicas=1 if the loss of one server may stop the work", err)
 	case maxBytesRequired:
 		return fmt.Errorf("%w: make it with nats stream add %s --subjects=%s --storage=file --replicas=%d --discard=new --max-bytes=10GB --defaults",
 			err, s.config.stream, s.config.subject, s.config.replicas)

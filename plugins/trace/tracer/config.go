@@ -105,7 +105,7 @@ func parseEndpoint(text, protocol string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("endpoint: it is no URL; %s", want) // the error quotes the text, which may have a password
+		return nil, fmt.Errorf("endpoint: it is not a URL; %s", want) // the error quotes the text, which may have a password
 	case u.User != nil:
 		return nil, fmt.Errorf("endpoint: %q has a login; write it as an Authorization header into trace.headers.file", redact.URL(text))
 	case u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "":

@@ -22,7 +22,7 @@ func TestDeafStandby(t *testing.T) {
 		known := deaf.Log.Len()
 		s.eventually(deaf.ID+" says that it is deaf", func() error {
 			for _, line := range deaf.Log.Lines(known) {
-				if strings.Contains(line.Msg, "nothing that it sends is heard here") {
+				if strings.Contains(line.Msg, "its heartbeats do not arrive here") {
 					return nil
 				}
 			}

@@ -41,7 +41,7 @@ func (s Source) Resolve(node *yaml.Node) (*yaml.Node, []error) {
 		case yamltree.Cycle:
 			r.fault(p.Node.Line, "alias *%s contains itself", p.Node.Value)
 		case yamltree.DuplicateKey:
-			r.fault(p.Node.Line, "key %q is there twice", p.Node.Value)
+			r.fault(p.Node.Line, "key %q is given twice", p.Node.Value)
 		case yamltree.BadMerge:
 			r.fault(p.Node.Line, "<< wants a mapping")
 		}

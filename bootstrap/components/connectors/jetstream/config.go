@@ -127,7 +127,7 @@ func readProducerConfig(options *component.Config, env component.Env) ProducerCo
 		checkSubject(options, "subject", text, false)
 	}
 	if config.Fence != "" && config.Static == config.Fence {
-		options.Errorf("fence", "%s is where the messages go; want a subject of its own", config.Fence)
+		options.Errorf("fence", "%s is the subject of the messages; choose a separate one", config.Fence)
 	}
 	return config
 }

@@ -58,7 +58,7 @@ func TestFaults(t *testing.T) {
 		"nothing":       {[]string{"{}"}, []string{"url is missing", "stream is missing", "subject is missing"}},
 		"wildcard":      {[]string{"url: nats://h", "stream: S", "subject: 'a.>'"}, []string{"without wildcards"}},
 		"interpolation": {[]string{"url: nats://h", "stream: S", "subject: 'a.${! meta( }'"}, []string{"subject"}},
-		"fence":         {[]string{"url: nats://h", "stream: S", "subject: a.b", "fence: a.b"}, []string{"a subject of its own"}},
+		"fence":         {[]string{"url: nats://h", "stream: S", "subject: a.b", "fence: a.b"}, []string{"choose a separate one"}},
 		"fence, wild":   {[]string{"url: nats://h", "stream: S", "subject: a.b", "fence: 'a.*'"}, []string{"fence", "wildcards"}},
 		"window":        {[]string{"url: nats://h", "stream: S", "subject: a.b", "duplicate-window: -1s"}, []string{"duplicate-window"}},
 		"metadata":      {[]string{"url: nats://h", "stream: S", "subject: a.b", "metadata: ['[']"}, []string{"metadata"}},

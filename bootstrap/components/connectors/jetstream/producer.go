@@ -260,7 +260,7 @@ func (p *publisher) fits(found jetstream.StreamConfig) error {
 	case p.config.Fence != "" && found.Metadata[metaVersion] == "":
 		return unfit("the server of the stream is older than 2.11, and does not look at the fence: upgrade it, or leave fence out")
 	case p.config.Fence != "" && found.Retention == jetstream.InterestPolicy:
-		return unfit("the stream keeps a message only while a consumer needs it (retention: interest), so the fence would not stay; take limits")
+		return unfit("the stream keeps a message only while a consumer needs it (retention: interest), so the fence would be deleted; use retention: limits")
 	case found.Mirror != nil:
 		return unfit("the stream is a mirror of %s: publish to that", found.Mirror.Name)
 	}

@@ -194,7 +194,7 @@ func (p *puller) fits(found jetstream.ConsumerConfig) error {
 		return unfit("the consumer has ack policy %s; a message must be acknowledged individually, when it is done: make another (--ack=explicit)",
 			found.AckPolicy)
 	case len(want) > 0 && !slices.Equal(filter, want):
-		return unfit("the consumer is for [%s], and subject says [%s]: change one of them, or take another durable",
+		return unfit("the consumer is for [%s], but subject is [%s]: change one of them, or choose another durable",
 			strings.Join(filter, " "), strings.Join(want, " "))
 	}
 	if found.MaxDeliver > 0 {

@@ -129,7 +129,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	if path := options.String("too-large"); path != "" {
 		config.TooLarge = readDirectory(options, dir, "too-large", path)
 		if within(config.Directory, config.TooLarge) && (config.Recursive || config.TooLarge == config.Directory) {
-			options.Errorf("too-large", "%s is a part of what is consumed; want a folder elsewhere", config.TooLarge)
+			options.Errorf("too-large", "%s is among the folders that the consumer reads; want a folder elsewhere", config.TooLarge)
 		} else if config.Stream || config.Records != nil {
 			options.Errorf("too-large", "no file is too large for records or stream; remove it")
 		}

@@ -52,7 +52,7 @@ func TestHostKeysAndLogins(t *testing.T) {
 
 	remotetest.WantError(t, probe(server.NewKey("stranger", "ed25519", ""), fresh, ""), "refused the login", server.User, "the key SHA256:")
 	remotetest.WantError(t, probe(filepath.Join(dir, "no-key"), fresh, ""), "key-file", "no-key")
-	remotetest.WantError(t, probe(server.KeyFile+".pub", fresh, ""), "no private key")
+	remotetest.WantError(t, probe(server.KeyFile+".pub", fresh, ""), "not a private key")
 	locked := server.NewKey("locked", "ed25519", "open sesame")
 	public, err := os.ReadFile(locked + ".pub")
 	remotetest.Must(t, errors.Join(err, os.WriteFile(server.KeyFile+".pub", public, 0o600)))

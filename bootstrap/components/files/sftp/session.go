@@ -72,7 +72,7 @@ func (d *dialer) readKey() (ssh.Signer, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is no private key in OpenSSH or PEM format (convert a PuTTY key with puttygen): %w", d.keyFile, err)
+		return nil, fmt.Errorf("%s is not a private key in OpenSSH or PEM format (convert a PuTTY key with puttygen): %w", d.keyFile, err)
 	}
 	return key, nil
 }

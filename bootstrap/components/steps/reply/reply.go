@@ -54,7 +54,7 @@ func newReply(options *component.Config, _ component.Env) (*reply, error) {
 	}
 	for name := range r.headers {
 		if !isHeader(name) {
-			options.Errorf("headers", "%q is no header that a reply can set", name)
+			options.Errorf("headers", "%q is not a header that a reply can set", name)
 		}
 	}
 	return r, nil
@@ -67,7 +67,7 @@ func isHeader(name string) bool {
 func parseStatus(text string) (int, error) {
 	status, err := strconv.Atoi(text)
 	if err != nil || status < 200 || status > 599 {
-		return 0, fmt.Errorf("%.40q is no status code; want a number from 200 to 599", text)
+		return 0, fmt.Errorf("%.40q is not a status code; want a number from 200 to 599", text)
 	}
 	return status, nil
 }

@@ -34,7 +34,7 @@ func (b *base) TestConnection(ctx context.Context) error {
 	proxy := b.config.proxy
 	if proxy == nil {
 		if proxy, err = http.ProxyFromEnvironment(&http.Request{URL: address}); err != nil {
-			return errors.New("the proxy in the environment is no valid URL") // the error may quote its password
+			return errors.New("the proxy in the environment is not a valid URL") // the error may quote its password
 		}
 	}
 	if b.config.timeout > 0 {

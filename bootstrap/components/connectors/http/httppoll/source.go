@@ -100,7 +100,7 @@ func (s *source) linkTo(next string, from *url.URL) (*url.URL, error) {
 	}
 	link, err := from.Parse(next)
 	if err != nil {
-		return nil, errors.New("the link to the next page is no valid URL") // the error would quote its query
+		return nil, errors.New("the link to the next page is not a valid URL") // the error would quote its query
 	}
 	link.Fragment, link.User = "", nil
 	link.RawQuery = notInQuery.ReplaceAllStringFunc(link.RawQuery, url.PathEscape)
