@@ -78,8 +78,15 @@ var impliedFields = []protoreflect.Name{"who", "of_master", "on", "stop", "remot
 
 // post serves a change. complete fills in the fields that the path implies, and the operator.
 func post[Q, A proto.Message](c changes, needed role, path, summary string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
-	route := openapi.Route{Pattern: "POST " + path, Summary: summary, Request: openapi.Input[Q](impliedFields...), Response: openapi.Output[A]()}
-	c.restricted(route, needed, func(w http.ResponseWriter, r *http.Request, who operator) {
+	c.restricted(changeRoute[Q, A](path, summary), needed, changeHandler(c, path, do, complete))
+}
+
+func changeRoute[Q, A proto.Message](path, summary string) openapi.Route {
+	return openapi.Route{Pattern: "POST " + path, Summary: summary, Request: openapi.Input[Q](impliedFields...), Response: openapi.Output[A]()}
+}
+
+func changeHandler[Q, A proto.Message](c changes, path string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) operatorHandler {
+	return func(w http.ResponseWriter, r *http.Request, who operator) {
 		// The server's timeouts are meant for queries. Extend them, because an upload and a change can take much longer.
 		control, deadline := http.NewResponseController(w), time.Now().Add(changePatience)
 		_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
@@ -94,7 +101,7 @@ func post[Q, A proto.Message](c changes, needed role, path, summary string, do f
 			http.Error(w, "want "+string(request.ProtoReflect().Descriptor().Name())+" as JSON: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		complete(request, who.String()+" over HTTP from "+r.RemoteAddr)
+		complete(request, sender(r, who))
 		_ = control.SetReadDeadline(time.Time{})
 		_ = control.SetWriteDeadline(time.Now().Add(changePatience + time.Minute))
 		ctx, cancel := context.WithTimeout(r.Context(), changePatience)
@@ -102,7 +109,12 @@ func post[Q, A proto.Message](c changes, needed role, path, summary string, do f
 		answer, err := do(ctx, request)
 		c.changed()
 		respond(w, answer, err)
-	})
+	}
+}
+
+// sender names the operator of a request in the log and the audit trail.
+func sender(r *http.Request, who operator) string {
+	return who.String() + " over HTTP from " + r.RemoteAddr
 }
 
 // show serves a message with its content; the query has its id.

@@ -2,6 +2,9 @@ package management
 
 import (
 	"context"
+	"net/http"
+	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,14 +16,21 @@ const (
 	deployPath = "/deploy"
 	// maxDeployBody has room for the largest release that nodes exchange, which has 64 MiB, in base64.
 	maxDeployBody = 86 << 20
+	// refusalInterval is the least time between two audit entries for refusals of one user. The trail has no size limit, and a user without
+	// the right to change anything must not be able to fill the disks.
+	refusalInterval = time.Minute
 )
+
+// RefusalAuditor is a Source that has an audit trail. It is found by assertion.
+type RefusalAuditor interface {
+	// AuditRefusal records a command that was not run.
+	AuditRefusal(ctx context.Context, who, command, reason string)
+}
 
 // serveDeploy adds the path for deployments from other machines. Unless they are allowed, it explains how to allow them.
 func serveDeploy(c changes, source Source, allowed bool) {
 	deploy := func(ctx context.Context, request *controlv1.DeployRequest) (*controlv1.DeployResponse, error) {
 		switch waits := source.Starting(); {
-		case !allowed:
-			return nil, status.Error(codes.PermissionDenied, "this node accepts no deployments over HTTP; set management.deploy=true and restart it")
 		case waits != "":
 			return nil, status.Error(codes.FailedPrecondition, "this node is starting, and cannot do that yet: "+waits)
 		case request.Previous == (len(request.Release) > 0):
@@ -28,6 +38,41 @@ func serveDeploy(c changes, source Source, allowed bool) {
 		}
 		return source.Deploy(ctx, request)
 	}
-	post(c, roleAdministrator, deployPath, "Deploy a release from bootstrap deploy --url, or the previous one; needs management.deploy", deploy,
-		func(r *controlv1.DeployRequest, who string) { r.Who, r.Remote = who, true })
+	route := changeRoute[*controlv1.DeployRequest, *controlv1.DeployResponse](deployPath,
+		"Deploy a release from bootstrap deploy --url, or the previous one; needs management.deploy")
+	route.Role = roleAdministrator.String()
+	gate := &deployGate{source: source, allowed: allowed, audited: map[string]time.Time{}}
+	c.admitted(route, gate.admit, changeHandler(c, deployPath, deploy, func(r *controlv1.DeployRequest, who string) { r.Who, r.Remote = who, true }))
+}
+
+// deployGate decides who may deploy, before the release is read, and audits its refusals.
+type deployGate struct {
+	source  Source
+	allowed bool
+
+	mu sync.Mutex
+	// audited has the time of each user's last entry; guarded by mu.
+	audited map[string]time.Time
+}
+
+func (g *deployGate) admit(r *http.Request, who operator) *refusal {
+	refused := who.require(roleAdministrator)
+	if refused == nil && !g.allowed {
+		refused = &refusal{code: http.StatusForbidden, text: "this node accepts no deployments over HTTP; set management.deploy=true and restart it"}
+	}
+	if auditor, is := g.source.(RefusalAuditor); is && refused != nil && g.claimEntry(who.String()) {
+		auditor.AuditRefusal(r.Context(), sender(r, who), "deploy", refused.text)
+	}
+	return refused
+}
+
+// claimEntry reports whether a user's refusalInterval has passed, and then begins the next one.
+func (g *deployGate) claimEntry(user string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.audited[user]) < refusalInterval {
+		return false
+	}
+	g.audited[user] = time.Now()
+	return true
 }

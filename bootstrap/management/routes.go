@@ -23,13 +23,21 @@ func (rs *routes) open(route openapi.Route, serve http.HandlerFunc) {
 	rs.mux.HandleFunc(route.Pattern, serve)
 }
 
+// operatorHandler serves a client that has logged in.
+type operatorHandler func(http.ResponseWriter, *http.Request, operator)
+
 // restricted adds a path that requires a role.
-func (rs *routes) restricted(route openapi.Route, needed role, serve func(http.ResponseWriter, *http.Request, operator)) {
+func (rs *routes) restricted(route openapi.Route, needed role, serve operatorHandler) {
 	route.Role = needed.String()
+	rs.admitted(route, func(_ *http.Request, who operator) *refusal { return who.require(needed) }, serve)
+}
+
+// admitted adds a path that requires a login, and that admit does not refuse it.
+func (rs *routes) admitted(route openapi.Route, admit func(*http.Request, operator) *refusal, serve operatorHandler) {
 	rs.open(route, func(w http.ResponseWriter, r *http.Request) {
 		who, refused := rs.login.identify(r, true)
 		if refused == nil {
-			refused = who.require(needed)
+			refused = admit(r, who)
 		}
 		if refused != nil {
 			refused.write(w)

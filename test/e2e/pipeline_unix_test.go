@@ -173,6 +173,9 @@ func TestPipelineExample(t *testing.T) {
 			t.Errorf("the audit trail lacks %s:\n%s", entry, trail)
 		}
 	}
+	if !regexp.MustCompile(`deploy: failed .* by viewer-user .*\n +refused: this requires the role`).MatchString(trail) {
+		t.Errorf("the audit trail lacks the refusal of the viewer:\n%s", trail)
+	}
 	stop(t, c.Cluster)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/audit"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/internal/redact"
 	auditv1 "github.com/understudy-ha/understudy/proto/gen/understudy/audit/v1"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -62,6 +63,14 @@ func (s *Service) exchangeAudit(ctx context.Context, request *auditv1.ExchangeAu
 func (s *Service) RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (_ *controlv1.RestartPluginResponse, err error) {
 	defer s.audit(ctx, change(request.Who, "plugins restart "+ShellWord(request.Name)))(&err)
 	return s.node.RestartPlugin(ctx, request)
+}
+
+var _ management.RefusalAuditor = (*Service)(nil)
+
+// AuditRefusal implements management.RefusalAuditor.
+func (s *router) AuditRefusal(ctx context.Context, who, command, reason string) {
+	end := s.trail.Begin(ctx, change(who, command))
+	end(false, auditText("refused: "+reason))
 }
 
 // audit records a change that is about to be made. end records its outcome; it takes a pointer so that it can be deferred.

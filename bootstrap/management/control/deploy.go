@@ -58,15 +58,18 @@ func (s *deployHandler) AcceptDeployments(releases Releases) { s.releases = rele
 
 // Deploy implements management.Source. Once the checks have passed, it continues when the caller disconnects.
 func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployRequest) (*controlv1.DeployResponse, error) {
-	own := s.node.OwnStatus(ctx)
-	if err := s.refusal(own); err != nil {
-		return nil, err
-	}
-	before := s.releases.Record()
 	command := "deploy"
 	if request.DryRun {
 		command += " --dry-run"
 	}
+	own := s.node.OwnStatus(ctx)
+	if err := s.refusal(own); err != nil {
+		if request.Remote {
+			s.AuditRefusal(ctx, request.Who, command, status.Convert(err).Message())
+		}
+		return nil, err
+	}
+	before := s.releases.Record()
 	staged, err := s.releases.Stage(request)
 	if err != nil {
 		if request.Remote {
