@@ -33,11 +33,6 @@ func (l *Loaded) Definition(id string) []Excerpt {
 
 func (l *Loaded) definition(channel, workflow int) (excerpts []Excerpt) {
 	hide, sources := newHider(l), l.Config.Sources
-	for _, text := range l.Referred() { // a setting may repeat a credential that only a mapping reveals as one
-		if isShown(text) {
-			hide.learnText(string(text))
-		}
-	}
 	room := maxDefinition
 	add := func(path, text, withheld string) {
 		text = changeMark.ReplaceAllString(text, "")

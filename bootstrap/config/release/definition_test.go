@@ -50,4 +50,16 @@ func TestDefinition(t *testing.T) {
 			t.Errorf("%s: want %q, its own files and no secret in %s", id, want, got)
 		}
 	}
+
+	// The same role sees the differences between releases.
+	edited := strings.Replace(string(cfg.Sources[0].Text), "Other:", "Renamed:", 1)
+	if err := os.WriteFile("adapter.yaml", []byte(edited), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if cfg, err = spec.Load("adapter.yaml"); err != nil {
+		t.Fatal(err)
+	}
+	if got := Diff(loaded, Capture(cfg)); strings.Contains(got, "hunter2") || !strings.Contains(got, "Renamed") {
+		t.Errorf("want the new header and no secret in %s", got)
+	}
 }

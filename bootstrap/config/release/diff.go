@@ -98,6 +98,11 @@ func newHider(releases ...*Loaded) *hider {
 		for _, source := range l.Config.Sources {
 			h.learn(source)
 		}
+		for _, text := range l.Referred() { // a setting may repeat a credential that only a mapping reveals as one
+			if isShown(text) {
+				h.learnText(string(text))
+			}
+		}
 	}
 	return h
 }
