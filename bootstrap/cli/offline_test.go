@@ -58,6 +58,11 @@ func TestOfflineCheck(t *testing.T) {
 		"secret file":   {service: `mapping: 'root = file("secret").string()'`},
 		"program":       {service: "xsd: {schema: config/order.xsd}", want: "not installed here"},
 		"subprocess":    {service: "subprocess: {name: converter, codec_recv: netstring}"},
+		"env":           {service: `mapping: 'root = content().hash("hmac_sha256", env("SIGNING_KEY"))'`, want: "not set here: SIGNING_KEY"},
+		"env in a file": {service: `mapping: 'from "config/login.blobl"'`, want: "not set here: SHOP_TOKEN"},
+		"null":          {service: `mapping: 'root = content().hash("hmac_sha256", null)'`, code: exitUsage, want: "got null"},
+		"arguments":     {service: `mapping: 'root = "${NAME}".uppercase(1)'`, code: exitUsage, want: "number of arguments"},
+		"lost cache":    {service: "cache: {resource: lost, operator: get, key: '${NAME}'}", code: exitUsage, want: "lost"},
 		"option":        {producer: "sql: {url: '${DB}', statment: x}", code: exitUsage, want: `unknown option "statment"`},
 		"other value":   {consumer: "sql: {url: '${DB}', table: t, poll: often}", code: exitUsage, want: "poll: "},
 		"expression":    {producer: "sql: {url: '${DB}', statement: 'select $1', values: ['this.(']}", code: exitUsage, want: "values: "},
@@ -75,7 +80,7 @@ func TestOfflineCheck(t *testing.T) {
 				cmp.Or(c.consumer, "fs: {directory: inbox}"), cmp.Or(c.service, "noop: {}"), cmp.Or(c.producer, "fs: {directory: outbox}"), c.more)
 			code, out := checkOffline(t, map[string]string{
 				"adapter.yaml": offlineHead + strings.ReplaceAll(workflow, "SERVER", server.Listener.Addr().String()),
-				"broken.blobl": "root = this.nothing()", "order.xsd": "<schema/>",
+				"broken.blobl": "root = this.nothing()", "order.xsd": "<schema/>", "login.blobl": `meta login = "Bearer " + env("SHOP_TOKEN")`,
 			})
 			if code != c.code || !strings.Contains(out, c.want) {
 				t.Errorf("exit code %d, want %d and %q:\n%s", code, c.code, c.want, out)

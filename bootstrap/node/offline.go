@@ -66,6 +66,9 @@ func (c *checkout) withRelease(use func(*release.Loaded) error) {
 	}
 	c.adapter = own.Config
 	c.gaps.Allow(own.NodePaths()...)
+	for _, text := range own.Referred() {
+		c.gaps.AddMapping(string(text))
+	}
 	c.record(err)
 	err = use(own)
 	if err := errors.Join(append(c.faults, err)...); err != nil {

@@ -15,7 +15,9 @@ var (
 	component = regexp.MustCompile(`: (?:consumer|service|producer) \w+: `)
 	// structural matches the errors that no value of a variable corrects.
 	structural = regexp.MustCompile(`unknown (?:option|key|type)|not recognised|unrecognised (?:function|method)| is missing; | is given twice|` +
-		`expected (?:query|line break|function argument|method|end quote|\W)`)
+		`expected (?:query|line break|function argument|method|end quote|\W)|wrong number of arguments|there is no [\w ]+ resource "[^"\d]+"`)
+	// nullValue matches the errors of a mapping that computes with null while it is parsed.
+	nullValue = regexp.MustCompile(`got null|cannot \w+ types .*\bnull\b`)
 	// malformed matches the errors that a value has whatever the other values are.
 	malformed      = regexp.MustCompile(`: (?:want|expected) `)
 	missingFile    = regexp.MustCompile(`no such file or directory|cannot find the (?:file|path) specified`)
@@ -73,6 +75,9 @@ func split(err error) (texts []string) {
 func (g *Gaps) lack(text string) string {
 	if s := g.unknownIn(text); s != nil {
 		return "the value of " + s.key + ", which has a variable"
+	}
+	if len(g.unsetInMappings) > 0 && nullValue.MatchString(text) {
+		return "the mapping, because env() returns null for a variable that is not set here"
 	}
 	if program := missingProgram.FindStringSubmatch(text); program != nil {
 		return "the step that runs " + program[1] + program[2] + ", which is not installed here"

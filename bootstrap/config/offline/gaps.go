@@ -18,6 +18,8 @@ import (
 var (
 	// variable matches a variable without a default.
 	variable = regexp.MustCompile(`\$\{([\w.-]+)(?:\|(\w+))?\}`)
+	// envCall matches a variable that a mapping reads.
+	envCall = regexp.MustCompile(`\benv\(\s*(?:name:\s*)?"([^"]+)"`)
 	// nodeFileKey matches the options that name a key, a certificate or variables. No release contains those files.
 	nodeFileKey = regexp.MustCompile(`[-_]files?$|^variables$`)
 )
@@ -35,6 +37,8 @@ type Gaps struct {
 	settings []setting
 	// standIns has a value for each variable that is not set.
 	standIns map[string]string
+	// unsetInMappings are the variables for which env() returns null. They get no stand-in, because a mapping may expect that.
+	unsetInMappings []string
 	// nodeFiles are the names of files that need not exist here.
 	nodeFiles []string
 }
@@ -86,6 +90,7 @@ func (g *Gaps) add(file, key string, n *yaml.Node) {
 		}
 	}
 	g.settings = append(g.settings, s)
+	g.AddMapping(n.Value)
 	if name, _ := spec.ReplaceVariables(n.Value, g.lookup); nodeFileKey.MatchString(key) && name != "" {
 		g.Allow(name)
 	}
@@ -98,11 +103,24 @@ func (g *Gaps) lookup(name string) (string, bool) {
 	return os.LookupEnv(name)
 }
 
+// AddMapping finds the gaps of a text that may be Bloblang.
+func (g *Gaps) AddMapping(text string) {
+	for _, call := range envCall.FindAllStringSubmatch(text, -1) {
+		if _, set := os.LookupEnv(call[1]); !set {
+			g.unsetInMappings = append(g.unsetInMappings, call[1])
+		}
+	}
+}
+
 // Allow adds files that need not exist here.
 func (g *Gaps) Allow(files ...string) { g.nodeFiles = append(g.nodeFiles, files...) }
 
 // Variables returns the names of the variables that are not set.
-func (g *Gaps) Variables() []string { return slices.Sorted(maps.Keys(g.standIns)) }
+func (g *Gaps) Variables() []string {
+	names := slices.AppendSeq(slices.Clone(g.unsetInMappings), maps.Keys(g.standIns))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // Fill gives the variables stand-in values in the environment of the process, so it must not be called in a node. undo removes them.
 func (g *Gaps) Fill() (undo func()) {
