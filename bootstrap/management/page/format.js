@@ -56,8 +56,10 @@ function xmlTokens(source) {
   return tokens;
 }
 
+const isXML = (source) => /^\s*</.test(source);
+
 // tokensOf throws an error if a text is neither JSON nor XML.
-const tokensOf = (source) => (/^\s*</.test(source) ? xmlTokens(source) : jsonTokens(source));
+const tokensOf = (source) => (isXML(source) ? xmlTokens(source) : jsonTokens(source));
 
 // sortedMembers returns the tokens of JSON with the members of each object in the order of their names.
 function sortedMembers(tokens) {
@@ -87,9 +89,18 @@ export function formatted(source, sorted) {
   }
 }
 
+// withoutIndent returns the text of a token. If that is an element whose children were deleted, their indentation does not become its value.
+function withoutIndent({ text }, replaced) {
+  const [, start, end] = /^(<[^>]*>)\n[ \n]*(<\/[^>]*>)$/.exec(text) || [];
+  return start && replaced.some((token) => token.text === start) ? start + end : text;
+}
+
 // withLayoutOf returns an edited text with the white space of its source, so that nothing but the edits changes. It throws like tokensOf.
 export function withLayoutOf(source, edited) {
   const [head, tail] = [source.slice(0, -source.trimStart().length), source.slice(source.trimEnd().length)];
   const runs = compare(tokensOf(source.trim()), tokensOf(edited), (token) => token.text);
-  return head + runs.flatMap(({ before, after }) => after.map((token, i) => (before[i]?.gap ?? '') + token.text)).join('').trimStart() + tail;
+  // Formatting begins a line with each token of XML. Spaces within a line are therefore content, as between two words with markup.
+  const keepsSpaces = isXML(edited);
+  const gapOf = (token, old) => (keepsSpaces && /^[ \t]+$/.test(token.gap) ? token.gap : old?.gap ?? '');
+  return head + runs.flatMap(({ same, before, after }) => after.map((token, i) => gapOf(token, before[i]) + (same ? token.text : withoutIndent(token, before)))).join('').trimStart() + tail;
 }

@@ -18,6 +18,9 @@ async function check() {
     expect(withLayoutOf(source, want.replace('old', 'new')), source.replace('old', 'new'));
   }
   expect(withLayoutOf('{"a":1,"b":2}\n', '{\n  "b": 2,\n  "c": [\n    3.0\n  ]\n}'), '{"b":2,"c":[3.0]}\n');
+  for (const [source, deleted] of [['<a><p>Dr. <b>Ann</b> <i>Lee</i></p></a>', 'Dr. '], ['<a><b><c>1</c></b><d>\n</d></a>', '<c>1</c>']]) {
+    expect(withLayoutOf(source, formatted(source).replace(deleted, '')), source.replace(deleted, ''));
+  }
   expect(formatted('{"b":[2,1],"a":{}}', true), '{\n  "a": {},\n  "b": [\n    2,\n    1\n  ]\n}');
   const many = 200000;
   for (const other of ['', 'a;b', '{"a":1}\n{"a":2}', '{"a":', '<a><b></a>', '<a>', '<a/>text', '['.repeat(many) + ']'.repeat(many), '<a>'.repeat(many),
