@@ -44,7 +44,7 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) == 1 {
-				request.Text = args[0]
+				request.Text, request.Match = args[0], cmp.Or(request.Match, defaultMatch(output))
 			}
 			if request.SinceUnixNano, err = timeOption("since", since); err != nil {
 				return err
@@ -61,7 +61,7 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&request.Match, "match", "", "`how` TEXT matches: words, substring or exact (default words)")
+	flags.StringVar(&request.Match, "match", "", "`how` TEXT matches: words, substring or exact (default: words as text, exact as JSON)")
 	flags.StringArrayVar(&request.Keys, "key", nil, "a business key, as `NAME=VALUE`; may be repeated")
 	flags.StringVar(&request.File, "file", "", "the `name` of the file, without its folder")
 	flags.StringArrayVar(&request.Ids, "id", nil, "the `id` of a message; may be repeated")
@@ -75,6 +75,14 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 	output.add(cmd)
 	cmd.AddCommand(newHistoryShowCommand(dataDir), newHistoryResendCommand(dataDir), newHistoryEraseCommand(dataDir))
 	return cmd
+}
+
+// defaultMatch is generous with a person, who sees what was found. A script could take another order for the one that it asked about.
+func defaultMatch(output outputFlag) string {
+	if output.json() {
+		return timeline.MatchExact
+	}
+	return timeline.MatchWords
 }
 
 func timeOption(name, text string) (int64, error) {
@@ -94,16 +102,16 @@ func searchHistory(ctx context.Context, dataDir func() (string, error), request 
 	})
 }
 
-// historyID returns the id of the one message that a text names. With whole, the text must match exactly, and must not be a key value
+// historyID returns the id of the one message that a text names. match applies if none matches exactly. With whole, it refuses a key value
 // that stands for only some of the message.
-func historyID(ctx context.Context, dataDir func() (string, error), text string, whole bool) (string, error) {
+func historyID(ctx context.Context, dataDir func() (string, error), text, match string, whole bool) (string, error) {
 	if text == "" {
 		return "", usageError{errors.New("the id is empty")}
 	}
 	const mostListed = 10
 	found, err := searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Match: timeline.MatchExact, Limit: mostListed})
-	if err == nil && len(found.Messages) == 0 && !whole {
-		found, err = searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Limit: mostListed})
+	if err == nil && len(found.Messages) == 0 && match != timeline.MatchExact {
+		found, err = searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Match: match, Limit: mostListed})
 	}
 	if err != nil {
 		return "", err
@@ -140,7 +148,7 @@ func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 		Long: "Prints everything that happened to a message, on all nodes. ID may also be a file name or the value of a business key, if only\n" +
 			"one message has it. If that message has other values of the key too, the outcome for this value comes first.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := historyID(cmd.Context(), dataDir, args[0], false)
+			id, err := historyID(cmd.Context(), dataDir, args[0], defaultMatch(output), false)
 			if err != nil {
 				return err
 			}
@@ -169,7 +177,7 @@ func newHistoryResendCommand(dataDir func() (string, error)) *cobra.Command {
 			"duplicate. The workflow needs the setting history: payloads. ID is as for show, but must match exactly. A key value is refused\n" +
 			"if the message has other values of that key too: the copy is always the whole message.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := historyID(cmd.Context(), dataDir, args[0], true)
+			id, err := historyID(cmd.Context(), dataDir, args[0], timeline.MatchExact, true)
 			if err != nil {
 				return err
 			}

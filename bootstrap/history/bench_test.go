@@ -115,7 +115,7 @@ func BenchmarkSearch(b *testing.B) {
 	b.Run("words", func(b *testing.B) {
 		defer reportProcessorTime(b)()
 		for number := 4711; b.Loop(); number++ { // the result of the last scan is kept
-			if found, _ := findAll(b, h, &historyv1.SearchHistoryRequest{Text: fmt.Sprint("PO-", number)}); len(found) != 1 {
+			if found, _ := findAll(b, h, &historyv1.SearchHistoryRequest{Text: fmt.Sprint("PO-", number), Match: "words"}); len(found) != 1 {
 				b.Fatal(found)
 			}
 		}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"testing"
@@ -20,7 +21,7 @@ func TestSearchAsPeopleType(t *testing.T) {
 	}
 	check := func(q *historyv1.SearchHistoryRequest, want ...string) {
 		t.Helper()
-		q.Limit, q.Workflow = 1, "w"
+		q.Limit, q.Workflow, q.Match = 1, "w", cmp.Or(q.Match, "words")
 		got, _ := findAll(t, h, q)
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
@@ -46,6 +47,9 @@ func TestSearchAsPeopleType(t *testing.T) {
 		must(t, h.store.Load().Maintain())
 	}
 	check(&query{Text: "4711"}, "a", "b")
+	if got, _ := findAll(t, h, &query{Text: "4711"}); len(got) > 0 { // as failed drop --match searches
+		t.Errorf("a search that does not ask for words finds %q", got)
+	}
 	_, err := h.Erase(t.Context(), &historyv1.EraseHistoryRequest{Key: "order=PO-4711"})
 	must(t, err)
 	check(&query{Text: "4711"}, "b")

@@ -171,7 +171,7 @@ func (h *History) Show(ctx context.Context, request *historyv1.ShowHistoryReques
 			return
 		}
 		out.Message, out.Events = timeline.Merge(records)
-		value := timeline.PatternOf(&historyv1.SearchHistoryRequest{Text: request.Value}).Value(out.Message.Keys)
+		value := timeline.PatternOf(&historyv1.SearchHistoryRequest{Text: request.Value, Match: timeline.MatchWords}).Value(out.Message.Keys)
 		out.Message.Item = itemOf(view, records, "", value)
 		out.Related, _ = related.run(ctx, view)
 		until := out.Message.UpdatedUnixNano

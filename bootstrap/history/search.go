@@ -145,7 +145,7 @@ func (s *search) chooseTerms() {
 		var ids map[string]bool
 		ids, s.terms = idTerms(q.Ids)
 		s.filter, s.mayMatch = store.OfMessages(ids), func(*historyv1.Record) bool { return true }
-	case q.Text != "" && q.Match == timeline.MatchExact:
+	case q.Text != "" && cmp.Or(q.Match, timeline.MatchExact) == timeline.MatchExact:
 		byText(q.Text)
 	case q.File != "":
 		byText(q.File)

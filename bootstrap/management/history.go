@@ -24,7 +24,7 @@ func serveHistory(rs *routes, source Source) {
 		Pattern: "GET /history", Summary: "Search the history", Response: openapi.Output[*historyv1.SearchHistoryResponse](),
 		Query: []openapi.Parameter{
 			{Name: "q", Meaning: "A text to search for"},
-			{Name: "match", Meaning: "How q matches: words (the default), substring or exact"},
+			{Name: "match", Meaning: "How q matches: exact (the default), words or substring"},
 			{Name: "key", Meaning: "A business key as NAME=VALUE; requires the role viewer", Repeated: true},
 			{Name: "id", Meaning: "The id of a message", Repeated: true},
 			{Name: "file", Meaning: "The name of a file"},

@@ -73,8 +73,13 @@ func TestNightCall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	awaitOutcome(t, standby, "delivered", "147110")
-	awaitOutcome(t, standby, "failed", "po-4711")
+	awaitOutcome(t, standby, "delivered", "147110", "--match=words")
+	awaitOutcome(t, standby, "failed", "po-4711", "--match=words")
+	for _, command := range []string{"history 4711", "failed list --match po-4711"} {
+		if out, err := master.Command(within(t), strings.Fields(command+" -o json")...); err != nil || strings.Contains(out, "a.json") {
+			t.Errorf("%s gives a script an order with another key: %s, %v", command, out, err)
+		}
+	}
 
 	browser.open(logged(t, standby, "page", "probes are answered"))
 	checkFormatting(browser)
@@ -188,9 +193,9 @@ func TestStepsOfOneOrder(t *testing.T) {
 		}
 		return response.Body.Close()
 	})
-	awaitOutcome(t, node, "delivered", "317")
+	awaitOutcome(t, node, "delivered", "PO-317")
 	var got []string
-	for _, e := range askJSON(t, node, &historyv1.ShowHistoryResponse{}, "history", "show", "317", "--steps").Events {
+	for _, e := range askJSON(t, node, &historyv1.ShowHistoryResponse{}, "history", "show", "PO-317", "--steps").Events {
 		for _, c := range e.Contents {
 			got = append(got, fmt.Sprintf("%s %s %d/%d %.32s", e.Step, c.Kind, len(c.Parts), c.TotalParts, c.Parts[0].Content))
 		}

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
-// The values of SearchHistoryRequest.Match. The default is MatchWords.
+// The values of SearchHistoryRequest.Match. The default is MatchExact, because commands and scripts change what they find.
 const (
 	MatchWords     = "words"
 	MatchSubstring = "substring"
@@ -25,7 +26,7 @@ type Pattern struct {
 
 // PatternOf returns the Pattern of a request.
 func PatternOf(q *historyv1.SearchHistoryRequest) Pattern {
-	return Pattern{text: q.Text, lower: strings.ToLower(q.Text), match: q.Match, withKeys: !q.WithoutKeys}
+	return Pattern{text: q.Text, lower: strings.ToLower(q.Text), match: cmp.Or(q.Match, MatchExact), withKeys: !q.WithoutKeys}
 }
 
 // Finds reports whether the pattern matches the id, the file name or a business key of a message.

@@ -31,13 +31,13 @@ function draw(context, found) {
     loginHint('see business keys, and to search by them'), warnings(found.warnings),
     found.match === 'substring' && found.messages.length > 0 && paragraph('notice info', 'These messages may have ', name(parameters.q), ' only inside a longer word or number.'),
     found.messages.length ? summariesTable(found.messages) : empty('No message was found.', parameters.q && ' The search covers business keys, file names and ids.'),
-    element('div', { class: 'pager' }, parameters.cursor && link('history', filters, 'Newest'), found.cursor && link('history', { ...filters, match: found.match, cursor: found.cursor }, 'Older')));
+    element('div', { class: 'pager' }, parameters.cursor && link('history', filters, 'Newest'), found.cursor && link('history', { ...filters, match: parameters.q && found.match, cursor: found.cursor }, 'Older')));
 }
 
 // load looks inside words and numbers if no message has the text as a whole one.
 async function load({ parameters }) {
   const search = async (match) => ({ ...await get('history', { ...filtersOf(parameters), match, cursor: parameters.cursor }), match });
-  const found = await search(parameters.match);
+  const found = await search(parameters.match || 'words');
   const isNowhere = found.messages.length === 0 && !found.cursor && !parameters.cursor;
   return parameters.q && !parameters.match && isNowhere ? search('substring') : found;
 }

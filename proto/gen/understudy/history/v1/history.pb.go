@@ -793,7 +793,7 @@ type SearchHistoryRequest struct {
 	Cursor string `protobuf:"bytes,11,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// text does not match business keys. Set for clients without a login.
 	WithoutKeys bool `protobuf:"varint,12,opt,name=without_keys,json=withoutKeys,proto3" json:"without_keys,omitempty"`
-	// How text matches: words (the default), substring or exact.
+	// How text matches: exact (the default), words or substring.
 	Match         string `protobuf:"bytes,13,opt,name=match,proto3" json:"match,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
