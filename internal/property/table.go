@@ -85,7 +85,7 @@ func nodeSection() Section {
 				Note: "Set it when the address is on a network: [requests for other names](../operate/security.md#host-names) are then refused. The probes answer every name.",
 			},
 			{
-				Key: "management.deploy", Type: Bool, Default: "false", Example: "true", Users: []string{Host},
+				Key: "management.deploy", Type: Bool, Default: "false", Users: []string{Host},
 				Help: "Whether this node accepts `bootstrap deploy --url` from other machines.",
 				Note: "Every administrator who can log in can then run programs on all nodes.",
 			},
