@@ -79,7 +79,7 @@ func (a *activityKeeper) sample() {
 		if _, done := counted[w.Stats]; !done {
 			c, latency := w.Stats.Counts(), w.Stats.Latency.Times()
 			counted[w.Stats] = activity.Counts{
-				activity.Received: c.Received, activity.Produced: c.Produced, activity.Filtered: c.Filtered, activity.Failed: c.Failed,
+				activity.Received: c.DistinctReceived, activity.Produced: c.Produced, activity.Filtered: c.Filtered, activity.Failed: c.DistinctFailed,
 				activity.Errors: w.Stats.Errors(), activity.Finished: latency.Count, activity.Nanos: uint64(latency.Total),
 			}
 			a.log.Add(now, w.Workflow, counted[w.Stats].Minus(a.counted[w.Stats]))

@@ -8,7 +8,7 @@ import (
 // maxReturns bounds Returns, because not every sender tries again.
 const maxReturns = 10_000
 
-// Returns has the ids of the messages that have failed and gone back to their source. Such a message counts as received and as failed once,
+// Returns has the ids of the messages that have failed and gone back to their source. The console counts such a message once,
 // however often it is redelivered. It is safe for concurrent use.
 type Returns struct {
 	// size is that of ids. It spares the messages of a healthy workflow the lock.

@@ -24,7 +24,7 @@ type Workflow struct {
 	Returns Returns
 
 	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
-	returned, refused, plannedWaits                                               atomic.Uint64
+	returned, refused, plannedWaits, distinctReceived, distinctFailed             atomic.Uint64
 
 	working     atomic.Int64
 	parts       [flow.Fates]atomic.Uint64
@@ -50,6 +50,8 @@ type Counts struct {
 	// Produced messages are with the receiver; Filtered ones were ended by a service; Failed ones failed at least once, whatever became
 	// of them; Duplicates had been done before.
 	Produced, Filtered, Failed, Duplicates uint64
+	// DistinctReceived and DistinctFailed are Received and Failed without the redeliveries of messages that went back to their source.
+	DistinctReceived, DistinctFailed uint64
 	// Diverted messages went to an on-error producer or back to their source after a failure.
 	Diverted uint64
 	// Of those that went back to their source, Refused have failed because of their content, and Returned for another reason.
@@ -102,9 +104,10 @@ func (w *Workflow) Began() time.Time {
 // Delivered counts a message from the source.
 func (w *Workflow) Delivered(id string, now time.Time) {
 	if !w.Returns.Has(id) {
-		w.received.Add(1)
-		w.hour.add(now)
+		w.distinctReceived.Add(1)
 	}
+	w.received.Add(1)
+	w.hour.add(now)
 	w.lastMessage.Store(now.UnixNano())
 }
 
@@ -164,8 +167,9 @@ func (w *Workflow) Observe(id string, n *flow.Note) {
 	case flow.NoteFiltered:
 		w.filtered.Add(1)
 	case flow.NoteFailed:
+		w.failed.Add(1)
 		if !w.Returns.Has(id) {
-			w.failed.Add(1)
+			w.distinctFailed.Add(1)
 		}
 	case flow.NoteRepeat:
 		w.duplicates.Add(1)
@@ -232,6 +236,7 @@ func (w *Workflow) Counts() Counts {
 		Slices: w.times.list(), LastHour: w.hour.list(time.Now()), Unconnected: w.unconnected.Load(),
 		Diverted: w.diverted.Load(), LastMessage: w.LastMessage(),
 		Returned: w.returned.Load(), Refused: w.refused.Load(), PlannedWaits: w.plannedWaits.Load(),
+		DistinctReceived: w.distinctReceived.Load(), DistinctFailed: w.distinctFailed.Load(),
 	}
 	if text := w.lastError.Load(); text != nil {
 		c.LastError = *text
