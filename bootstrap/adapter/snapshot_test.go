@@ -19,12 +19,12 @@ type countingCodec struct {
 	broken  bool
 }
 
-func (c *countingCodec) Marshal(batches []ports.Batch, format ports.FormatVersion) ([]byte, error) {
+func (c *countingCodec) MarshalUpTo(batches []ports.Batch, format ports.FormatVersion, limit int64, spare int) ([]byte, error) {
 	c.encoded++
 	if c.broken {
 		return nil, errors.New("it has no form")
 	}
-	return c.codec.Marshal(batches, format)
+	return c.codec.MarshalUpTo(batches, format, limit, spare)
 }
 
 // unmirrored runs messages a, b, ... of a workflow without a mirror, to the end of its input.

@@ -63,7 +63,7 @@ func TestOfflineCheck(t *testing.T) {
 		"null":          {service: `mapping: 'root = content().hash("hmac_sha256", null)'`, code: exitUsage, want: "got null"},
 		"arguments":     {service: `mapping: 'root = "${NAME}".uppercase(1)'`, code: exitUsage, want: "number of arguments"},
 		"lost cache":    {service: "cache: {resource: lost, operator: get, key: '${NAME}'}", code: exitUsage, want: "lost"},
-		"option":        {producer: "sql: {url: '${DB}', statment: x}", code: exitUsage, want: `unknown option "statment"`},
+		"option":        {producer: "sql: {url: '${DB}', sentence: x}", code: exitUsage, want: `unknown option "sentence"`},
 		"other value":   {consumer: "sql: {url: '${DB}', table: t, poll: often}", code: exitUsage, want: "poll: "},
 		"expression":    {producer: "sql: {url: '${DB}', statement: 'select $1', values: ['this.(']}", code: exitUsage, want: "values: "},
 		"wrong url":     {service: "http: {url: nowhere}", producer: "http: {url: '${SHOP}'}", code: exitUsage, want: "url: "},

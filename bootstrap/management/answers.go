@@ -98,7 +98,7 @@ func serveAnswers(rs *routes, source HTTPSource, takeovers openapi.Body) (change
 				http.Error(w, status.Convert(err).Message(), http.StatusServiceUnavailable)
 				return
 			}
-			writeJSON(w, http.StatusOK, text)
+			writeJSON(w, text)
 		})
 	}
 	return func() {
@@ -123,13 +123,12 @@ func render(result proto.Message, forOperator bool) ([]byte, error) {
 
 // writeJSON writes a response with headers that keep browsers from reinterpreting it or sharing it with other pages, because it may quote
 // senders' text.
-func writeJSON(w http.ResponseWriter, code int, text []byte) {
+func writeJSON(w http.ResponseWriter, text []byte) {
 	header := w.Header()
 	header.Set("Content-Type", "application/json")
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	w.WriteHeader(code)
 	_, _ = w.Write(text)
 }
 

@@ -136,7 +136,7 @@ func respond(w http.ResponseWriter, answer proto.Message, err error) {
 		http.Error(w, status.Convert(err).Message(), httpCode(err))
 		return
 	}
-	writeJSON(w, http.StatusOK, text)
+	writeJSON(w, text)
 }
 
 // httpCode is the HTTP status for an error of a Source.

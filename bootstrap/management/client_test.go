@@ -21,7 +21,7 @@ func TestClientRefusesAddresses(t *testing.T) {
 func TestClientAtAnotherServer(t *testing.T) {
 	for want, handler := range map[string]http.HandlerFunc{
 		"307":         http.RedirectHandler("/elsewhere", http.StatusTemporaryRedirect).ServeHTTP,
-		"like a node": func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, []byte(`{"ok": true}`)) },
+		"like a node": func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, []byte(`{"ok": true}`)) },
 		"no response": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 	} {
 		if _, err := clientOf(t, handler, "old").Status(t.Context(), false); err == nil || !strings.Contains(err.Error(), want) {

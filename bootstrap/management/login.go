@@ -155,7 +155,7 @@ func serveLogin(rs *routes) {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
-		writeJSON(w, http.StatusOK, append(text, '\n'))
+		writeJSON(w, append(text, '\n'))
 	}
 	rs.open(openapi.Route{
 		Pattern: "GET /login", Summary: "The user of the session", Response: openapi.Value[state](),

@@ -72,6 +72,6 @@ func serveDescription(rs *routes, version string) {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
-		writeJSON(w, http.StatusOK, text)
+		writeJSON(w, text)
 	})
 }

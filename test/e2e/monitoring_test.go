@@ -52,7 +52,7 @@ func program(t *testing.T, name, debian string) string {
 }
 
 // background runs a program until the test ends.
-func background(t *testing.T, path string, args ...string) *exec.Cmd {
+func background(t *testing.T, path string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
@@ -80,7 +80,6 @@ func background(t *testing.T, path string, args ...string) *exec.Cmd {
 			t.Logf("%s said:\n%s", filepath.Base(path), output.String())
 		}
 	})
-	return cmd
 }
 
 // TestAlertRules: promtool finds the rules sound, and their own tests pass.

@@ -48,7 +48,7 @@ func (s service) checkPrefetched(ctx context.Context, parts []part) {
 func TestPrefetchedLookups(t *testing.T) {
 	used := 0
 	for i := range cmp.Or(*schedules, 60) {
-		drawn, p := newPlan(*firstSeed+uint64(i)), newGroupPlan(table, "map", 20)
+		drawn, p := newPlan(*firstSeed+i), newGroupPlan(table, "map", 20)
 		p.Seed, p.Ahead, p.Faults, p.Events = 2*drawn.Seed, true, drawn.Faults/4, map[int]string{}
 		for call, event := range drawn.Events {
 			if event != "deploy" {

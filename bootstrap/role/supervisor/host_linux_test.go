@@ -215,6 +215,11 @@ func TestNewLifeEndsOrphans(t *testing.T) {
 	if err := h.cmd.Process.Signal(unix.SIGSTOP); err != nil { // so that it cannot act
 		t.Fatal(err)
 	}
+	eventually(t, "all threads of the host have stopped", func() bool {
+		var info unix.Siginfo
+		err := unix.Waitid(unix.P_PID, h.cmd.Process.Pid, &info, unix.WSTOPPED|unix.WNOHANG|unix.WNOWAIT, nil)
+		return err == nil && info.Signo != 0
+	})
 	if err := unix.Kill(h.shim, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
