@@ -237,7 +237,19 @@ func TestWaitingFileCountsOnce(t *testing.T) {
 	})
 	shop.down.Store(false)
 	awaitOutcome(t, node, "delivered", "a.json")
-	if w := askJSON(t, node, &controlv1.StatusResponse{}, "status").Workflows[0]; w.Received != 1 || w.Failed != 1 || w.Produced != 1 {
-		t.Errorf("the counts are %v", w)
+	if w := askJSON(t, node, &controlv1.StatusResponse{}, "status").Workflows[0]; w.Received < 3 || w.Failed < 2 || w.Produced != 1 {
+		t.Errorf("the status does not count each delivery: %v", w)
 	}
+	control, err := node.Control()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer control.Close()
+	eventually(t, "the console counts one message", func() error {
+		activity, err := control.Activity(within(t))
+		if w := activity.GetWorkflows()["orders"]; err == nil && (w.GetReceived() != 1 || w.GetFailed() != 1 || w.GetProduced() != 1) {
+			return fmt.Errorf("its counts are %v", w)
+		}
+		return err
+	})
 }

@@ -96,3 +96,8 @@ func (c *Control) Status(ctx context.Context) (*controlv1.StatusResponse, error)
 
 // Close ends the connection.
 func (c *Control) Close() error { return c.conn.Close() }
+
+// Activity returns the counts that the console shows.
+func (c *Control) Activity(ctx context.Context) (*controlv1.ActivityResponse, error) {
+	return c.client.Activity(ctx, &controlv1.ActivityRequest{})
+}
