@@ -32,7 +32,7 @@ func (s *FileStore) LoadFormat() (uint32, error) {
 func (s *FileStore) SaveFormat(forms uint32) error {
 	s.inPlace = forms >= slotsFormat
 	failures := []error{s.saveJSON("format", forms)}
-	for name := range s.slotted {
+	for name := range s.slotted() {
 		data, err := durable.ReadFile(s.path(name))
 		if err == nil {
 			err = s.replace(name, data)

@@ -47,9 +47,9 @@ type Saved struct {
 // FileStore is a Store in a folder: the files "term", "vote", "pause", "nodes", "master", "boots", "format" and "addresses".
 type FileStore struct {
 	folder string
-	// slotted are the files that a takeover waits for, by name. They have slots if inPlace is set, which follows the format version.
-	slotted map[string]*durable.SlotFile
-	inPlace bool
+	// A takeover waits for these files. They have slots if inPlace is set, which follows the format version.
+	term, vote, master *durable.SlotFile
+	inPlace            bool
 }
 
 // OpenFileStore makes the folder if it does not exist.
@@ -57,10 +57,8 @@ func OpenFileStore(folder string) (*FileStore, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("folder for the election's files: %w; check data.dir and its permissions", err)
 	}
-	s := &FileStore{folder: folder, slotted: map[string]*durable.SlotFile{}}
-	for _, name := range []string{"term", "vote", "master"} {
-		s.slotted[name] = durable.NewSlotFile(s.path(name))
-	}
+	s := &FileStore{folder: folder}
+	s.term, s.vote, s.master = durable.NewSlotFile(s.path("term")), durable.NewSlotFile(s.path("vote")), durable.NewSlotFile(s.path("master"))
 	forms, err := s.LoadFormat() // the node reports the error
 	s.inPlace = err == nil && forms >= slotsFormat
 	return s, nil
@@ -159,9 +157,14 @@ func (s *FileStore) saveJSON(name string, value any) error {
 
 func (s *FileStore) path(name string) string { return filepath.Join(s.folder, name) }
 
+// slotted returns the files that can have slots, by name.
+func (s *FileStore) slotted() map[string]*durable.SlotFile {
+	return map[string]*durable.SlotFile{"term": s.term, "vote": s.vote, "master": s.master}
+}
+
 func (s *FileStore) replace(name string, data []byte) error {
 	var err error
-	switch file := s.slotted[name]; {
+	switch file := s.slotted()[name]; {
 	case file == nil:
 		err = durable.WriteFile(s.path(name), data)
 	case s.inPlace:

@@ -8,8 +8,8 @@ import (
 // Change is the effect of one log entry on its message. It is all that a store needs to stay equal to the table.
 type Change struct {
 	Position cluster.Position
-	// Op and Excerpt are those of the log entry.
-	Op      cluster.Op
+	// Op and Excerpt are those of the log entry, which must not be modified. Only a store that keeps a log needs them.
+	Op      *cluster.Op
 	Excerpt logentry.Excerpt
 	// MessageID is empty if the entry concerns no message.
 	MessageID string
@@ -49,7 +49,7 @@ func (c *Change) Size() int {
 
 // Changed returns the effect of op, which must be the operation applied last.
 func (t *Table) Changed(op *cluster.Op) Change {
-	c := Change{Position: t.position, Op: *op, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len(), Freed: t.freed}
+	c := Change{Position: t.position, Op: op, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: t.entries.len(), Freed: t.freed}
 	switch op.Kind {
 	case cluster.OpTermBegun:
 		seals := t.seals

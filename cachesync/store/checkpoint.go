@@ -35,7 +35,7 @@ type state struct {
 }
 
 func (d *difference) add(c *ledger.Change) {
-	d.bytes += c.Op.Size() + len(c.Receipt)
+	d.bytes += c.Size() + len(c.Receipt)
 	d.position, d.inFlight = c.Position, c.InFlight
 	if c.Seals != nil {
 		d.seals = c.Seals

@@ -57,7 +57,7 @@ func (s *Store) appendLog(changes []ledger.Change) error {
 	for len(changes) > 0 {
 		first := changes[0].Position
 		for len(changes) > 0 && changes[0].Position.Term == first.Term {
-			s.packer.Add(&changes[0].Op, changes[0].Excerpt)
+			s.packer.Add(changes[0].Op, changes[0].Excerpt)
 			changes = changes[1:]
 		}
 		value, err := (&mirrorv1.StoredGroup{First: first.Proto(), Group: s.packer.Pack()}).MarshalVT()
