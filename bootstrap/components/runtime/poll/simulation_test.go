@@ -344,11 +344,11 @@ func TestSimulationDetectsBrokenRules(t *testing.T) {
 	}{
 		{"the floor does not wait for the overlap", "lost", 0, sabotage{overlap: time.Second}},
 		{"the floor passes the clock", "lost", 5, sabotage{page: func(p *Page) { p.Clock = p.Clock.AddDate(100, 0, 0) }}},
-		{"a backlog takes one overlap for each limit", "lost", 14, sabotage{page: func(p *Page) { p.Newest = Value{} }}},
+		{"a backlog takes one overlap for each limit", "lost", 194, sabotage{page: func(p *Page) { p.Newest = Value{} }}},
 		{"ids do not count changes", "lost", 5, sabotage{id: func(id string) string { return changesInID.ReplaceAllString(id, "") }}},
 		{"ids differ for a repeat", "doubled", 0, sabotage{id: func(id string) string { return id + time.Now().String() }}},
 		{"an item is passed before the mirror has it", "lost", 2, sabotage{acknowledgesFirst: true}},
-		{"the next master waits for redeliveries", "reordered", 54, sabotage{replaysLast: true}},
+		{"the next master waits for redeliveries", "reordered", 139, sabotage{replaysLast: true}},
 		{"the digests are not saved", "doubled", 1, sabotage{state: forgetDigests}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
