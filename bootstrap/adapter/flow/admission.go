@@ -75,7 +75,8 @@ func Delivered(p *Policy, a Arrival, content *payload.Payload, known *Known) *Me
 	if known.Status == NotWaiting {
 		return m.startWith(m.accept)
 	}
-	return m.startWith(func() { m.recognize(a.Parts, known) })
+	waiting := *known // or every message would allocate it
+	return m.startWith(func() { m.recognize(a.Parts, &waiting) })
 }
 
 // Untaken begins with a delivery that no worker takes, because the workflow stops. With keep, the source cannot deliver it again, and the

@@ -149,7 +149,7 @@ func (f *recordFile) cut(batch int) (*recordMessage, error) {
 		}
 		skipped := !record.Last && slices.ContainsFunc(f.skip, func(done [2]int64) bool { return done[0] <= m.to && m.to < done[1] })
 		if len(m.records) > 0 && (skipped || record.Fault != nil) {
-			f.held = &record
+			f.held = new(record)
 			break
 		}
 		m.beforeLast = m.sum

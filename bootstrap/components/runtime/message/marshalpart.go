@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -62,37 +63,38 @@ func (m *encodedMeta) size() int { return sizeOfBytes(len(m.key)) + 2 + sizeOfBy
 
 // marshalMetadata returns the metadata in the order of its keys.
 func marshalMetadata(message *service.Message) ([]byte, error) {
-	var first [16]encodedMeta // a slice to which the walk appends would be on the heap
-	var further []encodedMeta
-	count, size := 0, 0
+	list := metaLists.Get().(*[]encodedMeta)
+	all, size := (*list)[:0], 0
+	defer func() {
+		clear(all)
+		*list = all
+		metaLists.Put(list)
+	}()
 	err := message.MetaWalkMut(func(key string, value any) error {
 		if err := checkContainer(value); err != nil {
 			return err
 		}
 		meta := marshalMeta(message, key, value)
 		size += sizeOfBytes(meta.size())
-		if count < len(first) {
-			first[count] = meta
-			count++
-		} else {
-			further = append(further, meta)
-		}
+		all = append(all, meta)
 		return nil
 	})
-	all := slices.Grow(first[:count], len(further))
-	all = append(all, further...)
-	sorted := make([]*encodedMeta, 0, 16) // pointers are cheaper to move
+	order := make([]int, 0, 32) // indexes are cheaper to move
 	for i := range all {
-		sorted = append(sorted, &all[i])
+		order = append(order, i)
 	}
-	slices.SortFunc(sorted, func(a, b *encodedMeta) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(order, func(a, b int) int { return strings.Compare(all[a].key, all[b].key) })
 	data := make([]byte, 0, size)
-	for _, meta := range sorted {
+	for _, i := range order {
+		meta := &all[i]
 		data = appendBytes(appendLength(data, partMeta, meta.size()), metaKey, meta.key)
 		data = appendBytes(appendNumber(data, metaKind, uint32(meta.kind)), metaValue, meta.value)
 	}
 	return data, err
 }
+
+// metaLists has the scratch space of marshalMetadata, which is larger than a small message.
+var metaLists = sync.Pool{New: func() any { return new([]encodedMeta) }}
 
 // marshalMeta writes a NaN or an infinity as text.
 func marshalMeta(message *service.Message, key string, value any) encodedMeta {

@@ -90,9 +90,15 @@ func (s *State) Acknowledge(offset int64) { s.Forget(offset, offset+1) }
 
 // Forget removes the open records with from <= offset < to, for example because compaction has removed them.
 func (s *State) Forget(from, to int64) {
-	if from < to {
-		s.open = slices.Delete(s.open, s.search(from), s.search(to))
+	if from >= to {
+		return
 	}
+	first, end := s.search(from), s.search(to)
+	if first == 0 { // the usual case, which need not move the other records
+		s.open = s.open[end:]
+		return
+	}
+	s.open = slices.Delete(s.open, first, end)
 }
 
 // Confine adapts the state to a log that has only the offsets from start to end.
