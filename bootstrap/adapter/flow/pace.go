@@ -29,6 +29,10 @@ type Pace struct {
 	Step, Obstacle string
 }
 
+// PreparesNext reports whether the next group may pass its services while a group is written. Lookups may not: whether they read what the
+// workflow writes is checked for one group at a time.
+func (p Pace) PreparesNext() bool { return p.RunsAhead && !p.LooksAhead }
+
 // Conditions are what the pace depends on besides the configuration. Some producers know their capabilities only once they are connected.
 type Conditions struct {
 	Grouping               ports.Grouping

@@ -29,6 +29,7 @@ func (w *worker) share(t *task) (followers []*task) {
 	if pace.RunsAhead && t.place != nil && w.loop.queue.len() > 0 {
 		w.putDown(t)
 		group, members = w.recruit(group, pace)
+		w.recruited = members
 		defer w.attach(t)
 	} else if t.notesFirst() {
 		t.produceWithNote()
@@ -39,7 +40,9 @@ func (w *worker) share(t *task) (followers []*task) {
 	}
 	endsLater := func(t *task) bool { return t.isEnding() && !t.group.endedEarly }
 	if w.commit(slices.DeleteFunc(slices.Clone(group[:members]), endsLater)...); pace.Groups {
-		w.produceGroup(group[:members], pace)
+		// The other workers of a pool prepare the next group themselves. A task that goes on alone must not be overtaken.
+		preparesNext := pace.PreparesNext() && w.loop.Workflow.Config.Pool == 1 && members > 1 && members == len(group)
+		w.produceGroup(group[:members], pace, preparesNext)
 	}
 	t.setScope()
 	return group[1:]
@@ -71,6 +74,11 @@ func (t *task) joinsGroup() bool {
 		t.checkCredentials(w.Credentials.readBy[w.Producer.ID], t.payload.Batches()...) == nil
 }
 
+// continuesGroup reports whether the services of later tasks may run before this prepared task has its outcome.
+func (t *task) continuesGroup(pace flow.Pace) bool {
+	return t.isEnding() || t.joinsGroup() && t.group.fits(pace)
+}
+
 // notesFirst reports whether the task is about to make its only write, before which the producer will commit a note.
 func (t *task) notesFirst() bool {
 	l := t.loop
@@ -92,8 +100,9 @@ func (w *worker) recruit(group []*task, pace flow.Pace) (_ []*task, members int)
 			if time.Since(began) >= maxPreparation {
 				break
 			}
-			// A round trip at most doubles the group. That bounds its time, and the lookups in vain if the group ends early.
-			fetched = w.prefetch(min(len(group), room-len(group)), pace)
+			// A round trip is no larger than this group or half of the previous one. That bounds its time, and the lookups in vain if the
+			// group ends early.
+			fetched = w.prefetch(min(max(len(group), w.recruited/2), room-len(group)), pace)
 		} else if time.Since(began) >= maxWithPrefetched {
 			break
 		}
@@ -101,7 +110,8 @@ func (w *worker) recruit(group []*task, pace flow.Pace) (_ []*task, members int)
 		if t == nil {
 			break
 		}
-		if group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.payload.Batches()); !t.isEnding() && (!t.joinsGroup() || !t.group.fits(pace)) {
+		group, bytes, batches = append(group, t), bytes+t.size(), batches+len(t.payload.Batches())
+		if !t.continuesGroup(pace) {
 			return group, len(group) - 1
 		}
 	}
@@ -165,7 +175,7 @@ func writesOf(group []*task, pace flow.Pace) (writes []*write) {
 }
 
 // produceGroup makes the next writes of tasks in one call, and gives each task its results. It leaves a single write to its task.
-func (w *worker) produceGroup(group []*task, pace flow.Pace) {
+func (w *worker) produceGroup(group []*task, pace flow.Pace, preparesNext bool) {
 	if len(group) > 1 { // an order for any of them interrupts the call
 		for _, t := range group {
 			t.claim.Carry(t, w.cancel)
@@ -187,7 +197,11 @@ func (w *worker) produceGroup(group []*task, pace flow.Pace) {
 			return
 		}
 	}
-	w.call(writes)
+	if preparesNext {
+		w.callAndPrepare(writes, pace)
+	} else {
+		w.call(writes)
+	}
 	for _, one := range writes {
 		if !errors.Is(one.err, ports.ErrNotAttempted) {
 			one.group.written = append(one.group.written, one)

@@ -84,6 +84,24 @@ func (q *queue) pop(onlyAhead bool) (t *task, closed bool) {
 	return t, closed
 }
 
+// awaitReadAhead waits for a task, and reports whether that is read ahead. It returns false once ctx has ended, or if no task will come.
+func (q *queue) awaitReadAhead(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		q.mu.Lock()
+		waits := len(q.tasks) == 0 && !q.closed
+		readAhead := len(q.tasks) > 0 && q.tasks[0].place != nil
+		q.mu.Unlock()
+		if !waits {
+			return readAhead
+		}
+		select {
+		case <-q.filled:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
 func (q *queue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -42,6 +42,8 @@ type worker struct {
 	slot chan struct{}
 	// prefetched is empty except while the worker recruits a group, so no write and no retry comes between a lookup and its use.
 	prefetched map[lookup]prefetched
+	// recruited is the size of its previous group.
+	recruited int
 }
 
 // withWorker makes the calling goroutine a worker during do.
