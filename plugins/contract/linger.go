@@ -36,20 +36,11 @@ func lingerFromEnvironment() (l Linger, ok bool) {
 	return l, err == nil && l.DataDir != "" && l.HostPID == os.Getppid()
 }
 
-// exitPoll is how often the parent's process id is read while the host is exiting.
-const exitPoll = 200 * time.Microsecond
-
-// resign waits until the host and its programs have exited, and then lets the election resign. After an error the lease expires as usual.
+// resign is called when the host has exited. It waits until the host's programs have exited too, and then lets the election resign. After
+// an error the lease expires as usual.
 func (l Linger) resign(election Survivor) error {
 	ctx, cancel := context.WithTimeout(context.Background(), l.Timeout)
 	defer cancel()
-	// The kernel gives this process another parent when the last thread of the host has exited.
-	for os.Getppid() == l.HostPID {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		time.Sleep(exitPoll)
-	}
 	if err := shimlock.Await(ctx, l.DataDir); err != nil {
 		return err
 	}

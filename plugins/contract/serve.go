@@ -80,23 +80,28 @@ The bootstrap starts it, talks to it over gRPC and ends it.
 // parentPoll is how often the parent's process id is looked at when there is no pipe to wait on.
 const parentPoll = time.Second
 
-// exitWithParent exits this process when the host has exited or crashed. An Understudy host holds standard input open, so the kernel closes
-// it on any system. Under a test or a debugger, a changed parent process id signals the exit, except on Windows. An election that may
-// linger resigns first.
+// awaitHostExit returns nil when no thread of the host runs any more. An Understudy host never closes the standard input of a running
+// plugin, so only the kernel does, on any system. Under a test or a debugger, a changed parent process id signals the exit, except on
+// Windows. That id changes only after all the host's files are closed, which can take 20 ms longer.
+func awaitHostExit() error {
+	if os.Getenv(EnvParentWatch) == "stdin" {
+		_, err := io.Copy(io.Discard, os.Stdin)
+		return err
+	}
+	for parent := os.Getppid(); os.Getppid() == parent; {
+		time.Sleep(parentPoll)
+	}
+	return nil
+}
+
+// exitWithParent exits this process when the host has exited or crashed. An election that may linger resigns first.
 func exitWithParent(p Plugin, logger *slog.Logger) {
 	election, survives := p.Failover.(Survivor)
 	linger, lingers := lingerFromEnvironment()
 	if survives && lingers {
 		signal.Ignore(syscall.SIGPIPE) // A log line would end the process once the host no longer reads them.
 	}
-	if os.Getenv(EnvParentWatch) == "stdin" {
-		_, _ = io.Copy(io.Discard, os.Stdin)
-	} else {
-		for parent := os.Getppid(); os.Getppid() == parent; {
-			time.Sleep(parentPoll)
-		}
-	}
-	if survives && lingers {
+	if err := awaitHostExit(); err == nil && survives && lingers {
 		_ = linger.resign(election) // No process reads the log any more. The other nodes report the cause of the takeover.
 	}
 	logger.Error("the host is gone, ending")

@@ -398,9 +398,12 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/role/host"},
-		ours:     []string{"bootstrap/role/fitness", "bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/component", "plugins/contract"},
-		third:    []string{"golang.org/x/sys/...", "golang.org/x/sync/...", "github.com/cenkalti/backoff/v5"},
-		why:      "the host's life is told over small interfaces of its own; package node fills them",
+		ours: []string{
+			"bootstrap/role/fitness", "bootstrap/adapter/...", "bootstrap/role/gate", "bootstrap/role/supervisor", "profiler", "plugins/component", "plugins/contract",
+			"internal/closeorder",
+		},
+		third: []string{"golang.org/x/sys/...", "golang.org/x/sync/...", "github.com/cenkalti/backoff/v5"},
+		why:   "the host's life is told over small interfaces of its own; package node fills them",
 	},
 	{
 		packages: []string{"bootstrap/role/supervisor"},
@@ -508,7 +511,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/node/loader/..."},
-		ours:     []string{"plugins/contract/...", "profiler", "internal/pipe"},
+		ours:     []string{"plugins/contract/...", "profiler", "internal/pipe", "internal/closeorder"},
 		third: []string{
 			"github.com/hashicorp/...", "google.golang.org/grpc/...", "golang.org/x/sys/...", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate",
 		},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-plugin/runner"
 
+	"github.com/understudy-ha/understudy/internal/closeorder"
 	"github.com/understudy-ha/understudy/internal/pipe"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -128,7 +129,12 @@ func (p *process) run(started chan<- error) {
 	reading.Go(func() { p.output.readStderr(pipes.ours.stderr) })
 	started <- nil
 
+	// Standard input must stay open until the plugin has exited: a lingering plugin takes its end as proof that this process has exited.
+	release, err := closeorder.Early(pipes.ours.stdin, closeorder.Connection)
 	p.reap()
+	if err == nil { // otherwise a crash would only have been detected later
+		release()
+	}
 	close(p.exited)
 	_ = pipes.ours.stdin.Close() // the guard's end, where the group has not been killed
 	p.guarded()

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/understudy-ha/understudy/bootstrap/node/loader"
+	"github.com/understudy-ha/understudy/internal/closeorder"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -206,4 +207,34 @@ func stopped(t *testing.T, pid int) bool {
 		}
 	}
 	return true
+}
+
+// The end of standard input reports a crash of the host, so the kernel must close it before the files that are slow to close.
+func TestStandardInputClosesEarly(t *testing.T) {
+	p, err := open(t, loader.Options{Dir: lib(t, "actor"), Checksums: loader.Off}).Launch(t.Context(), "actor")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdin, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", p.PID))
+	if err != nil {
+		t.Fatal(err)
+	}
+	hasDuplicate := func() bool {
+		for fd := closeorder.Connection; fd < closeorder.Listener; fd++ {
+			if file, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd)); file == stdin {
+				return true
+			}
+		}
+		return false
+	}
+	for deadline := time.Now().Add(startTimeout); !hasDuplicate(); { // the launch does not wait for it
+		if time.Now().After(deadline) {
+			t.Fatal("standard input has no high descriptor")
+		}
+	}
+	p.Kill("the test")
+	<-p.Exited()
+	if hasDuplicate() {
+		t.Error("the high descriptor outlives the plugin")
+	}
 }

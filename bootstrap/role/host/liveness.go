@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/role/gate"
+	"github.com/understudy-ha/understudy/internal/closeorder"
 	"github.com/understudy-ha/understudy/internal/portlist"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -102,7 +103,7 @@ func listenLiveness(cfg LivenessConfig, node, cluster string, g *gate.Gate, log 
 
 func serveLiveness(listener net.Listener, at contract.Liveness, hello func() string, log *slog.Logger) *liveness {
 	l := &liveness{listener: listener, at: at, hello: hello, log: log, done: make(chan struct{})}
-	l.release = l.closeEarly(listener, listenerFrom)
+	l.release = l.closeEarly(listener, closeorder.Listener)
 	l.running.Go(l.serve)
 	return l
 }
@@ -113,7 +114,7 @@ func (l *liveness) closeEarly(socket any, from int) (release func()) {
 	if !ok {
 		return func() {}
 	}
-	release, err := closeEarly(kernel, from)
+	release, err := closeorder.Early(kernel, from)
 	if err != nil {
 		l.log.Debug("a crash of this process may be noticed some milliseconds later", "error", err)
 		return func() {}
@@ -180,7 +181,7 @@ func (l *liveness) serve() {
 			}
 		default:
 			failing = false
-			w := &watching{Conn: conn, release: sync.OnceFunc(l.closeEarly(conn, connectionsFrom))}
+			w := &watching{Conn: conn, release: sync.OnceFunc(l.closeEarly(conn, closeorder.Connection))}
 			if l.admit(w) {
 				l.running.Go(func() { l.talk(w) })
 			}
