@@ -58,10 +58,11 @@ func why(m *controlv1.FailedMessage) string {
 	return m.ErrorStep + ": " + m.Error
 }
 
-// short is the first line of a text, cut to what fits on a screen. An error begins with where it happened, and ends with the reason.
+// short is the first line of a text, cut to what fits on a screen. An error begins with where it happened, and ends with the reason,
+// or with a remedy after the reason. So the head is long enough for a place and a reason.
 func short(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
-	const head, tail, leastCut = 60, 100, 40
+	const head, tail, leastCut = 160, 100, 40
 	if len(text) <= head+tail+leastCut {
 		return text
 	}
@@ -132,6 +133,9 @@ func printFailedMessage(w io.Writer, r *controlv1.ShowFailedResponse) error {
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(w, "warning:", warning)
+	}
+	if m.PossibleDuplicate && !m.Held {
+		fmt.Fprintln(w, "note: edited content gets a new key, so a receiver that has the original can take it as a second message; check there first")
 	}
 	return printParts(w, r.Parts, r.Truncated, "the folder has it", "the folder has it whole")
 }

@@ -248,14 +248,31 @@ func TestFailedListOfAStandby(t *testing.T) {
 
 // A list has no room for a whole error: the end of it is what helps.
 func TestShortKeepsTheReason(t *testing.T) {
-	got := short("producer: a/c/w/producer: write /data/" + strings.Repeat("ü", 100) + "/x: no space left on device\nmore")
-	if !strings.HasPrefix(got, "producer: a/c/w/producer: ") || !strings.HasSuffix(got, "/x: no space left on device") || len(got) > 163 || !utf8.ValidString(got) {
+	got := short("producer: a/c/w/producer: write /data/" + strings.Repeat("ü", 200) + "/x: no space left on device\nmore")
+	if !strings.HasPrefix(got, "producer: a/c/w/producer: ") || !strings.HasSuffix(got, "/x: no space left on device") || len(got) > 263 || !utf8.ValidString(got) {
 		t.Errorf("got %q", got)
 	}
 }
 
+func TestShortKeepsTheReasonBeforeARemedy(t *testing.T) {
+	const reason = `consumer: /srv/partners/prices/a.csv, record 3: line 4, column price: "n/a" is not a number`
+	if got := short(reason + strings.Repeat("; correct the cell", 20)); !strings.HasPrefix(got, reason) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestShowNamesTheRiskOfAnEdit(t *testing.T) {
+	for _, written := range []bool{false, true} {
+		var out strings.Builder
+		err := printFailedMessage(&out, &controlv1.ShowFailedResponse{Message: &controlv1.FailedMessage{PossibleDuplicate: written}})
+		if err != nil || strings.Contains(out.String(), "as a second message") != written {
+			t.Errorf("a receiver may have it: %t; got %s, %v", written, out.String(), err)
+		}
+	}
+}
+
 func TestShortCutsBetweenWords(t *testing.T) {
-	if words := strings.Repeat("seven77 ", 24); short(words) != words {
+	if words := strings.Repeat("seven77 ", 36); short(words) != words {
 		t.Errorf("cut to save a few letters: %q", short(words))
 	}
 	if cut := short(strings.Repeat("seven77 ", 50)); strings.Trim(strings.ReplaceAll(cut, "seven77", ""), " ") != "..." {

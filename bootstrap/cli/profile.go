@@ -110,9 +110,9 @@ func printSteps(t io.Writer, p *controlv1.WorkflowProfile) {
 		fmt.Fprintln(t, idle)
 	}
 	if p.OneAtATime != "" && p.ReadsAhead {
-		fmt.Fprintln(t, "receives in groups, but works one message at a time:", p.OneAtATime)
+		fmt.Fprintln(t, "receives in groups, but each worker takes one message at a time:", p.OneAtATime)
 	} else if p.OneAtATime != "" {
-		fmt.Fprintln(t, "works one message at a time:", p.OneAtATime)
+		fmt.Fprintln(t, "each worker takes one message at a time:", p.OneAtATime)
 	}
 }
 

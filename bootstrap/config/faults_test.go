@@ -16,10 +16,10 @@ func TestFaults(t *testing.T) {
 		want    []string
 	}{
 		{"no file", files{"adapter.yaml": ""}, config.Options{}, []string{
-			"bootstrap.properties: not found; looked for DIR/bootstrap.properties, DIR/config/bootstrap.properties; create it, it may be empty, or name another file as the last argument",
+			"bootstrap.properties: not found; looked for DIR/bootstrap.properties, DIR/config/bootstrap.properties; run the command in the node's folder, set up a node with bootstrap init, or name another file as the last argument",
 		}},
 		{"a file that is named and not there", props(), config.Options{File: "/none/x.properties"}, []string{
-			"/none/x.properties: not found; looked for /none/x.properties; create it, it may be empty, or name another file as the last argument",
+			"/none/x.properties: not found; looked for /none/x.properties; run the command in the node's folder, set up a node with bootstrap init, or name another file as the last argument",
 		}},
 		{"a folder", files{"bootstrap.properties/": "", "adapter.yaml": ""}, config.Options{}, []string{
 			"bootstrap.properties: is a directory; want a properties file",

@@ -39,7 +39,7 @@ func (l *loader) readFiles() {
 		l.readFile(path, 0)
 	} else if !l.offline || l.file != DefaultFile {
 		l.faultAt(place{source: fromFile, file: l.file}, "", "not found; looked for %s; "+
-			"create it, it may be empty, or name another file as the last argument", strings.Join(looked, ", "))
+			"run the command in the node's folder, set up a node with bootstrap init, or name another file as the last argument", strings.Join(looked, ", "))
 	}
 
 	first := ""

@@ -91,7 +91,7 @@ func (i *Identity) of(batch *message.Batch) (string, error) {
 	var id string
 	switch value := object["id"].(type) {
 	case nil:
-		return "", errors.New("there is none")
+		return "", errors.New("the result is null")
 	case string:
 		id = value
 	case []byte:
@@ -108,7 +108,7 @@ func (i *Identity) of(batch *message.Batch) (string, error) {
 		return "", fmt.Errorf("it is %T, want a text or a number", value)
 	}
 	if id == "" {
-		return "", errors.New("it is empty")
+		return "", errors.New("the result is empty")
 	}
 	return component.ShortID(id), nil
 }
@@ -158,8 +158,8 @@ func (c *Identified) Identify(delivery *ports.Delivery) error {
 		c.log.Warn("a message has no id by message-id: if it is redelivered, it counts as a new message", "component", c.spec.Path, "error", err)
 	case delivery.Fault == nil:
 		delivery.Fault = &component.ExplainedError{Reason: "it has no id", Err: component.Content(fmt.Errorf(
-			"message-id gives the message no id, so a repeat would not be recognised: %w; a retry delivers it, and without-id: accept "+
-				"lets such messages pass", err))}
+			"message-id gives the message no id, so a repeat would not be recognised: %w; a retry skips this check, and "+
+				"without-id: accept turns it off", err))}
 	}
 	return nil
 }

@@ -61,7 +61,8 @@ func choose(networks []Network, join netip.Addr) (network Network, others []Netw
 			slices.ContainsFunc(virtual, func(prefix string) bool { return strings.HasPrefix(n.Interface, prefix) })
 	})
 	if len(outward) == 0 {
-		return Network{}, nil, errors.New("this machine has no network connection: no interface with an IPv4 or IPv6 address is up")
+		return Network{}, nil, errors.New("this machine has no network connection: connect it to the network of the other nodes; " +
+			"loopback, link-local addresses and the interfaces of containers do not count")
 	}
 	want4 := slices.ContainsFunc(outward, func(n Network) bool { return n.Address.Is4() })
 	if join.IsValid() {
