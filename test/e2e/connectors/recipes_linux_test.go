@@ -33,7 +33,7 @@ func TestRecipes(t *testing.T) {
 		"soap":     trySOAP,
 		"workbook": tryWorkbook, "price-list": tryPriceList,
 		"matching": tryMatching, "daily-file": tryDailyFile, "buffer": tryBuffer,
-		"ordered-calls": tryOrderedCalls,
+		"ordered-calls": tryOrderedCalls, "changed-prices": tryChangedPrices,
 	}
 	if pages, err := os.ReadDir(recipePages); err != nil || len(pages) != len(trials)+1 {
 		t.Fatalf("want an index and %d recipes, got %v, %v", len(trials), pages, err)
@@ -140,6 +140,26 @@ func tryNewRows(r *recipe) {
 	r.awaitFailed("Unprocessable")
 	r.run(psql("update shipments set state = 'lost', updated_at = now() - interval '1 minute' where id = 7001")) // as in a late commit
 	api.await(r.block("result") + "\n" + `{"shipment":7001,"state":"lost"}`)
+}
+
+func tryChangedPrices(r *recipe) {
+	api := &stalledAPI{t: r.t}
+	r.launch("API_URL=" + r.serve(func(w http.ResponseWriter, request *http.Request) {
+		body, err := io.ReadAll(request.Body)
+		if err != nil || strings.Contains(string(body), ":-") {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			return
+		}
+		api.record(request.Header, string(body))
+	}))
+	r.deliver()
+	r.deliver()
+	r.deliver("0.30", "0.35")
+	r.deliver() // a price that returns to an earlier value is a change
+	r.deliver("0.30", "-1")
+	r.awaitFailed("Unprocessable")
+	api.await(r.block("result") + "\n" + r.edited("result", "0.30", "0.35") + "\n" + r.block("result"))
+	r.await(psql("select price from shop_prices where sku = '00417'"), "0.30")
 }
 
 func tryNightlyExport(r *recipe) {
