@@ -144,6 +144,7 @@ func tryNewRows(r *recipe) {
 
 func tryChangedPrices(r *recipe) {
 	api := &stalledAPI{t: r.t}
+	var up atomic.Bool
 	r.launch("API_URL=" + r.serve(func(w http.ResponseWriter, request *http.Request) {
 		body, err := io.ReadAll(request.Body)
 		if err != nil || strings.Contains(string(body), ":-") {
@@ -151,6 +152,9 @@ func tryChangedPrices(r *recipe) {
 			return
 		}
 		api.record(request.Header, string(body))
+		if !up.Swap(true) {
+			w.WriteHeader(http.StatusBadGateway)
+		}
 	}))
 	r.deliver()
 	r.deliver()
