@@ -316,3 +316,11 @@ func TestTryAWorkflowThatWritesToAQueue(t *testing.T) {
 	w.expect("try,accept,order.json", exitOK, "queue", "4711")
 	w.expectNoEffects()
 }
+
+func TestSettingsFindColumnsInAnyLetterCase(t *testing.T) {
+	w := newWorkbench(t)
+	w.write("adapter.yaml", `adapter: {id: a, compatibility: "0.6", channels: [{workflows: [{id: prices, order-by: this.sku, message-id: this.line,
+  track: {sku: this.sku}, consumer: {fs: {directory: in, records: csv}}, producer: {fs: {directory: out}}}]}]}`)
+	w.write("prices.csv", "SKU,Line\nA-17,4\n")
+	w.expect("try,prices,prices.csv", exitOK, "order-by: A-17", "message-id gives 4")
+}

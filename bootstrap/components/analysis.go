@@ -160,7 +160,11 @@ func (a *analyzer) identity(s *steptree.Step) (*benthos.Identity, error) {
 	if aliases && !hasValue(s.Options, "batch", "", "1") && document.Value(s.Options, "records") != nil {
 		return nil, a.source(s.File).Fault(s.MessageID.Line, "message-id: it applies to each record, but batch makes one message of several; remove batch")
 	}
-	return benthos.ParseIdentity(a.source(s.File), s.MessageID, aliases)
+	identity, err := benthos.ParseIdentity(a.source(s.File), s.MessageID, aliases)
+	if err != nil || !aliases { // an error quotes the expression as it was written, and the ids that receivers have stored must not change
+		return identity, err
+	}
+	return benthos.ParseIdentity(a.source(s.File), a.withColumns(s, s.MessageID), aliases)
 }
 
 // namesItsMessages reports whether the ids of a consumer must stay its own, so that a message-id becomes an alias.

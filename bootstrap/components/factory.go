@@ -196,7 +196,9 @@ func (f *Factory) Producer(spec ports.Spec) (ports.Producer, error) {
 
 // Tracker implements ports.Factory.
 func (f *Factory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
-	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.analyzer.sourceOf(f.Steps(consumer)), f.secrets.HideCredentials)
+	step := f.Steps(consumer)
+	consumer.Track, consumer.OrderBy = f.analyzer.withColumns(step, consumer.Track), f.analyzer.withColumns(step, consumer.OrderBy)
+	tracker, faults := track.New(f.analyzer.source(consumer.File), consumer, f.analyzer.sourceOf(step), f.secrets.HideCredentials)
 	return tracker, f.secrets.Error(errors.Join(faults...))
 }
 

@@ -27,6 +27,21 @@ func (a *analyzer) withOrigin(s *steptree.Step) *yaml.Node {
 	return &node
 }
 
+// withColumns returns a setting of a workflow, such as order-by or track, whose expressions find the columns of the consumer's CSV rows in
+// any letter case. A missing column stays null, which each setting handles.
+func (a *analyzer) withColumns(consumer *steptree.Step, setting *yaml.Node) *yaml.Node {
+	if setting == nil || a.legacy.UncheckedOrigins || !readsCSV(consumer) {
+		return setting
+	}
+	node := *setting
+	node.Value = exact.ForCSV(node.Value, exact.Rows{FromCSV: true, Lenient: true})
+	node.Content = slices.Clone(node.Content)
+	for i := 1; i < len(node.Content); i += 2 { // the values of a map
+		node.Content[i] = a.withColumns(consumer, node.Content[i])
+	}
+	return &node
+}
+
 // originOf returns the step that has made the objects which reach a step, or nil if a mapping may have changed them.
 func (a *analyzer) originOf(s *steptree.Step) *steptree.Step {
 	for _, earlier := range a.stepsBefore(s) {
