@@ -112,14 +112,35 @@ func BenchmarkSearch(b *testing.B) {
 			}
 		})
 	}
-	b.Run("words", func(b *testing.B) {
-		defer reportProcessorTime(b)()
-		for number := 4711; b.Loop(); number++ { // the result of the last scan is kept
-			if found, _ := findAll(b, h, &historyv1.SearchHistoryRequest{Text: fmt.Sprint("PO-", number), Match: "words"}); len(found) != 1 {
-				b.Fatal(found)
+	searchWords(b, h)
+}
+
+// BenchmarkSearchSingles searches a million messages that arrived singly. Each has a block for its reception, and one for the rest.
+func BenchmarkSearchSingles(b *testing.B) {
+	h := newNetwork(b).start("a")
+	for number := range 1_000_000 {
+		trail := receive(h, number, "orders")
+		h.writer.flush(b.Context())
+		produce(trail, nil)
+		finish(trail, ports.OutcomeDelivered)
+		h.writer.flush(b.Context())
+	}
+	must(b, h.store.Load().Maintain())
+	searchWords(b, h)
+}
+
+func searchWords(b *testing.B, h *History) {
+	b.Helper()
+	for _, match := range []string{"words", "substring"} {
+		b.Run(match, func(b *testing.B) {
+			defer reportProcessorTime(b)()
+			for number := 4711; b.Loop(); number++ { // the result of the last scan is kept
+				if found, _ := findAll(b, h, &historyv1.SearchHistoryRequest{Text: fmt.Sprintf("PO-%d.", number), Match: match}); len(found) != 1 {
+					b.Fatal(found)
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 func BenchmarkThousandLines(b *testing.B) {

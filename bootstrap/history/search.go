@@ -276,10 +276,13 @@ func (s *search) next(ctx context.Context, n int) (places []place) {
 }
 
 func (s *search) blocks(segment *store.Segment) []store.Ref {
-	if s.scan != nil {
-		return s.scan.Blocks(s.view, segment)
+	switch {
+	case s.scan == nil:
+		return s.view.Blocks(segment, s.terms)
+	case s.request.Match == timeline.MatchWords && !segment.MayHaveWords(s.request.Text):
+		return nil
 	}
-	return s.view.Blocks(segment, s.terms)
+	return s.scan.Blocks(s.view, segment)
 }
 
 func (s *search) consider(r *historyv1.Record) {

@@ -27,6 +27,7 @@ func writeIndex(s *Segment) (*Segment, error) {
 	summary := &historyv1.IndexSummary{
 		SegmentBytes: uint64(s.size), Postings: uint64(len(postings)), Blocks: uint64(len(s.directory)), Positions: s.last.encode(true), Usage: s.usage,
 		OldestUnixNano: s.Oldest, NewestUnixNano: s.Newest, FirstWrittenUnixNano: s.firstWritten, LastWrittenUnixNano: s.lastWritten,
+		WordFilter: wordFilterOf(s),
 	}
 	data := make([]byte, 0, s.diskSize()-s.size+4096)
 	for page := range slices.Chunk(postings, pagePostings) {

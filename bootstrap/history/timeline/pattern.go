@@ -31,8 +31,11 @@ func PatternOf(q *historyv1.SearchHistoryRequest) Pattern {
 
 // Finds reports whether the pattern matches the id, the file name or a business key of a message.
 func (p Pattern) Finds(id, file string, keys []*historyv1.Key) bool {
-	return p.matchesID(id) || p.matches(file) || len(p.values(keys)) > 0
+	return p.matchesID(id) || p.matches(file) || p.FindsKey(keys)
 }
+
+// FindsKey reports whether the pattern matches a business key.
+func (p Pattern) FindsKey(keys []*historyv1.Key) bool { return len(p.values(keys)) > 0 }
 
 // Value returns the value of a business key that the pattern stands for; "" if there is none, or several.
 func (p Pattern) Value(keys []*historyv1.Key) string {
@@ -96,6 +99,23 @@ func hasWords(name, text string) bool {
 		}
 	}
 	return false
+}
+
+// Words returns the words and the numbers of a text, without leading zeros. A name that a text matches by words has all of them.
+func Words(text string) (words []string) {
+	start := 0
+	for at, r := range text {
+		if isBoundary(text[:at], text[at:]) {
+			start = at
+		}
+		if !unicode.IsLetter(r) && !unicode.IsDigit(r) {
+			continue
+		}
+		if end := at + utf8.RuneLen(r); isBoundary(text[:end], text[end:]) {
+			words = append(words, strings.TrimLeft(text[start:end], "0"))
+		}
+	}
+	return words
 }
 
 // isBoundary reports whether no word and no number continues from one text into the next.

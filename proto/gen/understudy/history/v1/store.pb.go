@@ -768,7 +768,9 @@ type IndexSummary struct {
 	LastWrittenUnixNano  int64       `protobuf:"varint,10,opt,name=last_written_unix_nano,json=lastWrittenUnixNano,proto3" json:"last_written_unix_nano,omitempty"`
 	Positions            []*Position `protobuf:"bytes,11,rep,name=positions,proto3" json:"positions,omitempty"`
 	// The bytes of each workflow, with their index. Version 0.3.0 does not write it.
-	Usage         map[string]int64 `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Usage map[string]int64 `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// A Bloom filter of the words of file names and keys, and of the ends of ids. Without it, a search for words reads the segment.
+	WordFilter    []byte `protobuf:"bytes,13,opt,name=word_filter,json=wordFilter,proto3" json:"word_filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -883,6 +885,13 @@ func (x *IndexSummary) GetPositions() []*Position {
 func (x *IndexSummary) GetUsage() map[string]int64 {
 	if x != nil {
 		return x.Usage
+	}
+	return nil
+}
+
+func (x *IndexSummary) GetWordFilter() []byte {
+	if x != nil {
+		return x.WordFilter
 	}
 	return nil
 }
@@ -1353,7 +1362,7 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\bPosition\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12*\n" +
-	"\x11written_unix_nano\x18\x03 \x01(\x03R\x0fwrittenUnixNano\"\xcb\x04\n" +
+	"\x11written_unix_nano\x18\x03 \x01(\x03R\x0fwrittenUnixNano\"\xec\x04\n" +
 	"\fIndexSummary\x12#\n" +
 	"\rsegment_bytes\x18\x01 \x01(\x04R\fsegmentBytes\x12\x1a\n" +
 	"\bpostings\x18\x02 \x01(\x04R\bpostings\x12\x16\n" +
@@ -1367,7 +1376,9 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x16last_written_unix_nano\x18\n" +
 	" \x01(\x03R\x13lastWrittenUnixNano\x12=\n" +
 	"\tpositions\x18\v \x03(\v2\x1f.understudy.history.v1.PositionR\tpositions\x12D\n" +
-	"\x05usage\x18\f \x03(\v2..understudy.history.v1.IndexSummary.UsageEntryR\x05usage\x1a8\n" +
+	"\x05usage\x18\f \x03(\v2..understudy.history.v1.IndexSummary.UsageEntryR\x05usage\x12\x1f\n" +
+	"\vword_filter\x18\r \x01(\fR\n" +
+	"wordFilter\x1a8\n" +
 	"\n" +
 	"UsageEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -720,6 +720,13 @@ func (m *IndexSummary) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.WordFilter) > 0 {
+		i -= len(m.WordFilter)
+		copy(dAtA[i:], m.WordFilter)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.WordFilter)))
+		i--
+		dAtA[i] = 0x6a
+	}
 	if len(m.Usage) > 0 {
 		for k := range m.Usage {
 			v := m.Usage[k]
@@ -1537,6 +1544,10 @@ func (m *IndexSummary) SizeVT() (n int) {
 			mapEntrySize := 1 + len(k) + protohelpers.SizeOfVarint(uint64(len(k))) + 1 + protohelpers.SizeOfVarint(uint64(v))
 			n += mapEntrySize + 1 + protohelpers.SizeOfVarint(uint64(mapEntrySize))
 		}
+	}
+	l = len(m.WordFilter)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3960,6 +3971,40 @@ func (m *IndexSummary) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Usage[mapkey] = mapvalue
+			iNdEx = postIndex
+		case 13:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WordFilter", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.WordFilter = append(m.WordFilter[:0], dAtA[iNdEx:postIndex]...)
+			if m.WordFilter == nil {
+				m.WordFilter = []byte{}
+			}
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
