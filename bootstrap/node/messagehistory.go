@@ -31,6 +31,7 @@ func (r *runner) newMessageHistory() *history.History {
 	options := history.Options{
 		Options: store.Options{
 			Dir: filepath.Join(s.cfg.DataDir, historyFolder), MaxAge: s.cfg.History.MaxAge, MaxSize: s.cfg.History.MaxSize, Log: r.log,
+			OnErasure: s.recent.Clear, // an erasure has only hashes, so any warning may quote what it erases
 			LowSpace: func() bool {
 				space, err := diskspace.Of(s.cfg.DataDir)
 				return err == nil && space.Free < min(historyReserve, space.Total/2)

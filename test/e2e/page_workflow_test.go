@@ -80,6 +80,16 @@ func TestPageShowsTheWorkflow(t *testing.T) {
 	browser.lacks("[data-key=next-run]")
 	isHarmless()
 
+	standby := others(c, master)[0]
+	_, err = standby.Command(within(t), "history", "erase", "--id", awaitOutcome(t, standby, "failed", "po-1.json").Message.MessageId)
+	must(err)
+	eventually(t, "no warning quotes the erased message", func() error {
+		if text := browser.text("main"); strings.Contains(text, "nobody") {
+			return fmt.Errorf("the page has %s", text)
+		}
+		return nil
+	})
+
 	must(os.WriteFile(mapping, []byte("root = this\nroot.tax = 7\n"), 0o644))
 	must(os.WriteFile(master.ConfigFile("adapter.yaml"), []byte(strings.ReplaceAll(adapter, "hunter2-first", "hunter2-second")), 0o644))
 	_, err = master.Command(within(t), "deploy")

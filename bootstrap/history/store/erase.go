@@ -76,6 +76,9 @@ func (s *Store) addErasureLocked(e *historyv1.Erasure) {
 	s.erasures = append(s.erasures, e)
 	s.erased.advance(e.Stream, position{sequence: e.Sequence})
 	s.version++
+	if s.options.OnErasure != nil {
+		s.options.OnErasure()
+	}
 }
 
 // pendingLocked returns the erasures that have not been applied. They are the last ones.

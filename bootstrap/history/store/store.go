@@ -30,7 +30,9 @@ type Options struct {
 	MaxSize int64
 	// LowSpace reports whether the disk is nearly full. The store does not grow meanwhile. It may be nil.
 	LowSpace func() bool
-	Log      *slog.Logger
+	// OnErasure is called for each new erasure, from any node, before it is confirmed. It must not use the store, and may be nil.
+	OnErasure func()
+	Log       *slog.Logger
 }
 
 // Store has the records of all nodes. It is safe for concurrent use. Every failure of the disk is returned as an error, and a later call

@@ -44,6 +44,13 @@ func (w *Warnings) Of(workflow string) []Warning {
 	return slices.DeleteFunc(slices.Clone(w.byWorkflow[workflow]), isOld)
 }
 
+// Clear removes the warnings of all workflows.
+func (w *Warnings) Clear() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.byWorkflow = nil
+}
+
 func isOld(w Warning) bool { return time.Since(w.Time) > maxAge }
 
 func (w *Warnings) add(workflow string, warning Warning) {
