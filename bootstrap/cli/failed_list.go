@@ -148,6 +148,8 @@ func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
 				return err
 			}
 			request.OfMaster, request.Page, request.Most = !output.json(), page, limit // scripts ask each node for its own
+			// Scripts, retry and drop need the whole value of a key, because they change what they find.
+			request.Words = !output.json()
 			printer := printFailed
 			switch {
 			case causes && !output.json():

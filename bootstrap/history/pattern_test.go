@@ -14,7 +14,7 @@ func TestSearchAsPeopleType(t *testing.T) {
 	t.Parallel()
 	h := newNetwork(t).start("a", smallSegments)
 	const uuid = "0a1b2c3d-4711-4c7a-9d3f-00000e0a4711"
-	for id, key := range map[string]string{"a": "PO-4711", "b": "RE0004711/2", "c": "104711", "d": "47110", "e": "MÜLLER AG", uuid: uuid, "shop:X-88": "-"} {
+	for id, key := range map[string]string{"a": "PO-4711", "b": "RE0004711/2", "c": "104711", "d": "47110", "e": "MÜLLER AG İZMİR ЗАКАЗ", uuid: uuid, "shop:X-88": "-"} {
 		trail := h.Open(ports.Subject{MessageID: id, Workflow: "w"})
 		trail.Describe(ports.Description{Keys: []ports.Key{{Name: "order", Values: []string{key}}}})
 		finish(trail, ports.OutcomeDelivered)
@@ -37,6 +37,8 @@ func TestSearchAsPeopleType(t *testing.T) {
 		check(&query{Keys: []string{"order=4711"}})
 		check(&query{Text: "po-4711"}, "a")
 		check(&query{Text: "müller"}, "e")
+		check(&query{Text: "izmir"}, "e")
+		check(&query{Text: "заказ"}, "e")
 		check(&query{Text: "order"})
 		check(&query{Text: "x-88"}, "shop:X-88")
 		check(&query{Text: "00000E0A4711", WithoutKeys: true}, uuid)
@@ -49,6 +51,9 @@ func TestSearchAsPeopleType(t *testing.T) {
 	check(&query{Text: "4711"}, "a", "b")
 	if got, _ := findAll(t, h, &query{Text: "4711"}); len(got) > 0 { // as failed drop --match searches
 		t.Errorf("a search that does not ask for words finds %q", got)
+	}
+	if got, err := h.WithKeyWords(t.Context(), []string{"a", "c", uuid, "unknown"}, "4711"); !slices.Equal(got, []string{"a"}) {
+		t.Errorf("of some messages, %q have the word: %v", got, err)
 	}
 	_, err := h.Erase(t.Context(), &historyv1.EraseHistoryRequest{Key: "order=PO-4711"})
 	must(t, err)

@@ -139,10 +139,7 @@ func (h *History) WholeSummaries(ctx context.Context, ids []string) (summaries m
 	if h == nil || len(ids) == 0 {
 		return nil
 	}
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = idText(id)
-	}
+	texts := idTexts(ids)
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	_, _ = h.read(ctx, false, func(view *store.View) { // the caller can do without them
@@ -155,6 +152,39 @@ func (h *History) WholeSummaries(ctx context.Context, ids []string) (summaries m
 		}
 	})
 	return summaries
+}
+
+func idTexts(ids []string) []string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = idText(id)
+	}
+	return texts
+}
+
+// WithKeyWords returns those of some messages that have a text as words of a business key. It reads only their records, so a text that
+// most other messages have costs nothing more. It asks no other node.
+func (h *History) WithKeyWords(ctx context.Context, ids []string, text string) (found []string, err error) {
+	texts := idTexts(ids)
+	pattern := timeline.PatternOf(&historyv1.SearchHistoryRequest{Text: text, Match: timeline.MatchWords})
+	_, err = h.read(ctx, false, func(view *store.View) {
+		wanted, terms := idTerms(texts)
+		var candidates []string
+		view.Find(terms, store.OfMessages(wanted), func(r *historyv1.Record) {
+			if pattern.FindsKey(r.Keys) {
+				candidates = append(candidates, r.MessageId)
+			}
+		})
+		records := recordsOf(view, candidates)
+		for i, id := range ids {
+			if own := records[texts[i]]; len(own) > 0 {
+				if summary, _ := timeline.Merge(own); pattern.FindsKey(summary.Keys) { // the keys of a refused delivery do not count
+					found = append(found, id)
+				}
+			}
+		}
+	})
+	return found, err
 }
 
 // Show returns the timeline of a message. With request.Payload it also returns the encoded message, or nil if that was not kept.

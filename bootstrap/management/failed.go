@@ -46,6 +46,7 @@ func serveFailed(c changes, source HTTPSource) {
 		Query: []openapi.Parameter{
 			{Name: "cause", Meaning: "The id of a cause"},
 			{Name: "match", Meaning: "A text to search for"},
+			{Name: "words", Meaning: "Lets match find words of a business key, and not only its whole value", Type: "boolean"},
 			{Name: "page", Meaning: "Where to continue, from the previous response"},
 			workflowParameter, sinceParameter, untilParameter, limitParameter,
 		},
@@ -79,6 +80,10 @@ func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
 			if *times[name], err = ParseMoment(value, time.Now()); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
+		case name == "words":
+			if request.Words, err = strconv.ParseBool(value); err != nil {
+				return nil, fmt.Errorf("words is %q; want true or false", value)
+			}
 		case name == "limit":
 			limit, err := strconv.ParseUint(value, 10, 32)
 			if err != nil || limit == 0 || limit > mostFailedPerPage {
@@ -86,7 +91,7 @@ func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
 			}
 			request.Most = uint32(limit)
 		default:
-			return nil, fmt.Errorf("%q is not a parameter; want workflow, cause, match, since, until, limit or page", name)
+			return nil, fmt.Errorf("%q is not a parameter; want workflow, cause, match, words, since, until, limit or page", name)
 		}
 	}
 	return request, nil

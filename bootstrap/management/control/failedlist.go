@@ -92,6 +92,9 @@ func (s *failedHandler) listFailed(ctx context.Context, request *controlv1.ListF
 	master := s.node.Host().Status().Phase == host.PhaseRunning
 	all, unreadable := s.failedMessages(ctx, store)
 	byKey, unsearched := s.failedWithKey(ctx, request.Match)
+	if request.Words && byKey != nil && unsearched == nil {
+		unsearched = s.addFailedWithWords(ctx, byKey, all, request.Match)
+	}
 	out, page, err := selectFailed(all, request, byKey)
 	if err != nil {
 		return nil, err
@@ -146,6 +149,19 @@ func (s *failedHandler) failedWithKey(ctx context.Context, value string) (map[st
 		}
 	}
 	return ids, nil
+}
+
+// addFailedWithWords adds the ids of the messages that have a text as words of a business key.
+func (s *failedHandler) addFailedWithWords(ctx context.Context, to map[string]bool, all []adapter.FailedMessage, text string) error {
+	ids := make([]string, len(all))
+	for i := range all {
+		ids[i] = all[i].MessageID
+	}
+	found, err := s.records.history.WithKeyWords(ctx, ids, text)
+	for _, id := range found {
+		to[id] = true
+	}
+	return err
 }
 
 // failedMessages queries the adapter, or the store if no adapter has been built.

@@ -13,7 +13,7 @@ const title = 'Retry messages';
 async function collect(filters, wanted) {
   let ids = [];
   for (let page = ''; ;) {
-    const list = await get('failed/list', { ...filters, page, limit: idsPerPage });
+    const list = await get('failed/list', { ...filters, words: true, page, limit: idsPerPage });
     if (!list.master) throw new Error(list.faults.join('; ') || 'No master is working at the moment.');
     ids = list.messages.map((m) => m.messageId).concat(ids);
     page = list.nextPage;

@@ -48,7 +48,7 @@ function pager({ operator, parameters }, list) {
 }
 
 function load({ operator, parameters }) {
-  return operator ? get('failed/list', { ...filtersOf(parameters), page: parameters.page, limit: pageSize }) : get('failed', { of: 'cluster' });
+  return operator ? get('failed/list', { ...filtersOf(parameters), words: true, page: parameters.page, limit: pageSize }) : get('failed', { of: 'cluster' });
 }
 
 function draw(context, list) {

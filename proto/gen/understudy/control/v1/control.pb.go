@@ -1417,7 +1417,9 @@ type ListFailedRequest struct {
 	SinceUnixNano int64  `protobuf:"varint,7,opt,name=since_unix_nano,json=sinceUnixNano,proto3" json:"since_unix_nano,omitempty"`
 	UntilUnixNano int64  `protobuf:"varint,8,opt,name=until_unix_nano,json=untilUnixNano,proto3" json:"until_unix_nano,omitempty"`
 	// Add the business keys, if the list has at most 1,000 messages.
-	WithKeys      bool `protobuf:"varint,9,opt,name=with_keys,json=withKeys,proto3" json:"with_keys,omitempty"`
+	WithKeys bool `protobuf:"varint,9,opt,name=with_keys,json=withKeys,proto3" json:"with_keys,omitempty"`
+	// match also finds words of a business key, as a search of the history does. That only adds messages. Versions up to 0.5.0 ignore it.
+	Words         bool `protobuf:"varint,10,opt,name=words,proto3" json:"words,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1511,6 +1513,13 @@ func (x *ListFailedRequest) GetUntilUnixNano() int64 {
 func (x *ListFailedRequest) GetWithKeys() bool {
 	if x != nil {
 		return x.WithKeys
+	}
+	return false
+}
+
+func (x *ListFailedRequest) GetWords() bool {
+	if x != nil {
+		return x.Words
 	}
 	return false
 }
@@ -8299,7 +8308,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06folder\x18\x0f \x01(\tR\x06folder\x12\x16\n" +
 	"\x06source\x18\x10 \x01(\tR\x06source\x12.\n" +
 	"\x04keys\x18\x11 \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\x12%\n" +
-	"\x0ewaiting_behind\x18F \x01(\x04R\rwaitingBehind\"\x8d\x02\n" +
+	"\x0ewaiting_behind\x18F \x01(\x04R\rwaitingBehind\"\xa3\x02\n" +
 	"\x11ListFailedRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x12\n" +
@@ -8309,7 +8318,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05match\x18\x06 \x01(\tR\x05match\x12&\n" +
 	"\x0fsince_unix_nano\x18\a \x01(\x03R\rsinceUnixNano\x12&\n" +
 	"\x0funtil_unix_nano\x18\b \x01(\x03R\runtilUnixNano\x12\x1b\n" +
-	"\twith_keys\x18\t \x01(\bR\bwithKeys\"\xe6\x01\n" +
+	"\twith_keys\x18\t \x01(\bR\bwithKeys\x12\x14\n" +
+	"\x05words\x18\n" +
+	" \x01(\bR\x05words\"\xe6\x01\n" +
 	"\vFailedCause\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x1d\n" +
