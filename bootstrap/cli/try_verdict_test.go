@@ -12,6 +12,7 @@ const judgingAdapter = `adapter:
   channels:
     - workflows:
         - id: producer
+          history: steps
           consumer: {fs: {directory: in/1}}
           producer: {id: erp, HTTP}
         - id: service

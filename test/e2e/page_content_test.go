@@ -94,6 +94,12 @@ func TestNightCall(t *testing.T) {
 	browser.sees("#account", "alice")
 	browser.lacks("dialog[open]")
 
+	browser.evaluates("location.hash = '#/failed?match=4711'")
+	browser.presses("[data-do=retry-all]")
+	browser.sees("dialog", "Retry 1 message?")
+	browser.presses("dialog [data-do=close]")
+	browser.lacks("dialog[open]")
+
 	browser.types("#search input", "471\r")
 	browser.sees("[data-key=history] .notice", "inside a longer word or number")
 	browser.sees("[data-key=history] tbody", "b.json")
@@ -180,19 +186,7 @@ func TestStepsOfOneOrder(t *testing.T) {
 	for i := range 500 {
 		orders = append(orders, fmt.Sprintf(`{"order":"PO-%d"}`, i))
 	}
-	eventually(t, "the orders are posted", func() error {
-		body := strings.NewReader("[" + strings.Join(orders, ",") + "]")
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/orders", port), body)
-		if err != nil {
-			return err
-		}
-		request.Header.Set("Authorization", "Bearer token-of-the-sender")
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			return err
-		}
-		return response.Body.Close()
-	})
+	postWithToken(t, port, "token-of-the-sender", "["+strings.Join(orders, ",")+"]")
 	awaitOutcome(t, node, "delivered", "PO-317")
 	var got []string
 	for _, e := range askJSON(t, node, &historyv1.ShowHistoryResponse{}, "history", "show", "PO-317", "--steps").Events {

@@ -14,6 +14,7 @@ import (
 func (p *Payload) Receive(batch ports.Batch, format ports.FormatVersion) error {
 	p.batches, p.encoder.format, p.rewinds = []ports.Batch{batch}, format, p.encoder.Rewinds
 	NameReceived(p.batches, format)
+	p.assumeQuotes()
 	var err error
 	p.saved, err = p.snapshot(&p.Envelope)
 	if err != nil {
@@ -55,6 +56,7 @@ func (p *Payload) Resume(encoded []byte, step string, splitOff map[ports.Digest]
 	}
 	stored := p.Envelope.Stored
 	p.Envelope.Stored, p.Envelope.HasOriginal = nil, false
+	p.assumeQuotes()
 	p.Originals.resumeForOnError()
 	edit, err := p.applyEdit(stored, splitOff)
 	if err != nil {
@@ -121,6 +123,7 @@ func (p *Payload) CopyPart(s Split, id string) (ports.Batch, *Payload) {
 
 	child := New(p.encoder.Options)
 	child.encoder.format, child.saved.Step = p.encoder.format, p.saved.Step
+	child.QuotesCredential = p.QuotesCredential
 	child.Originals.parent = &p.Originals
 	child.Envelope = p.Envelope.WithoutUncaught()
 	child.Envelope.Part = 0
@@ -140,6 +143,7 @@ func (p *Payload) CopyPart(s Split, id string) (ports.Batch, *Payload) {
 // BeginPart begins with the result of CopyPart.
 func (p *Payload) BeginPart(part ports.Batch) (err error) {
 	p.batches, p.Shape = []ports.Batch{part}, Shape{Sizes: []int{1}}
+	p.findQuotes() // the part may be as the failed service has left it
 	p.saved, err = p.snapshot(&p.Envelope)
 	return err
 }

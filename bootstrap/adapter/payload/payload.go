@@ -32,6 +32,9 @@ type Payload struct {
 	Shape     Shape
 	Draft     Draft
 	Originals Originals
+	// QuotesCredential reports whether a result of a service has a copy of a credential. If it is nil, every message with a credential
+	// gets record.Envelope.MayQuoteCredential. It is set before Receive or Resume.
+	QuotesCredential func(ports.Batch) bool
 
 	encoder encoder
 	// rewinds is set if snapshots are needed even without Options.Encodes.
@@ -169,6 +172,7 @@ func (p *Payload) TakeSnapshot(r Result) ([]byte, error) {
 	case r.Final:
 		delete(p.uncaught, allParts)
 	}
+	p.findQuotes()
 	envelope := p.Envelope
 	envelope.Route, envelope.Uncaught = r.Route, p.uncaught
 

@@ -36,6 +36,8 @@ type Envelope struct {
 	// Tracked has the ports.ErasureHash of the first business keys. A service may remove them from the content, and a failed message may
 	// outlive its history.
 	Tracked []uint64 `json:"tracked,omitempty"`
+	// MayQuoteCredential is set if a service may have copied a credential of the sender into the content or into other metadata.
+	MayQuoteCredential bool `json:"mayQuoteCredential,omitempty"`
 	// Revision identifies the copy of the failed message from which a retry has made the payload.
 	Revision Revision `json:"revision,omitzero"`
 	// OriginalAt is the step at which the message was stored as it was received. The payload then contains that original.

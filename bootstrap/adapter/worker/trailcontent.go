@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
@@ -26,11 +27,42 @@ func newContentTrail(t *task, trail ports.Trail) *contentTrail {
 	if w.Config.History != spec.HistorySteps || w.Tracker == nil {
 		return nil
 	}
+	if mayQuoteUnknownCredential(t.whole()) {
+		trail.Add(ports.Event{Kind: ports.EventNote, Detail: "the content of the next steps is not kept, because it may have a credential of the sender"})
+		return nil
+	}
 	c := &contentTrail{trail: trail, tracker: w.Tracker}
 	if t.parent != nil {
 		c.credentials.Also = &t.parent.trail.content.credentials
 	}
+	t.payload.QuotesCredential = func(b ports.Batch) bool { return c.quotesCredential(b, t.loop.term.Codec, t.payload.Format()) }
 	return c
+}
+
+// mayQuoteUnknownCredential reports whether a task resumes a message that may have the copy of a credential. The credential itself is removed
+// after the last step that names it, so the copy cannot be recognised.
+func mayQuoteUnknownCredential(t *task) bool {
+	if t.record == nil || t.record.Step == "" {
+		return false
+	}
+	envelope, _ := record.ParseEnvelope(t.loop.term.Codec.Envelope(t.record.Payload)) // a damaged message passes no step
+	return envelope.MayQuoteCredential
+}
+
+// quotesCredential searches the content and the other metadata for the credentials. It encodes one part at a time, to bound the memory.
+func (c *contentTrail) quotesCredential(b ports.Batch, codec ports.Codec, format ports.FormatVersion) bool {
+	if !c.credentials.Any() {
+		return false
+	}
+	for i := range b.Parts() {
+		part := b.Part(i)
+		part.DropCredentials(nil)
+		encoded, err := codec.Marshal([]ports.Batch{part}, format)
+		if text := string(encoded); err != nil || c.credentials.Hide(text) != text {
+			return true
+		}
+	}
+	return false
 }
 
 // record keeps the input or the output of the step that has started. An input is mostly the last output, and is then omitted.
