@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Resumer is a Storage whose uploads have an id and stay invisible until they are completed. The server completes an upload at most once,
-// so that step can be repeated even if a partner collects each file at once.
+// Resumer is a Storage whose uploads have an id and stay invisible until they are completed. If the server completes an upload at most once,
+// that step can be repeated even if a partner collects each file at once.
 type Resumer interface {
 	// WriteResumable is Write without replace. It calls announce when the server has the whole content, and then completes the upload.
 	// After [ErrUnconfirmed] the upload may still be open. [errors.ErrUnsupported] means that only Write can be used.
 	WriteResumable(ctx context.Context, name string, content io.Reader, size int64, announce func(id string) error) error
-	// Resume completes an upload that is still open with all its bytes. Otherwise it returns false: it may have been completed, or have expired.
+	// Resume completes an upload that has certainly created no file yet. Otherwise it returns false: it may have been completed, or have expired.
 	Resume(ctx context.Context, name, id string, size int64) (completed bool, err error)
 }
 

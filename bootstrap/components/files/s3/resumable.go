@@ -19,6 +19,9 @@ var _ files.Resumer = (*storage)(nil)
 // WriteResumable implements files.Resumer by a multipart upload, whatever the size. A failed PutObject leaves no trace of whether it has
 // created an object.
 func (s *storage) WriteResumable(ctx context.Context, name string, content io.Reader, size int64, announce func(id string) error) error {
+	if s.leavesUploads.Load() {
+		return errors.ErrUnsupported
+	}
 	key := keyOf(name)
 	if err := checkObject(key, size); err != nil {
 		return err
@@ -43,10 +46,13 @@ func (s *storage) WriteResumable(ctx context.Context, name string, content io.Re
 	if _, err = s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, stored, final); err == nil {
 		return nil
 	}
-	if !isRefusal(err) || responseOf(err).Code == minio.NoSuchUpload { // a proxy may have repeated the request
+	if !isRefusedCompletion(err) {
 		return fmt.Errorf("%w: %w", files.ErrUnconfirmed, s.failed("write", name, err))
 	}
 	s.abort(ctx, key, id)
+	if isUnavailable(err) { // a store may support the condition only for PutObject
+		return errors.ErrUnsupported
+	}
 	if isPreconditionFailed(err) {
 		err = fs.ErrExist
 	}
@@ -57,21 +63,25 @@ func (s *storage) WriteResumable(ctx context.Context, name string, content io.Re
 func (s *storage) Resume(ctx context.Context, name, id string, size int64) (bool, error) {
 	key := keyOf(name)
 	final, err := s.prepare(ctx, name, false, false)
-	if errors.Is(err, fs.ErrExist) {
+	taken := errors.Is(err, fs.ErrExist)
+	switch {
+	case err != nil && !taken:
+		return false, err
+	case !s.completesAtomically(): // the response to prepare has shown the server
+		return false, nil
+	case taken:
 		s.abort(ctx, key, id)
 		return false, nil
-	}
-	if err != nil {
-		return false, err
 	}
 	stored, err := s.listParts(ctx, key, id, size)
 	if len(stored) > 0 {
 		_, err = s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, stored, final)
 	}
 	switch {
-	case err == nil:
-		return len(stored) > 0, nil
-	case isUnavailable(err), cannotComplete(err):
+	case err == nil && len(stored) > 0:
+		return true, nil
+	case err == nil, isUnavailable(err), cannotComplete(err):
+		s.abort(ctx, key, id)
 		return false, nil
 	}
 	return false, s.failed("write", name, err)

@@ -2,7 +2,10 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -71,18 +74,21 @@ func (s *store) testResumable(t *testing.T) {
 		options                 string
 		collectsLate, undecided bool
 	}{
-		"start":                   {fault: fault{"POST", "uploads", internal, 500, true}, size: 10},
-		"part":                    {fault: fault{"PUT", "uploadId", internal, 500, true}, size: 10},
-		"parts are forbidden":     {fault: fault{"PUT", "uploadId", "AccessDenied", 403, false}, size: 10},
-		"throttled":               {fault: fault{"POST", "uploadId", "SlowDown", 503, false}, size: 10},
-		"error inside a 200":      {fault: fault{"POST", "uploadId", internal, 200, false}, size: 10},
-		"completion":              {fault: completion, size: 10},
-		"empty":                   {fault: completion},
-		"two parts":               {fault: completion, size: 9 << 20},
-		"replace":                 {fault: completion, size: 10, options: "if-exists: replace,"},
-		"marker":                  {fault: completion, size: 10, options: "if-exists: wait, marker: .done,"},
-		"completed":               {fault: completed, size: 10, collectsLate: true},
-		"completed and collected": {fault: completed, size: 10, undecided: true},
+		"start":                      {fault: fault{"POST", "uploads", internal, 500, true}, size: 10},
+		"part":                       {fault: fault{"PUT", "uploadId", internal, 500, true}, size: 10},
+		"parts are forbidden":        {fault: fault{"PUT", "uploadId", "AccessDenied", 403, false}, size: 10},
+		"throttled":                  {fault: fault{"POST", "uploadId", "SlowDown", 503, false}, size: 10},
+		"error inside a 200":         {fault: fault{"POST", "uploadId", internal, 200, false}, size: 10},
+		"completion":                 {fault: completion, size: 10},
+		"empty":                      {fault: completion},
+		"empty, after a failed part": {fault: fault{"PUT", "uploadId", internal, 500, true}},
+		"two parts":                  {fault: completion, size: 9 << 20},
+		"replace":                    {fault: completion, size: 10, options: "if-exists: replace,"},
+		"marker":                     {fault: completion, size: 10, options: "if-exists: wait, marker: .done,"},
+		"no conditional completion":  {fault: fault{"POST", "uploadId", "NotImplemented", 501, false}, size: 10},
+		"503 of a proxy":             {fault: fault{"POST", "uploadId", "", 503, true}, size: 10, undecided: true},
+		"completed":                  {fault: completed, size: 10, collectsLate: true},
+		"completed and collected":    {fault: completed, size: 10, undecided: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			options, content := s.options(test.fault.proxy(t, s.Address)), remotetest.Random(test.size)
@@ -100,10 +106,70 @@ func (s *store) testResumable(t *testing.T) {
 					remotetest.Must(t, at.Storage.Remove(ctx, files.Entry{Name: at.Directory + "/pay"}))
 				}
 			}
-			if copies != 1 || (err != nil) != test.undecided || component.IsContent(err) != test.undecided {
+			wantCopies, wantOpen, undecided := 1, 0, test.undecided
+			switch {
+			case test.fault.parameter == "uploads": // its id was lost
+				wantOpen = 1
+			case test.fault.code == internal && !test.fault.done && !s.resumes:
+				wantCopies, wantOpen, undecided = 0, 1, true
+			}
+			if copies != wantCopies || (err != nil) != undecided || component.IsContent(err) != undecided {
 				t.Errorf("the recipient has %d copies: %v", copies, err)
 			}
+			bucket := at.Storage.(*storage)
+			open, err := bucket.client.ListMultipartUploads(ctx, bucket.bucket, keyOf(at.Directory+"/pay"), "", "", "", 1000)
+			if err != nil || len(open.Uploads) != wantOpen {
+				t.Errorf("%d uploads are open: %v", len(open.Uploads), err)
+			}
 		})
+	}
+}
+
+// halfStore begins uploads, and counts them and their aborts. It fails the other requests of an upload by their method.
+type halfStore struct {
+	statuses       map[string]int
+	begun, aborted atomic.Int32
+}
+
+func (h *halfStore) locate(t *testing.T) *storage {
+	address := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if r.URL.Query().Has("uploads") {
+			fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%d</UploadId></InitiateMultipartUploadResult>", h.begun.Add(1))
+			return
+		}
+		if r.Method == http.MethodDelete {
+			h.aborted.Add(1)
+		}
+		w.Header().Set("Last-Modified", "Sun, 06 Nov 1994 08:49:37 GMT")
+		w.WriteHeader(cmp.Or(h.statuses[r.Method], http.StatusOK))
+	})
+	return remotetest.Locate(t, backend(), new(store).options(strings.TrimPrefix(address, "http://"))).Storage.(*storage)
+}
+
+// In SeaweedFS, that would delete the content of the object.
+func TestUploadThatMayHaveCreatedItsObjectIsNotAborted(t *testing.T) {
+	h := &halfStore{statuses: map[string]int{"POST": 500}}
+	bucket := h.locate(t)
+	bucket.partSize = 2
+	if err := bucket.Write(t.Context(), "pay", strings.NewReader("abc"), 3, true); !errors.Is(err, files.ErrUnconfirmed) {
+		t.Errorf("write: %v", err)
+	}
+	if completed, err := bucket.Resume(t.Context(), "pay", "1", 3); completed || err != nil || h.aborted.Load() > 0 {
+		t.Errorf("completed: %t, with %d aborts: %v", completed, h.aborted.Load(), err)
+	}
+}
+
+func TestForbiddenUploadsDoNotPileUp(t *testing.T) {
+	h := &halfStore{statuses: map[string]int{"HEAD": 403, "PUT": 403, "DELETE": 403}}
+	bucket := h.locate(t)
+	for range 3 {
+		if err := bucket.WriteResumable(t.Context(), "pay", strings.NewReader("abc"), 3, nil); !errors.Is(err, errors.ErrUnsupported) {
+			t.Errorf("write: %v", err)
+		}
+	}
+	if h.begun.Load() != 1 {
+		t.Errorf("%d uploads are open", h.begun.Load())
 	}
 }
 

@@ -19,6 +19,8 @@ import (
 type store struct {
 	*testserver.S3Server
 	prefixes atomic.Int32
+	// resumes is set if the server completes an upload atomically.
+	resumes bool
 }
 
 // options returns those for a new prefix at an address, each followed by a comma.
@@ -43,7 +45,7 @@ func TestSeaweedFS(t *testing.T) {
 }
 
 func TestMinIO(t *testing.T) {
-	s := &store{S3Server: testserver.StartMinIO(t)}
+	s := &store{S3Server: testserver.StartMinIO(t), resumes: true}
 	t.Run("resumable", s.testResumable)
 	t.Run("encryption", s.testEncryption)
 	t.Run("faults", s.testFaults)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -31,6 +32,8 @@ type storage struct {
 	// partSize and copySize are the most that one request uploads or copies.
 	partSize, copySize int64
 	resumable          bool
+	// leavesUploads is set once the account has begun an upload that it may neither continue nor abort.
+	leavesUploads atomic.Bool
 }
 
 // Features implements files.Storage. Without a condition, AWS may confirm a multipart upload that a concurrent delete has cancelled.
@@ -40,6 +43,7 @@ func (s *storage) Features() files.Features {
 
 // Close implements files.Storage.
 func (s *storage) Close() error {
+	s.leavesUploads.Store(false)
 	s.transport.CloseIdleConnections()
 	return nil
 }

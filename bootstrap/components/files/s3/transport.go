@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/remote"
@@ -19,6 +20,8 @@ const maxRead = 1 << 20
 type transport struct {
 	*connect.Transport
 	timeout time.Duration
+	// atomicServer is set once a response has come from a server for which storage.completesAtomically holds.
+	atomicServer atomic.Bool
 }
 
 // newTransport takes the files that config reads.
@@ -69,6 +72,9 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err != nil {
 		abort(nil)
 		return nil, err
+	}
+	if server := response.Header.Get("Server"); server == "AmazonS3" || server == "MinIO" {
+		t.atomicServer.Store(true)
 	}
 	response.Body = responseBody{response.Body, watchdog, abort}
 	return response, nil

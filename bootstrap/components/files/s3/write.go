@@ -143,10 +143,25 @@ func (s *storage) multipart(ctx context.Context, key string, first, final minio.
 	if err != nil {
 		return err
 	}
-	if _, err = s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, stored, final); err != nil {
+	_, err = s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, stored, final)
+	if err != nil && (isRefusedCompletion(err) || s.completesAtomically()) {
 		s.abort(ctx, key, id)
 	}
 	return err
+}
+
+// completesAtomically reports whether an open upload with all its parts proves that it has created no object. SeaweedFS, for one, creates
+// the object first. If it crashes then, a second completion creates the object again, and an abort deletes the content of the object.
+func (s *storage) completesAtomically() bool { return s.amazon || s.transport.atomicServer.Load() }
+
+// isRefusedCompletion reports whether a failed CompleteMultipartUpload has certainly created no object. A proxy may have repeated the
+// request, or answer 503 because it has lost its connection to the store.
+func isRefusedCompletion(err error) bool {
+	response := responseOf(err)
+	if response.StatusCode == http.StatusServiceUnavailable {
+		return response.Code == "SlowDown"
+	}
+	return isRefusal(err) && response.Code != minio.NoSuchUpload
 }
 
 // storeParts begins a multipart upload, stores its parts, and leaves it open.
@@ -158,17 +173,20 @@ func (s *storage) storeParts(ctx context.Context, key string, first minio.PutObj
 	for i := range stored {
 		stored[i].PartNumber = i + 1
 		if stored[i].ETag, err = store(id, i+1); err != nil {
-			s.abort(ctx, key, id)
+			if denied := s.abort(ctx, key, id); denied && isUnavailable(err) {
+				s.leavesUploads.Store(true)
+			}
 			return "", nil, err
 		}
 	}
 	return id, stored, nil
 }
 
-func (s *storage) abort(ctx context.Context, key, id string) {
+// abort removes an upload. If that fails, a lifecycle rule has to.
+func (s *storage) abort(ctx context.Context, key, id string) (denied bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
-	_ = s.client.AbortMultipartUpload(ctx, s.bucket, key, id) // otherwise a lifecycle rule has to remove the parts
+	return isUnavailable(s.client.AbortMultipartUpload(ctx, s.bucket, key, id))
 }
 
 // parts cuts content into parts of one size.
