@@ -14,11 +14,12 @@ func TestHealthReportsAClockBehindThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var skew time.Duration
 		n, row := newNode(), time.Now().UTC().Format(time.RFC3339)
-		w := n.build(t, "orders", "t", sourceFunc(func(request Request) (Page, error) {
+		source := sourceFunc(func(request Request) (Page, error) {
 			page, err := listOf(row).Read(context.Background(), request)
 			page.Clock = time.Now().Add(skew)
 			return page, err
-		})).opened()
+		})
+		w := n.build(t, "orders", "t", source).opened()
 		want := func(count int, when string) {
 			t.Helper()
 			if reasons := problem.Board(n.process).Reasons(); len(reasons) != count {
@@ -35,7 +36,12 @@ func TestHealthReportsAClockBehindThePosition(t *testing.T) {
 		skew = 0
 		w.expect("")
 		want(1, "after the clock is corrected")
-		must(t, w.SetPosition(w.in(), component.PositionStart))
+		skew = -24 * time.Hour
+		must(t, w.SetPosition(w.in(), component.PositionKeep)) // the reader begins again, as after a takeover
+		w.expect("")
+		want(1, "with a clock that is behind in the first poll")
+		must(t, w.SetPosition(w.in(), "2099-01-01T00:00:00Z"))
+		w.expect("")
 		want(0, "after the position is set")
 	})
 }

@@ -247,7 +247,7 @@ func (s *store) stateFor(value string, before found, sameKind bool) (floor.State
 		if state.Kind != floor.None && state.Kind != position.Kind() {
 			return state, fmt.Errorf("%s is %s, but the position of this source is %s", value, position.Kind(), state.Kind)
 		}
-		state.Floor = Cursor{Value: position}
+		state.Floor, state.Preset = Cursor{Value: position}, position
 	}
 	state.Epoch = strings.ToLower(rand.Text()[:8]) // a counter would repeat itself after a restore
 	return state, nil

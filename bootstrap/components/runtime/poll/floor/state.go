@@ -51,6 +51,8 @@ type State struct {
 	Epoch string
 	// Floor is where each scan begins. The mirror has had every item before it.
 	Floor Cursor
+	// Preset is the position that an operator has set, if any. Unlike one that was read, it may be in the future.
+	Preset Value
 	// Kind is that of the positions of the source, once it has returned one.
 	Kind Kind
 
@@ -88,6 +90,7 @@ type storedState struct {
 	Source  string `json:"source"`
 	Epoch   string `json:"epoch,omitempty"`
 	Floor   Cursor `json:"floor"`
+	Preset  Value  `json:"preset,omitzero"`
 	Kind    Kind   `json:"kind,omitempty"`
 	// Sent has for each entry: slot and digest in 8 bytes each, changes*2+accepted as a varint, the number of bytes that the position
 	// shares with the previous one, the number of its other bytes, and those.
@@ -98,7 +101,7 @@ type storedState struct {
 
 // Encode returns the text for the mirror. Equal states have equal texts.
 func (s *State) Encode() string {
-	stored := storedState{Version: stateVersion, Source: s.Source, Epoch: s.Epoch, Floor: s.Floor, Kind: s.Kind, Offered: map[slot][]byte{}}
+	stored := storedState{Version: stateVersion, Source: s.Source, Epoch: s.Epoch, Floor: s.Floor, Preset: s.Preset, Kind: s.Kind, Offered: map[slot][]byte{}}
 	slots := slices.SortedFunc(maps.Keys(s.sent), func(a, b slot) int {
 		return cmp.Or(cmp.Compare(s.sent[a].position.text, s.sent[b].position.text), cmp.Compare(a, b))
 	})
@@ -137,7 +140,7 @@ func Decode(text string) (State, error) {
 	if stored.Kind > WallClock {
 		return State{}, errDamaged
 	}
-	s := State{Source: stored.Source, Epoch: stored.Epoch, Floor: stored.Floor, Kind: stored.Kind, sent: map[slot]entry{}}
+	s := State{Source: stored.Source, Epoch: stored.Epoch, Floor: stored.Floor, Preset: stored.Preset, Kind: stored.Kind, sent: map[slot]entry{}}
 	for rest, previous := stored.Sent, ""; len(rest) > 0; {
 		if len(rest) < 16 {
 			return State{}, errDamaged

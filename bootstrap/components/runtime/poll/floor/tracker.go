@@ -182,7 +182,14 @@ func (t *Tracker) complete(last []Item) {
 // For times without an offset it is false: their clock is held back on purpose before daylight saving time ends.
 func (t *Tracker) FallsBehindFloor(clock time.Time) bool {
 	reached := t.State.Floor.Highest()
-	return reached.kind == Instant && reached.isAhead(clock) && !reached.isAhead(t.clock)
+	if reached.kind != Instant || !reached.isAhead(clock) {
+		return false
+	}
+	if t.clock.IsZero() { // after a start or a takeover, only a position that was read shows where the clock has been
+		isStart := t.State.Floor.Inclusive && t.State.Floor.At.IsZero()
+		return !isStart && reached.Compare(t.State.Preset) != 0
+	}
+	return !reached.isAhead(t.clock)
 }
 
 // kind returns the kind that all positions must have, or None.

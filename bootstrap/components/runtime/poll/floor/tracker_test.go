@@ -44,7 +44,8 @@ func TestAnEmptyListDoesNotForgetItemsAheadOfTheClock(t *testing.T) {
 }
 
 func TestAClockThatFallsBehindTheFloorIsNoticedOnce(t *testing.T) {
-	tracker, earlier := NewTracker(State{Floor: Cursor{Value: parse(t, "2026-01-01T11:55:00Z")}}, time.Minute, 2), noon.Add(-time.Hour)
+	preset := parse(t, "2026-01-01T11:55:00Z")
+	tracker, earlier := NewTracker(State{Floor: Cursor{Value: preset}, Preset: preset}, time.Minute, 2), noon.Add(-time.Hour)
 	for i, step := range []struct {
 		clock time.Time
 		want  bool
