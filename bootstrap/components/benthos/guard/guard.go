@@ -214,7 +214,7 @@ func (g *Guard) run(ctx context.Context, p Processor, given service.MessageBatch
 		}
 		before = append(before, content)
 	}
-	results, err := p.ProcessBatch(ctx, given)
+	results, err := g.process(ctx, p, given)
 	aligned := (g.overwrites || g.copies) && len(results) == 1 && len(results[0]) == len(given)
 	for _, batch := range results {
 		for i, m := range batch {

@@ -132,6 +132,9 @@ func (r *Rewriter) rewrite(key string, node *yaml.Node, at position) *yaml.Node 
 		}
 		i++
 	}
+	if key == "cached" && document.Value(node, "cache") != nil && document.Value(node, "processors") != nil {
+		return skippingNullMarks(&out)
+	}
 	return &out
 }
 
@@ -142,6 +145,7 @@ func (r *Rewriter) processorsOf(component, list *yaml.Node, at position) *yaml.N
 	last := &Guard{files: r.files, beforeOutput: at.beforeOutput}
 	if resultMap := document.Value(component, "result_map"); resultMap != nil {
 		last.addScalar("mapping", resultMap)
+		last.keepNullMark = runBranchEnd
 	} else if kind, options := typeOf(component); at.beforeOutput && isOutputOnly(kind) {
 		last.addOutput(kind, options, false)
 	}

@@ -2,11 +2,13 @@ package guard
 
 import (
 	"cmp"
+	"context"
 	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/config/document"
@@ -36,6 +38,8 @@ type traits struct {
 	// metadataOnly says that the component assigns nothing but metadata. Benthos still writes JSON anew, with sorted keys.
 	metadataOnly bool
 	repeatedKeys message.RepeatedKeys
+	// keepNullMark, if it is not nil, runs a component that would lose metadata.JSONNull.
+	keepNullMark func(context.Context, Processor, service.MessageBatch) ([]service.MessageBatch, error)
 }
 
 // ForProcessor returns the guard of a processor. files has the mappings that it imports.
@@ -64,7 +68,11 @@ func (t *traits) addProcessor(node *yaml.Node) {
 	case "mutation", "branch":
 		text := cmp.Or(document.Value(options, "result_map"), options)
 		t.overwrites, t.metadataOnly = true, exact.DialectOf(text) == exact.Own && exact.SetsOnlyMetadata(text.Value)
+		if kind == "branch" {
+			t.keepNullMark = runBranches
+		}
 	case "workflow":
+		t.keepNullMark = runBranches
 		path := document.Value(options, "meta_path")
 		t.overwrites, t.readsJSON = true, path == nil || path.Value != ""
 	case "jq":
@@ -82,6 +90,7 @@ func (t *traits) addProcessor(node *yaml.Node) {
 	case "grok", "parse_log":
 		t.overwrites, t.readsText = true, true
 	case "archive":
+		t.keepNullMark = runArchive
 		format := document.Value(options, "format")
 		t.wholeBatch, t.readsJSON = true, format != nil && format.Value == "json_array"
 	case "insert_part":

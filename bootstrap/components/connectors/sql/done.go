@@ -131,7 +131,9 @@ func (d *doneTable) recall(ctx context.Context, l *link, parts []*part) error {
 		}
 		for _, row := range rows {
 			if p := byKey[row[0]]; p != nil {
-				p.known, p.rows, p.err = true, []byte(row[1]), nil
+				result, marked := strings.CutSuffix(row[1], storedNullMark)
+				p.known, p.rows, p.err = true, []byte(result), nil
+				p.jsonNull = p.jsonNull || marked
 			}
 			size += int64(len(row[1]))
 		}
@@ -147,7 +149,11 @@ func (d *doneTable) keep(ctx context.Context, l *link, parts []*part) (int, erro
 	var values [][]any
 	for _, p := range parts { // all parts of a message have a key or none, and the same columns
 		if p.key != "" && p.rows != nil {
-			values = append(values, []any{literal(p.rows), literal(p.key)})
+			result := literal(p.rows)
+			if p.jsonNull {
+				result += storedNullMark
+			}
+			values = append(values, []any{result, literal(p.key)})
 		}
 	}
 	return l.runAll(internal(ctx), d.dialect.keep, values, nil)

@@ -1,12 +1,19 @@
 package sql
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/runtime/metadata"
+)
 
 // A message has one null for both NULL and the JSON value null. That matters only if it is written to a JSON column again, so with
 // if-ambiguous: fail a read marks the message, and such a write refuses it.
 
 // metaJSONNull is set on a message for which a JSON column with the value null has been read.
-const metaJSONNull = "sql_json_null"
+const metaJSONNull = metadata.JSONNull
+
+// storedNullMark follows such a result in understudy_done. It is white space, so the result stays valid JSON for every version.
+const storedNullMark = "\n"
 
 // fieldNull is a null that an expression has taken unchanged from such a message.
 type fieldNull struct{}
