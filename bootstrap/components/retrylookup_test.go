@@ -2,14 +2,17 @@ package components_test
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
 // A lookup returns the articles a and b, and in the retry b and c. Their parts have the same content.
@@ -50,6 +53,102 @@ func TestRetryKeysOfPartsThatDifferOnlyInMetadata(t *testing.T) {
 		keys := slices.Concat(books.keysOf("a"), books.keysOf("b"), books.keysOf("c"))
 		if len(keys) != 4 || len(slices.Compact(slices.Sorted(slices.Values(keys)))) != test.keys || test.keys == 3 && keys[1] != keys[2] {
 			t.Errorf("%+v: a, b, b and c have the keys %q", test, keys)
+		}
+	}
+}
+
+// warehouse lists the articles a and b, and from then on the later ones. It books an article once for each key. Its first two bookings time
+// out, although the first has succeeded.
+type warehouse struct {
+	later string
+
+	mu              sync.Mutex
+	lists, bookings int
+	keys, booked    []string
+}
+
+func (h *warehouse) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if r.Method == http.MethodGet {
+		h.lists++
+		w.Header().Set("Request", fmt.Sprint(h.lists))
+		if h.lists == 1 {
+			fmt.Fprint(w, `["a","b"]`)
+		} else {
+			fmt.Fprint(w, h.later)
+		}
+		return
+	}
+	h.bookings++
+	article, _ := io.ReadAll(r.Body)
+	if key := r.Header.Get("Idempotency-Key"); h.bookings != 2 && !slices.Contains(h.keys, key) {
+		h.keys, h.booked = append(h.keys, key), append(h.booked, string(article))
+	}
+	if h.bookings <= 2 {
+		w.WriteHeader(http.StatusGatewayTimeout)
+	}
+}
+
+func (h *warehouse) expect(t *testing.T, articles ...string) {
+	t.Helper()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.Equal(h.booked, articles) {
+		t.Errorf("booked %q, want %q", h.booked, articles)
+	}
+}
+
+// In a second list, b would get the key of a.
+func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
+	const (
+		lookup        = `{http: {url: "URL", verb: GET, extract_headers: {include_patterns: [request]}}}`
+		split         = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = 1"}`
+		same, shifted = `["a","b"]`, `["b","c"]`
+	)
+	for name, steps := range map[string]string{
+		"after now":   lookup + ", {mapping: meta at = now()}, " + split,
+		"in one step": "{try: [" + lookup + ", " + split + "]}",
+	} {
+		start := func(t *testing.T, later string, options ...string) (*work, *warehouse) {
+			t.Helper()
+			h := &warehouse{later: later}
+			server := httptest.NewServer(h)
+			t.Cleanup(server.Close)
+			text := workflow(append(options, "retry: {max: 0}", "producer: {drop: {}}",
+				"services: ["+steps+`, {mapping: root = @sku}, {http: {url: "URL", retries: 0}}]`)...)
+			return run(t, strings.NewReplacer("URL", server.URL, "adapter:\n", "adapter:\n  compatibility: '0.6'\n").Replace(text)), h
+		}
+		t.Run(name+"/operator", func(t *testing.T) {
+			w, h := start(t, shifted, fromFolder)
+			w.drop(t, "order", "{}")
+			w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
+			h.expect(t, "a", "b")
+		})
+		t.Run(name+"/source", func(t *testing.T) {
+			w, h := start(t, shifted, fromFolder, toSource)
+			w.drop(t, "order", "{}")
+			w.eventually(t, "the file is done", func() bool { return w.cluster.done() > 0 })
+			h.expect(t, "a", "b")
+		})
+		for later, booked := range map[string][]string{same: {"a", "b"}, shifted: {"a"}} {
+			t.Run(name+"/sender/"+later, func(t *testing.T) {
+				address := fmt.Sprint("127.0.0.1:", freeport.For(t))
+				_, h := start(t, later, fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address), "acknowledge: late", toSource)
+				for attempt := range 3 {
+					request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/in", strings.NewReader("{}"))
+					must(t, err)
+					request.Close = true
+					request.Header.Set("Idempotency-Key", "1001")
+					response, err := http.DefaultClient.Do(request)
+					must(t, err)
+					must(t, response.Body.Close())
+					if (response.StatusCode == http.StatusOK) != (attempt > 0 && later == same) {
+						t.Errorf("attempt %d: %s", attempt+1, response.Status)
+					}
+				}
+				h.expect(t, booked...)
+			})
 		}
 	}
 }

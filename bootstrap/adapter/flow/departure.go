@@ -43,7 +43,7 @@ func (d departure) returnToSource() {
 			d.drop()
 		case e.Result == Halted:
 			d.leave(e.Err)
-		case d.writes.Whole > ports.NotSent && d.policy.Source.deliversAgain():
+		case (d.writes.Whole > ports.NotSent || d.mayHaveSentNumbered()) && d.policy.Source.deliversAgain():
 			d.rest(Awaited, "")
 			d.giveBack(d.outcome)
 		default:

@@ -25,6 +25,8 @@ type keys struct {
 	exact    bool
 	past     record.Past
 	labelled bool
+	// lookedUp is the Numbering.Lookup for the next split.
+	lookedUp ports.Digest
 	// otherProducer is set if the producer is not that of Envelope.Layout.
 	otherProducer bool
 }

@@ -30,6 +30,7 @@ func (m *Message) rememberReturn(e RememberReturned) {
 	}
 	e.Format, e.Digest, e.Whole, e.Unanswered = m.keys.format, m.entry.receipt.Digest(), m.writes.Whole, m.writes.Unanswered
 	e.Refused = e.Refused && !e.Unanswered && (earlier == nil || earlier.Refused)
+	e.SentNumbering = m.sentNumbering()
 	m.emit(e)
 }
 
@@ -66,7 +67,7 @@ func (p *Policy) Identify(r *Reception, facts Facts) Basis {
 	repeat := r.Earlier != nil && !record.Differ(r.Earlier.Digest, r.Digest)
 	e.Labelled = p.LabelsParts && slices.ContainsFunc(p.Services, func(s Service) bool { return s.Affects })
 	if repeat {
-		e.Labelled = r.Earlier.Labelled
+		e.Labelled, e.SentNumbering = r.Earlier.Labelled, r.Earlier.SentNumbering
 		b.Format = min(b.Format, r.Earlier.Format) // the last node may have been upgraded since a receiver got the old keys
 	}
 	if record.IsPositional(b.Format) || r.Generated {

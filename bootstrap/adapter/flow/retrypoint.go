@@ -22,6 +22,7 @@ type RetryPoint struct {
 
 // RetryPoint completes the current request, which is r. splits are all parts that were split off the message, in any attempt.
 func (m *Message) RetryPoint(r *Store, splits Splits) (RetryPoint, error) {
+	m.payload.Envelope.SentNumbering = m.sentNumbering()
 	envelope := m.payload.Envelope.WithoutUncaught()
 	version := m.earliestVersion(r)
 	if version.IsEmpty() {
@@ -78,7 +79,7 @@ func (m *Message) mustKeepParts() bool {
 	// A receiver identifies parts by their numbers, and a service with an effect may make or fail other parts next time.
 	receiverMayHaveParts := m.multipart && m.writes.Whole == ports.MaybeSent && m.at.next == len(m.policy.Services)
 	mayRenumber := slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
-	return receiverMayHaveParts && mayRenumber && !m.policy.AllNodes
+	return (receiverMayHaveParts && mayRenumber || m.mayHaveSentNumbered()) && !m.policy.AllNodes
 }
 
 // sharesRetryPoint reports whether the mirror gets a retry point after this step.

@@ -63,6 +63,11 @@ func (s serving) retryOrFail(f *Failure) {
 // review decides about the draft of a service: which parts are left out, whether the message has failed as a whole, and which parts are
 // separated from it.
 func (s serving) review(made payload.Made) {
+	if err := s.checkNumbering(&made); err != nil {
+		s.keepDraft()
+		s.retryOrFail(&Failure{Step: s.service.ID, Err: err})
+		return
+	}
 	s.multipart = s.multipart || made.Parts > 1
 	s.checkNumbers(made.Names, made.Failed)
 	s.splitMoved(made.Names)

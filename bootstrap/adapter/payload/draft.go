@@ -12,6 +12,8 @@ import (
 type Made struct {
 	Parts int
 	Names []ports.PartName
+	// Numbered is set if parts that may differ have names that differ only by their order.
+	Numbered bool
 	// Failed are the parts that the service has failed, in order.
 	Failed []FailedPart
 }
@@ -77,7 +79,9 @@ func Process(batches []ports.Batch, merges bool, naming Naming, call func(b port
 		if err != nil {
 			return Draft{}, err
 		}
-		nameParts(names, made, merges, naming, metadata)
+		if nameParts(names, made, merges, naming, metadata) {
+			d.Numbered = true
+		}
 		for _, result := range made {
 			for _, f := range result.Failures() {
 				part := FailedPart{Number: d.Parts + f.Part + 1, Index: before + f.From, Merged: f.Merged, Err: f.Err}

@@ -50,16 +50,16 @@ func setNames(batches []ports.Batch, names []ports.PartName) {
 }
 
 // nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
-// A merged part is named after all given parts.
-func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) {
+// A merged part is named after all given parts. The result is Made.Numbered.
+func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) (numbered bool) {
 	if rule == (Naming{}) {
-		return
+		return false
 	}
 	names := NamesOf(made...)
 	merged := merges && len(names) < len(given)
 	splits := rule.Splits && slices.Equal(given, []ports.PartName{0})
 	if !merged && !splits && IsSubsequence(names, given) {
-		return
+		return false
 	}
 	heirs, all := map[ports.PartName]int{}, record.Combine(given)
 	for i := range names {
@@ -83,9 +83,11 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Nam
 			kind[1] = contents[i]
 		}
 		equal[kind]++
+		numbered = numbered || equal[kind] > 1 && rule.Labels != AllLabels
 		names[i] = ports.DigestOf(rule.Basis, parent.String(), kind[1].String(), strconv.Itoa(equal[kind]))
 	}
 	setNames(made, names)
+	return numbered
 }
 
 // IsSubsequence reports whether removing names from all can leave some.

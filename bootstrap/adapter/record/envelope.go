@@ -25,6 +25,8 @@ type Envelope struct {
 	Edit       string `json:"edit,omitempty"`
 	// Labelled is set if the names of its parts include payload.Labels. It is decided at reception, so a new level changes no key.
 	Labelled bool `json:"labelled,omitempty"`
+	// Numbering is zero unless the message is Labelled.
+	Numbering Numbering `json:"numbering,omitzero"`
 	// EditedAfter is the last service that had finished before that edit.
 	EditedAfter string `json:"editedAfter,omitempty"`
 	// Stored has the digests that the parts had when the message was stored. They reveal an edit.
@@ -99,6 +101,21 @@ type Past struct {
 	Passed map[string]string `json:"passed,omitempty"`
 	// SplitAt is the Station.Key of the service that has split the undivided message.
 	SplitAt string `json:"splitAt,omitempty"`
+	// SentNumbering is the Numbering of the parts that a receiver may have.
+	SentNumbering Numbering `json:"sentNumbering,omitzero"`
+}
+
+// Numbering describes a split after a lookup, whose parts are identified only by their order.
+type Numbering struct {
+	// At is the Station.Name of the splitting service.
+	At string `json:"at"`
+	// Lookup is the fingerprint of the result that has decided the order, or 0 if that cannot be compared.
+	Lookup ports.Digest `json:"lookup,omitempty"`
+}
+
+// Contradicts reports whether two attempts of one split are known to have had different results of the lookup.
+func (n Numbering) Contradicts(other Numbering) bool {
+	return n.At == other.At && n.Lookup != 0 && other.Lookup != 0 && n.Lookup != other.Lookup
 }
 
 // With adds what only a later attempt has done.
@@ -106,7 +123,7 @@ func (p Past) With(later Past) Past {
 	passed := map[string]string{}
 	maps.Copy(passed, later.Passed)
 	maps.Copy(passed, p.Passed)
-	return Past{Passed: passed, SplitAt: cmp.Or(p.SplitAt, later.SplitAt)}
+	return Past{Passed: passed, SplitAt: cmp.Or(p.SplitAt, later.SplitAt), SentNumbering: cmp.Or(p.SentNumbering, later.SentNumbering)}
 }
 
 // PastAfter returns the Past of the message if its attempt ends after this service of its route.
@@ -127,6 +144,7 @@ func (e *Envelope) ApplyEdit(step string, stored, now []ports.Digest, names []po
 		return false
 	}
 	e.Edit, e.EditedAfter = ports.DigestOf(e.Edit, Combine(now).String()).String(), step
+	e.SentNumbering = Numbering{} // an edit may change any lookup
 	for i, name := range names {
 		changed := i >= len(stored) || now[i] != stored[i]
 		if changed && name != 0 {

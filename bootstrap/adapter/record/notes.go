@@ -69,6 +69,8 @@ type Return struct {
 	Layout     string `json:"layout,omitempty"`
 	SplitAt    string `json:"splitAt,omitempty"`
 	Labelled   bool   `json:"labelled,omitempty"`
+	// SentNumbering becomes Past.SentNumbering.
+	SentNumbering Numbering `json:"sentNumbering,omitzero"`
 	// Whole records whether a receiver may have the message, and Unanswered that a produce has ended without a result.
 	Whole      ports.WriteState `json:"exposure,omitempty"`
 	Unanswered bool             `json:"inDoubt,omitempty"`

@@ -1,0 +1,70 @@
+package flow
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/record"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Some parts are identified only by their order; see payload.Made.Numbered. If a repeated lookup changes that order, a part gets the key of
+// another one, and the receiver drops it. So once a receiver may have such parts, the message keeps them. If it has to start over, it fails
+// unless the lookup has the same result.
+
+var errOtherParts = component.Content(errors.New("a lookup has another result than in an earlier attempt, whose parts a receiver may have. " +
+	"Only their order identifies these parts, so the receiver could drop a new one as a repeat: check what it has, and send the rest " +
+	"under a new id. To prevent this, split in a separate step, before any step with now() or a random value"))
+
+// checkNumbering records the Numbering of a draft. It returns errOtherParts if a receiver may have parts with another one.
+func (s serving) checkNumbering(made *payload.Made) error {
+	if !s.keys.labelled {
+		return nil
+	}
+	passed, rest := s.policy.Services[:s.at.next+1], s.policy.Services[s.at.next+1:]
+	mayDecideOrder := made.Numbered || s.service.Affects && slices.ContainsFunc(rest, varies)
+	if mayDecideOrder && !slices.ContainsFunc(passed, varies) { // a later result may differ only in a time or a random value
+		s.keys.lookedUp = s.payload.Draft.Fingerprint()
+	}
+	if !made.Numbered || !slices.ContainsFunc(passed, func(s Service) bool { return s.Affects }) {
+		return nil
+	}
+	envelope := &s.payload.Envelope
+	if s.numberedAt() >= 0 { // the first split decides
+		return nil
+	}
+	numbering := record.Numbering{At: s.at.route.Stations[s.at.next].Name, Lookup: s.keys.lookedUp}
+	if numbering.Contradicts(envelope.SentNumbering) {
+		return errOtherParts
+	}
+	envelope.Numbering = numbering
+	return nil
+}
+
+// numberedAt returns the index of the finished service that has numbered the parts after a lookup, or -1.
+func (m *Message) numberedAt() int {
+	if !m.keys.labelled {
+		return -1
+	}
+	return slices.IndexFunc(m.at.route.Stations[:m.at.next], func(s record.Station) bool { return s.Name == m.payload.Envelope.Numbering.At })
+}
+
+// mayHaveSentNumbered reports whether a receiver may have such parts.
+func (m *Message) mayHaveSentNumbered() bool {
+	split := m.numberedAt()
+	if split < 0 {
+		return false
+	}
+	reached := m.policy.Services[split+1 : min(m.at.next+1, len(m.policy.Services))]
+	return m.writes.Whole > ports.NotSent || slices.ContainsFunc(reached, Service.changesServer)
+}
+
+// sentNumbering returns the Past.SentNumbering for the next attempt.
+func (m *Message) sentNumbering() record.Numbering {
+	if m.mayHaveSentNumbered() {
+		return m.payload.Envelope.Numbering
+	}
+	return m.keys.past.SentNumbering
+}
