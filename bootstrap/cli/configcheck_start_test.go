@@ -33,6 +33,22 @@ func TestConfigCheckRefusesWhatCannotStart(t *testing.T) {
 	}
 }
 
+func TestConfigCheckOfAnIncompleteWorkflow(t *testing.T) {
+	for workflow, want := range map[string]string{
+		"{input: {generate: {mapping: root = 1}}, output: {drop: {}}}":                        "consumer: missing",
+		"{consumer: {fs: {directory: in}}}":                                                   "producer: missing",
+		"{consumer: null, services: [null], producer: null, on-error: {}, order-by: this.id}": "consumer",
+	} {
+		t.Chdir(t.TempDir())
+		writeFiles(t, map[string]string{"bootstrap.properties": "", "adapter.yaml": "adapter: {id: a, channels: [{workflows: [" + workflow + "]}]}"})
+		for _, args := range [][]string{{"-configcheck"}, {"-configcheck", "-offline"}} {
+			if code, out, log := runMain(t)(args...); code != exitUsage || !strings.Contains(log, want) {
+				t.Errorf("%s of %s: exit code %d; want %q in\n%s%s", args, workflow, code, want, out, log)
+			}
+		}
+	}
+}
+
 func TestConfigCheckTriesPluginsAndPorts(t *testing.T) {
 	tcp, err1 := net.Listen("tcp", "127.0.0.1:0")
 	udp, err2 := net.ListenPacket("udp4", ":0")
