@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/management/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/bootstrap/role/host"
+	"github.com/understudy-ha/understudy/bootstrap/role/supervisor"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
@@ -105,6 +106,8 @@ func ownHealth(s *controlv1.StatusResponse) string {
 		return "works"
 	case s.GateLapsed:
 		return "LEASE LAPSED"
+	case s.GateOpen && s.GetProgram().GetState() == string(supervisor.StateSuspended):
+		return "NOT WORKING"
 	case s.GateOpen && s.Phase != string(host.PhaseStopping):
 		return "works"
 	case s.GetElection().GetWitness():

@@ -17,6 +17,9 @@ const whyNotReady = "A standby is running, and `bootstrap status` there shows wh
 // pauseObstacle begins the obstacle of a standby in a paused cluster.
 const pauseObstacle = "promotions are paused"
 
+// suspendedObstacle is the obstacle of a master after bootstrap program stop.
+const suspendedObstacle = "its program is stopped by an operator"
+
 const resumeNow = "Run `bootstrap resume`. No node is promoted while the cluster is paused."
 
 // leadership judges whether there is a master that works.
@@ -60,6 +63,9 @@ func (v View) electionRemedy() string {
 
 // masterRemedy returns the advice for a master that does not work.
 func (v View) masterRemedy() string {
+	if v.Obstacle == suspendedObstacle {
+		return "Run `bootstrap program start` on " + v.Master + " when the maintenance is over."
+	}
 	if v.Replicas != nil && v.Replicas.InSync < v.Replicas.Needed {
 		if v.hasLaggingStandby() {
 			return whyNotReady + " To continue without it, lower cachesync.min.insync, or set cachesync.alone=go-on."

@@ -22,7 +22,7 @@ type Verdict struct {
 // Judge returns the verdict at the time of o.Own.
 func Judge(o Observations) Verdict {
 	view, ofMaster := o.view()
-	v := Verdict{Partial: view.Master != "" && !ofMaster, Workflows: totals(o.reports())}
+	v := Verdict{Partial: view.Master != "" && !ofMaster, Workflows: totals(o.workingReports())}
 	v.Reasons = slices.Concat(o.leadership(view), o.members(view), zones(o.reports()), levels(o.reports()))
 	if ofMaster && !view.Alone && !view.Lapsed {
 		v.Reasons = append(v.Reasons, standbys(view)...)

@@ -237,3 +237,13 @@ func TestCleared(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedMessagesCountOnceAfterTakeover(t *testing.T) {
+	t.Parallel()
+	o := healthy()
+	orders(&o).Failed = 2
+	o.Others[0].View.Master, o.Others[0].Workflows = "b", o.Own.Workflows
+	if got := Judge(o).Workflows[0].Failed; got != 2 {
+		t.Errorf("got %d failed messages, want 2", got)
+	}
+}

@@ -18,6 +18,15 @@ type Total struct {
 	Stalling bool
 }
 
+// workingReports omits the last report of a former master once its successor reports workflows, because both count the same messages.
+func (o *Observations) workingReports() []Report {
+	view, ofMaster := o.view()
+	if !ofMaster || len(o.report(view.Master).Workflows) == 0 {
+		return o.reports()
+	}
+	return slices.DeleteFunc(o.reports(), func(r Report) bool { return r.View.Master == r.Node && r.Node != view.Master })
+}
+
 func totals(reports []Report) (all []Total) {
 	slices.SortFunc(reports, func(a, b Report) int { // the master has every workflow, in the order of the file
 		return cmp.Or(cmp.Compare(len(b.Workflows), len(a.Workflows)), cmp.Compare(a.Node, b.Node))
