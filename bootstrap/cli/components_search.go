@@ -26,6 +26,19 @@ type topic struct {
 	isFunction, deprecated bool
 }
 
+// synonyms maps a word that users search for to a regular expression for the words that the summaries have instead.
+var synonyms = map[string]string{
+	"minio": "s3", "seaweedfs": "s3", "aws": "s3",
+	"email": "mail", "e-mail": "mail",
+	"rabbitmq": "amqp", "activemq": "amqp", "artemis": "amqp",
+	"rest": "http request|paged", "soap": "http request|xml",
+	"gpg": "pgp", "gnupg": "pgp",
+	"database": "sql", "db": "sql",
+	"directory":   "folder",
+	"spreadsheet": "excel|csv",
+	"ssh":         "sftp",
+}
+
 func referenceOf(factory *components.Factory) (r reference, err error) {
 	entries, err := factory.Catalog()
 	if err != nil {
@@ -50,17 +63,24 @@ func (r reference) lookUp(word string) (found reference, detailed bool, err erro
 	if found = r.filter(func(t topic) bool { return strings.EqualFold(t.name, name) }); len(found.names()) > 0 {
 		return found, true, nil
 	}
+	pattern := cmp.Or(synonyms[strings.ToLower(name)], regexp.QuoteMeta(strings.ToValidUTF8(name, "?")))
 	// Only the beginning of a word matches, so that "date" does not find "validate".
-	mentions := regexp.MustCompile(`(?i)(?:^|[^\pL\d])` + regexp.QuoteMeta(strings.ToValidUTF8(name, "?"))).MatchString
+	mentions := regexp.MustCompile(`(?i)(?:^|[^\pL\d])(?:` + pattern + `)`).MatchString
 	names := r.filter(func(t topic) bool { return !t.deprecated && mentions(t.name+" "+t.summary) }).names()
 	if len(names) == 0 {
 		names = r.filter(func(t topic) bool { return !t.deprecated && mentions(t.details) }).names()
 	}
 	if len(names) == 0 {
-		return found, false, usageError{fmt.Errorf("unknown component %q; %s", word, spelling.Allowed(name, r.names()))}
+		return found, false, r.unknown(name)
 	}
 	// What a consumer's summary mentions also applies to the producer and the service of that name.
 	return r.filter(func(t topic) bool { return !t.deprecated && slices.Contains(names, t.name) }), false, nil
+}
+
+// unknown suggests a similar name, but omits the list of several hundred.
+func (r reference) unknown(name string) error {
+	suggestion, _, _ := strings.Cut(spelling.Allowed(name, r.names()), "allowed here")
+	return usageError{fmt.Errorf("unknown component %q; %sbootstrap components lists all components, and bootstrap components bloblang all functions", name, suggestion)}
 }
 
 func (r reference) filter(keep func(topic) bool) reference {
