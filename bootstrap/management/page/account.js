@@ -9,6 +9,7 @@ let changes = 0; // counts logins and logouts, so that an earlier response does 
 
 // operatorName is the user's name if the user may see and change messages. The node enforces the roles; the page only hides what would fail.
 export const operatorName = () => (['operator', 'administrator'].includes(state.role) ? state.operator : '');
+export const isLoggedIn = () => Boolean(state.operator);
 export const isAdministrator = () => state.role === 'administrator';
 
 // loginHint says what a login would add.

@@ -12,8 +12,8 @@ export const isHeard = (s, nanos) => count(s.patienceNanos) <= 0 || count(nanos)
 // isThere: so it is with a peer; one that has said that it ends is gone at once.
 export const isThere = (s, peer) => !peer.left && isHeard(s, peer.ageNanos);
 
-// hasMessages: a node whose work is a program has none, and a witness has no work.
-export const hasMessages = (s) => Boolean(s.adapterId) && !s.program && !(s.election && s.election.witness);
+// hasMessages: a node whose work is only a program has none, and a witness has no work.
+export const hasMessages = (s) => Boolean(s.adapterId) && (!s.program || s.workflows.length > 0) && !(s.election && s.election.witness);
 
 // clusterOf puts the answers together: own is that of the node which shows the page, said has the status of each node that could be asked.
 export function clusterOf(own) {

@@ -91,9 +91,9 @@ export function editMessage({ id }, refresh) {
     const fault = element('p', { class: 'bad', role: 'alert' });
     const saveOnly = button('Save', { type: 'submit' });
     const form = openDialog(title, messageLine(id), summary(message),
-      message.step && paragraph('quiet', `This is the result of the service ${message.step}; a retry continues after it.`),
+      paragraph('quiet', message.step ? `This is the result of the service ${message.step}; a retry continues after it.` : 'This is the input of the workflow; a retry runs all steps on it.'),
       message.possibleDuplicate && warnings(['The receiver may have the original. Check there first: it may take a correction as a second message, or ignore it.']),
-      editors.map((editor) => editor.view), fault, buttons(closeButton('Cancel'), saveOnly, mainButton('Save and retry')));
+      editors.map((editor) => editor.view), buttons(fault, closeButton('Cancel'), saveOnly, mainButton('Save and retry')));
     let revision = shown;
     let saving = false;
     onSubmit(form, async ({ submitter }) => {

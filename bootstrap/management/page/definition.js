@@ -3,7 +3,7 @@ import { get } from './api.js';
 import { element, empty, heading, name, names, paragraph, row, section, table } from './elements.js';
 import { link } from './route.js';
 import { getOfRelease, listing, operatorHint } from './source.js';
-import { count, duration, fileName, millis, momentOf, number } from './text.js';
+import { count, duration, fileName, millis, momentOf, number, unquoted } from './text.js';
 
 const orFault = (request) => request.catch((error) => ({ fault: error.message }));
 
@@ -23,7 +23,7 @@ export function nextRun({ at, cluster }, w, { recent: { nextRunUnixNano: next } 
 function warningsOf({ fault, warnings, unanswered }) {
   if (fault) return paragraph('bad', fault);
   const line = (w) => row(JSON.stringify([w.nodeId, w.step, w.text]), momentOf(w.unixNano), name(w.nodeId), w.step && name(w.step), number(w.count),
-    [w.text, w.details.map((detail) => element('div', { class: 'quiet' }, detail))]);
+    [w.text, w.details.map((detail) => element('div', { class: 'quiet' }, unquoted(detail)))]);
   const columns = [['Latest', 'short'], ['Node', 'short'], ['Step', 'short'], ['Times', 'number'], ['Warning', 'text']];
   return [warnings.length ? table(columns, warnings.map(line)) : empty('No recent warnings.'),
     unanswered.length > 0 && paragraph('quiet', 'No answer from ', names(unanswered), '. Their logs may have further warnings.')];

@@ -1,6 +1,6 @@
 // The one dialog of the page.
 import { action, button, element, paragraph } from './elements.js';
-import { duration, messageID } from './text.js';
+import { duration, messageID, unquoted } from './text.js';
 
 const dialog = document.getElementById('dialog');
 
@@ -50,4 +50,4 @@ export function confirm(order, refresh) {
 
 export const messageLine = (id) => paragraph('', element('code', null, messageID(id)));
 export const isDone = (outcome) => outcome === 'done' || outcome === 'done before';
-export const outcomeLine = (r) => paragraph(isDone(r.outcome) && !r.error ? 'good' : isDone(r.outcome) || r.outcome === 'under way' ? 'warn' : 'bad', r.outcome, r.error && `: ${r.error}`);
+export const outcomeLine = (r) => paragraph(isDone(r.outcome) && !r.error ? 'good' : isDone(r.outcome) || r.outcome === 'under way' ? 'warn' : 'bad', r.outcome, r.error && `: ${unquoted(r.error)}`);

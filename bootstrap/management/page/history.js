@@ -1,5 +1,5 @@
 // The search in the history of messages.
-import { loginHint } from './account.js';
+import { isLoggedIn, loginHint } from './account.js';
 import { get } from './api.js';
 import { element, empty, field, heading, name, names, paragraph, row, section, select, table, warnings } from './elements.js';
 import { filterForm, hiddenField, keyChips, messageCell, outcomeBadge, workflowField } from './messages.js';
@@ -22,6 +22,14 @@ export function summariesTable(messages) {
   }));
 }
 
+// withoutRepeatedItems omits a file whose order was split off, if that order has its own row. Otherwise one order would look like two.
+function withoutRepeatedItems(messages) {
+  const outcomeOf = new Map(messages.map((m) => [m.messageId, m.outcome]));
+  return messages.filter(({ item }) => !(item?.messageIds.length === 1 && outcomeOf.get(item.messageIds[0]) === item.outcome));
+}
+
+const searchScope = () => (isLoggedIn() ? ' The search covers business keys, file names and ids.' : ' Without a login, the search covers only file names and ids.');
+
 function draw(context, found) {
   const { parameters } = context;
   const filters = filtersOf(parameters);
@@ -30,7 +38,7 @@ function draw(context, found) {
       field('Outcome', select('outcome', parameters.outcome, [['', 'all'], ...outcomes.map((o) => [o, o])])), field('Received', select('since', parameters.since, periods))),
     loginHint('see business keys, and to search by them'), warnings(found.warnings),
     found.match === 'substring' && found.messages.length > 0 && paragraph('notice info', 'These messages may have ', name(parameters.q), ' only inside a longer word or number.'),
-    found.messages.length ? summariesTable(found.messages) : empty('No message was found.', parameters.q && ' The search covers business keys, file names and ids.'),
+    found.messages.length ? summariesTable(withoutRepeatedItems(found.messages)) : empty('No message was found.', parameters.q && searchScope()),
     element('div', { class: 'pager' }, parameters.cursor && link('history', filters, 'Newest'), found.cursor && link('history', { ...filters, match: parameters.q && found.match, cursor: found.cursor }, 'Older')));
 }
 

@@ -30,6 +30,7 @@ let loads = 0; // numbers the loads, so that a slow one does not replace a later
 let loading = false;
 let polling = false;
 let timer = 0;
+let searched = false; // a search was submitted, and its results are not shown yet
 
 const byId = (id) => document.getElementById(id);
 const viewOf = (route) => views.get(route.view) || overview;
@@ -81,6 +82,13 @@ async function load() {
   loading = false;
   loaded = { ...result, at: Date.now() };
   draw();
+  if (searched && result.hash === location.hash) focusFirstResult();
+}
+
+// focusFirstResult lets Enter open what a search has found, unless the user has moved on.
+function focusFirstResult() {
+  searched = false;
+  if (byId('search').contains(document.activeElement)) document.querySelector('[data-key=history] tbody a')?.focus();
 }
 
 function showContact(lost, title, icon) {
@@ -130,7 +138,10 @@ document.addEventListener('keydown', (event) => {
   if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, select, dialog')) return;
   event.preventDefault();
   byId('search').elements.q.focus();
+  byId('search').elements.q.select();
 });
+byId('search').addEventListener('submit', () => { searched = true; });
+byId('search').addEventListener('input', () => { searched = false; });
 // A browser slows down the timers of a page in the background.
 document.addEventListener('visibilitychange', () => document.hidden || poll());
 followButtons(refresh);

@@ -11,12 +11,13 @@ const maxMarked = 400; // words of a line in which the changed ones are marked
 
 const linesOf = (text) => (formatted(text, true) ?? text).split(/\r?\n/);
 const wordsOf = (line) => line.match(/[\p{L}\p{N}]+|\s+|./gsu) || [];
+const wordKey = (word, i, words) => (word === ',' && i === words.length - 1 ? ',\n' : word); // a final comma does not match one inside a value
 const sameLine = (line) => styled('', verbatim(line));
 
 // changedLine marks the words that the line in its place, if there is one, does not have.
 function changedLine(tag, line, other) {
   const [words, others] = [wordsOf(line), wordsOf(other ?? line)];
-  const runs = Math.max(words.length, others.length) > maxMarked ? [{ same: true, after: words }] : compare(others, words);
+  const runs = Math.max(words.length, others.length) > maxMarked ? [{ same: true, after: words }] : compare(others, words, wordKey);
   return element(tag, null, runs.map(({ same, after }) => after.length > 0 && (same ? verbatim(after.join('')) : element('mark', null, verbatim(after.join(''))))));
 }
 
@@ -71,7 +72,10 @@ export function withContentViews(events) {
     const views = inputsNow.map((input) => contentView(input, inputs.get(e.step) || latest));
     latest = inputsNow.at(-1) || latest;
     if (['started', 'service', 'produce'].includes(e.kind)) inputs.set(e.step, latest);
-    views.push(...outputs.map((output) => contentView(output, latest)), ...replies.map((reply) => contentView(reply)));
+    views.push(...outputs.map((output) => contentView(output, latest)));
+    const replyViews = replies.map((reply) => contentView(reply));
+    const isAmbiguous = e.parts > 1 && replies.length > 0; // the history does not record which part a reply belongs to
+    views.push(...(isAmbiguous ? [disclosure(`The last replies, to any of the ${plural(e.parts, 'part')}`, replyViews)] : replyViews));
     latest = outputs.at(-1) || latest;
     return { ...e, views };
   });

@@ -6,6 +6,7 @@ import { failedActions } from './failed.js';
 import { summariesTable } from './history.js';
 import { keyChips, outcomeBadge } from './messages.js';
 import { link } from './route.js';
+import { eventsBeforeSplit } from './splitpart.js';
 import { withContentViews } from './stepcontent.js';
 import { count, duration, messageID, millis, momentOf, number, plural, withoutPath } from './text.js';
 
@@ -42,7 +43,7 @@ function eventItem(e, start) {
     element('div', { class: 'what' },
       element('div', null, element('strong', null, Object.hasOwn(titles, e.kind) ? titles[e.kind](e) : e.kind), details.length > 0 && styled('quiet', ` · ${details.join(' · ')}`),
         e.possibleDuplicate && [' ', badge('warn', 'possible duplicate')]),
-      e.error && paragraph('error', e.error), e.answer && paragraph('', styled('quiet', 'Answer: '), e.answer), e.detail && paragraph('quiet', e.detail),
+      e.error && paragraph('error', e.error), e.answer && paragraph('', styled('quiet', e.error && e.parts > 1 ? 'Answer to other parts: ' : 'Answer: '), e.answer), e.detail && paragraph('quiet', e.detail),
       e.relatedId && paragraph('', messageLink(e.relatedId)), e.views.map((view) => view.cloneNode(true))));
 }
 
@@ -76,32 +77,44 @@ function timeline(events) {
 
 const receiverFacts = ({ destination, answer }) => [destination && ['Destination', destination], answer && ['Answer', answer]];
 
+// waitingActions returns the buttons for a message that waits for an operator.
+const waitingActions = (m) => ['failed', 'held'].includes(m?.outcome) && failedActions(m.messageId, m.outcome === 'held');
+
 // itemSection shows what became of one value of a business key, such as one order of a file.
-const itemSection = (item, workflow) => section('item', heading([name(`${item.key} ${item.value}`), ' ', outcomeBadge(item.outcome)]),
+const itemSection = (item, workflow, tools) => section('item', heading([name(`${item.key} ${item.value}`), ' ', outcomeBadge(item.outcome)], tools),
   facts([item.step && ['Step', name(item.step)], ...receiverFacts(item), item.error && ['Error', withoutPath(item.error, workflow)],
     item.messageIds.length > 0 && ['Split off as', item.messageIds.map((id) => [messageLink(id), ' '])]]),
   paragraph('quiet', 'The rest of this page is about the whole message that it came in.'));
 
-function draw({ operator }, { message: m, events, related, warnings: notes }) {
+const earlierSection = (events) => section('earlier', heading('Steps before it was split off'),
+  events.map((e) => [paragraph('stage', name(e.step)), e.views.map((view) => view.cloneNode(true))]));
+
+function draw({ operator }, { message: m, earlier, events, related, warnings: notes }) {
   const id = m.messageId;
-  const tools = operator && [(m.outcome === 'failed' || m.outcome === 'held') ? failedActions(id, m.outcome === 'held')
-    : m.hasPayload && [action('View', 'look', { id, path: 'history' }), action('Send a copy …', 'resend', { id })]];
+  const tools = operator && (waitingActions(m)
+    || (m.hasPayload && [action('View', 'look', { id, path: 'history' }), action(m.item ? 'Send a copy of all parts …' : 'Send a copy …', 'resend', { id })]));
+  const splitOff = m.item?.messageIds.length === 1 && related.find((r) => r.messageId === m.item.messageIds[0]);
+  const whole = { id: m.parentId, value: m.item?.value || m.keys[0]?.values[0] };
   return [
-    m.item && itemSection(m.item, m.workflow),
+    m.item && itemSection(m.item, m.workflow, operator && waitingActions(splitOff)),
     section('message', heading([name(m.file || 'Message'), ' ', outcomeBadge(m.outcome)], tools), warnings(notes),
-      facts([['Id', element('code', null, messageID(id))], ['Workflow', link('history', { workflow: m.workflow }, m.workflow)], ...receiverFacts(m),
+      facts([['Id', element('code', null, messageID(id))], ['Workflow', link('workflow', { id: m.workflow }, m.workflow)], ...receiverFacts(m),
         m.keys.length > 0 && ['Business keys', keyChips(m.keys, maxShownValues)], m.source && ['Source', m.source], ['Received', momentOf(m.receivedUnixNano)], ['Nodes', names(m.nodes)],
-        m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(m.parentId, m.item?.value || m.keys[0]?.values[0])], m.originalId && ['Copy of', messageLink(m.originalId)]]),
+        m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(whole.id, whole.value)], m.originalId && ['Copy of', messageLink(m.originalId)]]),
       loginHint('see business keys, answers and errors')),
+    earlier.length > 0 && earlierSection(earlier),
     section('timeline', heading('Timeline'), timeline(folded(events, m.workflow)),
-      operator && events.every((e) => e.views.length === 0) && paragraph('quiet', 'A workflow with history: steps also shows the content after each step.')),
+      m.parentId && earlier.length === 0 && paragraph('quiet', 'Its earlier steps are in the timeline of ', link('message', whole, 'the whole message'), '.'),
+      operator && !m.parentId && events.every((e) => e.views.length === 0) && paragraph('quiet', 'A workflow with history: steps also shows the content after each step.')),
     related.length > 0 && section('related', heading('Parts, copies and groups', link('history', { parent: id }, 'Show all')), summariesTable(related)),
   ];
 }
 
 async function load({ operator, parameters }) {
   const shown = await get('history/show', { id: parameters.id, value: parameters.value, steps: operator && 'true' });
-  return { ...shown, events: withContentViews(shown.events) };
+  const earlier = operator && shown.message.parentId ? await eventsBeforeSplit(shown.message) : [];
+  const all = withContentViews([...earlier, ...shown.events]);
+  return { ...shown, earlier: all.slice(0, earlier.length), events: all.slice(earlier.length) };
 }
 
 export const timelineView = { load, draw };

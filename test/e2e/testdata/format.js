@@ -26,6 +26,9 @@ async function check() {
   for (const other of ['', 'a;b', '{"a":1}\n{"a":2}', '{"a":', '<a><b></a>', '<a>', '<a/>text', '['.repeat(many) + ']'.repeat(many), '<a>'.repeat(many),
     '<!--'.repeat(many), `<${'a'.repeat(many)}`, `<a ${'"'.repeat(many)}`]) expect(formatted(other), null);
 
+  const { hasMessages } = await import('/ui/cluster.js');
+  for (const workflows of [[], [{}]]) expect(hasMessages({ adapterId: 'a', program: {}, workflows }), workflows.length > 0);
+
   const lists = Array.from({ length: 63 }, (_, i) => [...(i + 1).toString(2).slice(1)]);
   const longest = (a, b) => a.length && b.length && (a[0] === b[0] ? 1 + longest(a.slice(1), b.slice(1)) : Math.max(longest(a.slice(1), b), longest(a, b.slice(1))));
   for (const a of lists) {
