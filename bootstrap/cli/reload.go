@@ -136,10 +136,14 @@ func clusterError(nodes []*controlv1.NodeReload, fault string) error {
 	if fault == "" {
 		return nil
 	}
+	nodesByError := map[string][]string{}
+	for _, node := range nodes {
+		nodesByError[node.Error] = append(nodesByError[node.Error], node.NodeId)
+	}
 	var faults []error
 	for _, node := range nodes {
-		if node.Error != "" {
-			faults = append(faults, fmt.Errorf("%s: %s", node.NodeId, strings.TrimPrefix(node.Error, "nothing was changed:\n")))
+		if ids := nodesByError[node.Error]; node.Error != "" && node.NodeId == ids[0] {
+			faults = append(faults, fmt.Errorf("%s: %s", strings.Join(ids, ", "), strings.TrimPrefix(node.Error, "nothing was changed:\n")))
 		}
 	}
 	return errors.Join(append(faults, errors.New(fault))...)

@@ -95,6 +95,9 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, int
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		return fmt.Errorf("%s: %w; name the node's certificate or its authority with --ca-file", c.base, errors.Unwrap(err))
 	}
+	if errors.As(err, new(x509.HostnameError)) {
+		return fmt.Errorf("%s: %w; use a name in --url that the node's certificate has", c.base, errors.Unwrap(err))
+	}
 	if err != nil {
 		return fmt.Errorf("%w from %s: %w", ErrNoResponse, c.base, errors.Unwrap(err))
 	}

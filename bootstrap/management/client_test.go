@@ -30,6 +30,15 @@ func TestClientAtAnotherServer(t *testing.T) {
 	}
 }
 
+func TestClientWithAnotherNameThanTheCertificate(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	client := &Client{base: strings.Replace(server.URL, "127.0.0.1", "localhost", 1), http: server.Client()}
+	if _, err := client.Status(t.Context(), false); err == nil || !strings.Contains(err.Error(), "use a name in --url") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func clientOf(t *testing.T, handler http.Handler, user string) *Client {
 	t.Helper()
 	server := httptest.NewServer(handler)

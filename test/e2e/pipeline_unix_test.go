@@ -156,6 +156,7 @@ func TestPipelineExample(t *testing.T) {
 
 	// The release outlasts a takeover and a restart, although no node has its files in config.
 	master.Kill()
+	ci.run(`NODE_URL="`+c.urls[master]+` $NODE_URL" ./pipeline.sh plan`, 0, "it catches up")
 	next := successor(t, c.Cluster, master)
 	delivers("CHF")
 	stopped := c.pipelineFor(t, master, ci.dir)
@@ -172,6 +173,9 @@ func TestPipelineExample(t *testing.T) {
 		if !regexp.MustCompile(entry + ".* by administrator-user over HTTP from 127.0.0.1").MatchString(trail) {
 			t.Errorf("the audit trail lacks %s:\n%s", entry, trail)
 		}
+	}
+	if !strings.Contains(trail, "did not pass the check") {
+		t.Errorf("the audit trail lacks why a deployment has failed:\n%s", trail)
 	}
 	if !regexp.MustCompile(`deploy: failed .* by viewer-user .*\n +refused: this requires the role`).MatchString(trail) {
 		t.Errorf("the audit trail lacks the refusal of the viewer:\n%s", trail)

@@ -88,9 +88,17 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 		command += fmt.Sprintf(" (release %.12s)", out.Digest)
 		s.logCommand(request.Who, command)
 		end := s.trail.Begin(ctx, change(request.Who, command))
-		defer func() { end(out.Fault == "", "") }()
+		defer func() { end(out.Fault == "", out.Fault) }()
 	}
-	out.Fault = deployFaults[s.roll(ctx, request, before, out, ReloadTimeout(len(own.Workflows), s.stopTimeout))]
+	timeout, warnings := ReloadTimeout(len(own.Workflows), s.stopTimeout), out.Warnings
+	phase := s.roll(ctx, request, before, out, timeout)
+	if phase == rollout.Refused {
+		if remaining := s.awaitLoss(ctx, out.Nodes, time.Duration(own.PatienceNanos)); remaining != nil {
+			out.Nodes, out.Warnings = remaining, warnings
+			phase = s.roll(ctx, request, before, out, timeout)
+		}
+	}
+	out.Fault = deployFaults[phase]
 	useDiffOf(s.nodeID, out.Nodes)
 	switch cfg := s.engine.Config(); {
 	case request.DryRun:
@@ -103,6 +111,33 @@ func (s *deployHandler) Deploy(ctx context.Context, request *controlv1.DeployReq
 		s.awaitHeartbeats(ctx)
 	}
 	return out, nil
+}
+
+// awaitLoss follows a check that failed only because nodes did not answer. A node that has just crashed still counts as running, so it
+// waits until the election has detected that. It returns the nodes for a second attempt, or nil if there should be none.
+func (s *deployHandler) awaitLoss(ctx context.Context, checked []*controlv1.NodeReload, patience time.Duration) []*controlv1.NodeReload {
+	if slices.ContainsFunc(checked, func(n *controlv1.NodeReload) bool { return n.State == NodeFailed }) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*(patience+othersTimeout))
+	defer cancel()
+	for wait.Sleep(ctx, 100*time.Millisecond) {
+		own := s.node.OwnStatus(ctx)
+		if nodes := reloadOrder(own); s.refusal(own) == nil && lossIsDetected(checked, nodes) {
+			return nodes
+		}
+	}
+	return nil
+}
+
+// lossIsDetected reports whether the cluster now has a master, and counts no node as running that did not answer the check.
+func lossIsDetected(checked, now []*controlv1.NodeReload) bool {
+	silent := map[string]bool{}
+	for _, node := range checked {
+		silent[node.NodeId] = node.State == NodeUnknown
+	}
+	hasMaster := slices.ContainsFunc(now, (*controlv1.NodeReload).GetMaster)
+	return hasMaster && !slices.ContainsFunc(now, func(n *controlv1.NodeReload) bool { return n.State == "" && silent[n.NodeId] })
 }
 
 // awaitHeartbeats waits briefly until the other nodes announce this release. Until then the status, which a pipeline asks for next, warns
