@@ -63,4 +63,6 @@ func TestNightCallForOneOrderOfAFile(t *testing.T) {
 	browser.presses("dialog button.main")
 	browser.sees("dialog .good", "done")
 	browser.sees("[data-key=item] .badge", "delivered")
+	browser.presses("[data-key=item] dd a")
+	browser.sees(".timeline .input ins mark", "1.5")
 }

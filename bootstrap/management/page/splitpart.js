@@ -9,7 +9,8 @@ function onlyPart(events) {
   const [own, ...others] = events.flatMap(ofSteps).find((c) => c.totalParts > 1)?.parts || [];
   if (!own || others.length > 0 || own.name === '0' || own.truncated) return [];
   const isOwn = (c) => c.parts.length === 1 && c.parts[0].name === own.name;
-  return events.map((e) => ({ ...e, contents: ofSteps(e).filter(isOwn) })).filter((e) => e.contents.length > 0);
+  const alone = (c) => ({ ...c, totalParts: 1, parts: [{ ...c.parts[0], number: 1 }] }); // as in a retry, whose input is compared with it
+  return events.map((e) => ({ ...e, contents: ofSteps(e).filter(isOwn).map(alone) })).filter((e) => e.contents.length > 0);
 }
 
 // eventsBeforeSplit finds the part by the first of its business keys that identifies it.
