@@ -4,12 +4,12 @@ set -eu
 
 remote() { bootstrap "$@" --url="$url" --ca-file="${CA_FILE:-}"; }
 
-# NODE_URL may list several nodes, separated by spaces. The first that responds is used.
+# NODE_URL may list several nodes, separated by spaces. The first that responds is used, or else the last.
 select_node() {
-  for url in ${NODE_URL:?}; do
+  url=
+  for url in $NODE_URL; do
     if remote status >/dev/null; then return; fi
   done
-  exit 1
 }
 
 case "${1:-}" in

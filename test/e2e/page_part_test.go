@@ -59,10 +59,11 @@ func TestNightCallForOneOrderOfAFile(t *testing.T) {
 	// The view of the file has the buttons of the order too.
 	browser.evaluates(`location.hash = document.querySelector('dd a[href^="#/message"]').hash.replace(/value=.*/, 'value=PO-4711')`)
 	browser.presses("[data-key=item] [data-do=edit]")
-	browser.replaces(": 0", ": 1.5")
+	browser.replaces("1,5", "15")
 	browser.presses("dialog button.main")
 	browser.sees("dialog .good", "done")
+	browser.presses("dialog [data-do=close]")
 	browser.sees("[data-key=item] .badge", "delivered")
 	browser.presses("[data-key=item] dd a")
-	browser.sees(".timeline .input ins mark", "1.5")
+	browser.sees(".timeline .input ins mark", "15")
 }
