@@ -61,12 +61,15 @@ func (b *Inbox) report(holds bool, p problem.Problem) {
 const strandedAfter = 10 * time.Second
 
 // Stranded lists the folder, and returns the files that the consumer would take and that were there at the previous call, too. It
-// returns none if the folder may be shared and a file has left it since then, because another node is consuming it. Of a large folder
-// only the first piece is read.
+// returns none if another node is consuming the folder: the master has a claim in it, or it may be shared and a file has left it since
+// then. Of a large folder only the first piece is read.
 func (b *Inbox) Stranded() []string {
 	config, previous := b.config, b.previous
 	b.previous = b.list()
 	b.claimed = slices.DeleteFunc(slices.Clone(b.previous), func(entry string) bool { return !b.isMastersClaim(entry, previous) })
+	if len(b.claimed) > 0 {
+		return nil
+	}
 	var stranded []string
 	for _, entry := range previous {
 		_, remains := slices.BinarySearch(b.previous, entry)

@@ -73,6 +73,9 @@ func TestStandbyDoesNotReportAFolderInWhichTheMasterClaims(t *testing.T) {
 			if got := problem.Board(env.Process).Reasons(); (len(got) == 0) != claims {
 				t.Errorf("claims=%v: health has %v", claims, got)
 			}
+			if got := inbox.Stranded(); (len(got) == 0) != claims {
+				t.Errorf("claims=%v: the status has %v", claims, got)
+			}
 		})
 	}
 }
