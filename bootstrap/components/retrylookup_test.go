@@ -131,7 +131,7 @@ func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
 			w.eventually(t, "the file is done", func() bool { return w.cluster.done() > 0 })
 			h.expect(t, "a", "b")
 		})
-		for later, booked := range map[string][]string{same: {"a", "b"}, shifted: {"a"}} {
+		for later, booked := range map[string][]string{same: {"a", "b"}, shifted: {"a"}, `["b"]`: {"a"}} {
 			t.Run(name+"/sender/"+later, func(t *testing.T) {
 				address := fmt.Sprint("127.0.0.1:", freeport.For(t))
 				_, h := start(t, later, fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address), "acknowledge: late", toSource)

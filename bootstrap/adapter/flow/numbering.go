@@ -24,18 +24,21 @@ func (s serving) checkNumbering(made *payload.Made) error {
 		return nil
 	}
 	passed, rest := s.policy.Services[:s.at.next+1], s.policy.Services[s.at.next+1:]
-	mayDecideOrder := made.Numbered || s.service.Affects && slices.ContainsFunc(rest, varies)
+	envelope, station := &s.payload.Envelope, s.at.route.Stations[s.at.next].Name
+	// A part without an equal one has the number 1 too, which an earlier attempt may have given to another part.
+	repeatsSplit := station == envelope.SentNumbering.At && made.Parts > len(made.Failed)
+	numbered := made.Numbered || repeatsSplit
+	mayDecideOrder := numbered || s.service.Affects && slices.ContainsFunc(rest, varies)
 	if mayDecideOrder && !slices.ContainsFunc(passed, varies) { // a later result may differ only in a time or a random value
 		s.keys.lookedUp = s.payload.Draft.Fingerprint()
 	}
-	if !made.Numbered || !slices.ContainsFunc(passed, func(s Service) bool { return s.Affects }) {
+	if !numbered || !slices.ContainsFunc(passed, func(s Service) bool { return s.Affects }) {
 		return nil
 	}
-	envelope := &s.payload.Envelope
 	if s.numberedAt() >= 0 { // the first split decides
 		return nil
 	}
-	numbering := record.Numbering{At: s.at.route.Stations[s.at.next].Name, Lookup: s.keys.lookedUp}
+	numbering := record.Numbering{At: station, Lookup: s.keys.lookedUp}
 	if numbering.Contradicts(envelope.SentNumbering) {
 		return errOtherParts
 	}
