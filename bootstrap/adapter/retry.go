@@ -61,6 +61,16 @@ type order struct {
 	warning string
 	// inLine is set for a release that only waits for its turn. It has a warning, and nothing else.
 	inLine bool
+	// mayHaveArrived is set if a receiver may have the message from an earlier attempt.
+	mayHaveArrived bool
+}
+
+// warnings returns the warnings that are known so far.
+func (o *order) warnings() string {
+	if o.mayHaveArrived && o.Edited.Load() {
+		return WithWarning(o.warning, "a receiver may have the original, and can take the edited content as a second message or ignore it; check there")
+	}
+	return o.warning
 }
 
 // await returns the end of the message as its operator sees it. refused may be nil.
@@ -75,13 +85,13 @@ func (o *order) await(ctx context.Context, refused <-chan error) (Outcome, error
 		return Outcome{}, err
 	case <-ctx.Done():
 		if len(o.Outcome) == 0 {
-			return Outcome{RetryUnderWay, o.warning}, nil
+			return Outcome{RetryUnderWay, o.warnings()}, nil
 		}
 		end = <-o.Outcome
 	}
-	text := o.warning
+	text := o.warnings()
 	if end.Err != nil {
-		text = strings.TrimSuffix(end.Err.Error()+"; "+o.warning, "; ")
+		text = strings.TrimSuffix(end.Err.Error()+"; "+text, "; ")
 	}
 	return Outcome{retryStates[end.Kind], text}, nil
 }
@@ -251,7 +261,8 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*order, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &order{Retry: retry, loop: l, warning: WithWarning(warningOf(&l.Workflow.Policy, at), unordered)}, nil
+	warning := WithWarning(warningOf(&l.Workflow.Policy, at), unordered)
+	return &order{Retry: retry, loop: l, warning: warning, mayHaveArrived: record.Writes().MayHaveArrived()}, nil
 }
 
 // WithWarning adds a warning, which may be empty, to an Outcome.Error.

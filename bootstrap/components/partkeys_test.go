@@ -202,6 +202,30 @@ func TestDeliveredBranchIsReportedInTheStore(t *testing.T) {
 	}
 }
 
+func TestRetryWarnsOfAnEditThatABranchMayDouble(t *testing.T) {
+	const table, api = "{fs: {directory: DIR/done, create: true, name: '${! content() }'}}", "{http: {url: URL}}"
+	for _, test := range []struct {
+		producer, content string
+		warns             bool
+	}{
+		{"{all: [" + table + ", " + api + "]}", "good", true},
+		{"{all: [" + table + ", " + api + "]}", "bad", false},
+		{"{all: [" + api + ", " + table + "]}", "good", false},
+		{api, "good", false},
+	} {
+		receiver := newKeyedReceiver(t, http.StatusUnprocessableEntity)
+		w := run(t, workflow(fromFolder, "producer: "+strings.Replace(test.producer, "URL", "'"+receiver.url+"'", 1)))
+		w.drop(t, "order", "bad")
+		id := w.awaitStored(t).MessageID
+		receiver.status.Store(0)
+		must(t, w.store.Edit(t.Context(), id, 0, []byte(test.content)))
+		outcome, err := w.RetryFailed(within(t), id)
+		if err != nil || outcome.State != adapter.RetryDone || strings.HasPrefix(outcome.Error, "warning: a receiver may have") != test.warns {
+			t.Errorf("%+v: %+v, %v", test, outcome, err)
+		}
+	}
+}
+
 func TestFullStoreRepeatsNoDeliveredPart(t *testing.T) {
 	receiver := newKeyedReceiver(t, http.StatusUnprocessableEntity)
 	w := run(t, workflow(fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf("producer: {http: {url: %q}}", receiver.url)))

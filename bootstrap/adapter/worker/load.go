@@ -75,6 +75,9 @@ func (t *task) loadRecord() (flow.Loaded, error) {
 		return flow.Loaded{}, err
 	}
 	t.setScope()
+	if t.retry != nil && edit.Found {
+		t.retry.Edited.Store(true)
+	}
 
 	at := bookmarkOf(t.payload)
 	at.Released = t.retry != nil

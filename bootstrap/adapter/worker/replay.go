@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -28,6 +29,8 @@ type Retry struct {
 	Who string
 	// Outcome gets one value, when nothing of the message is under way any more. It must have room for that.
 	Outcome chan flow.Outcome
+	// Edited is set when the worker has loaded the message, if its content differs from that of the last attempt.
+	Edited atomic.Bool
 }
 
 // replay hands messages to the workers one by one. If receiving ends first, it keeps the rest for the next start, and returns false.
