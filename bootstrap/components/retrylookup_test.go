@@ -134,7 +134,7 @@ func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
 		for later, booked := range map[string][]string{same: {"a", "b"}, shifted: {"a"}, `["b"]`: {"a"}} {
 			t.Run(name+"/sender/"+later, func(t *testing.T) {
 				address := fmt.Sprint("127.0.0.1:", freeport.For(t))
-				_, h := start(t, later, fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address), "acknowledge: late", toSource)
+				w, h := start(t, later, fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address), "acknowledge: late", toSource)
 				for attempt := range 3 {
 					request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/in", strings.NewReader("{}"))
 					must(t, err)
@@ -148,6 +148,9 @@ func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
 					}
 				}
 				h.expect(t, booked...)
+				if warns := strings.Contains(w.log.String(), "was split again"); warns != (name == "after now" && later == same) {
+					t.Errorf("warns=%t:\n%s", warns, w.log.String())
+				}
 			})
 		}
 	}

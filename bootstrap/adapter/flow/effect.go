@@ -148,6 +148,8 @@ const (
 	// login differs from that of the first delivery.
 	NoteOtherSender
 	NoteOtherLogin
+	// NoteMayRenumber: a message has been split again, and its numbered parts cannot be compared with those that a receiver may have.
+	NoteMayRenumber
 	// NoteResumed: the message continues from a record. NoteTakenUp follows when that has been read. Step, Duplicate.
 	NoteResumed
 	NoteTakenUp

@@ -42,6 +42,9 @@ func (s serving) checkNumbering(made *payload.Made) error {
 	if numbering.Contradicts(envelope.SentNumbering) {
 		return errOtherParts
 	}
+	if repeatsSplit && slices.ContainsFunc(passed, varies) { // a refusal would block every ordinary repeat
+		s.note(NoteMayRenumber, nil)
+	}
 	envelope.Numbering = numbering
 	return nil
 }

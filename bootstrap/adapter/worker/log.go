@@ -69,6 +69,8 @@ func (m *messageLog) write(n *flow.Note) {
 			"if several senders can choose the same id, add the sender to message-id")
 	case flow.NoteOtherLogin:
 		line(log.Warn, otherLoginText)
+	case flow.NoteMayRenumber:
+		line(log.Warn, mayRenumberText)
 	case flow.NoteTakenUp:
 		line(log.Info, "a message in flight is resumed", "step", n.Step, "possible-duplicate", n.Duplicate)
 	case flow.NoteRetried:
@@ -116,3 +118,7 @@ func (m *messageLog) findParent(batch ports.Batch) {
 		}
 	}
 }
+
+// mayRenumberText describes flow.NoteMayRenumber in the log and the history.
+const mayRenumberText = "a message was split again, and only their order identifies its parts; if a lookup has changed that order since the " +
+	"earlier attempt, the receiver may drop a new part as a repeat: check what it has, and split before any step with now() or a random value"
