@@ -42,7 +42,7 @@ func withNullReport(m *service.Message, report *nullReport) *service.Message {
 func runBranches(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
 	parts := make(service.MessageBatch, len(given))
 	for i, m := range given {
-		parts[i] = withNullReport(m, &nullReport{outer: nullReportOf(m)})
+		parts[i] = withNullReport(m, &nullReport{outer: nullReportOf(m)}) //nolint:contextcheck // parts have contexts of their own
 	}
 	results, err := p.ProcessBatch(ctx, parts)
 	for _, batch := range results {
@@ -51,7 +51,7 @@ func runBranches(ctx context.Context, p Processor, given service.MessageBatch) (
 				if report.marked.Load() {
 					m.MetaSetMut(metadata.JSONNull, "true")
 				}
-				batch[i] = withNullReport(m, report.outer)
+				batch[i] = withNullReport(m, report.outer) //nolint:contextcheck // as above
 			}
 		}
 	}
