@@ -71,7 +71,7 @@ func accounted(t *testing.T, c *cluster.Cluster, lines *cluster.Lines) {
 		if err != nil {
 			return err
 		}
-		if err := cluster.CheckAccounts(status, true); err != nil {
+		if err := cluster.CheckAccounts(status, true, nil); err != nil {
 			return err
 		}
 		writes, err := c.JournalsAt(lines.Journal).Next()

@@ -12,14 +12,15 @@ import (
 const mostInFlight = 2 * 1024
 
 // CheckAccounts returns an error for each workflow of a master that has lost count of the parts of its messages: what has come in has to
-// be somewhere. At rest nothing is in flight but what is held for an operator; otherwise no more than its window allows.
-func CheckAccounts(status *controlv1.StatusResponse, atRest bool) error {
+// be somewhere. At rest nothing is in flight but what is held for an operator; otherwise no more than its window allows, plus the
+// messages that the test has blocked behind a failed one. blocked has their number for each workflow.
+func CheckAccounts(status *controlv1.StatusResponse, atRest bool, blocked map[string]int) error {
 	var faults []error
 	for _, w := range status.GetWorkflows() {
 		a := w.GetAccount()
 		gone := a.GetProduced() + a.GetFiltered() + a.GetMerged() + a.GetRepeated() + a.GetOnError() + a.GetStored() + a.GetDropped() + a.GetReturned()
 		came := a.GetReceived() + a.GetAdded()
-		most := uint64(mostInFlight)
+		most := uint64(mostInFlight + blocked[w.GetId()])
 		if atRest {
 			most = 0
 		}

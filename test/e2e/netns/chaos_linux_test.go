@@ -257,7 +257,7 @@ func (c *chaos) suffer() {
 	}
 	next := c.settled()
 	o.next = next.ID
-	if err := cluster.CheckAccounts(c.gates.status(next.ID), false); err != nil {
+	if err := cluster.CheckAccounts(c.gates.status(next.ID), false, c.keyed.blocked()); err != nil {
 		c.t.Errorf("%s: after %s: %v", next.ID, o.name, err)
 	}
 	o.over = time.Now()
@@ -365,7 +365,7 @@ func (c *chaos) rest() error {
 	if held := len(c.held); err == nil && (entries > len(all) || held > 0 && c.members > 0) {
 		err = fmt.Errorf("the mirror has %d messages; %d were refused, and %d are held for an operator", entries, len(c.refused), held)
 	}
-	return errors.Join(err, cluster.CheckAccounts(c.gates.status(master.ID), true))
+	return errors.Join(err, cluster.CheckAccounts(c.gates.status(master.ID), true, nil))
 }
 
 // waitingFor are the messages that wait for an operator.

@@ -37,6 +37,9 @@ func (f *keyedFlow) workflow() string {
 `, f.in, blockingLine, f.out)
 }
 
+// blocked returns the lines that wait behind blockingLine: every tenth, except that line and the one before it.
+func (f *keyedFlow) blocked() map[string]int { return map[string]int{"keyed": f.fed/10 - 2} }
+
 func (c *chaos) feedKeyed() {
 	c.t.Helper()
 	var content []byte
