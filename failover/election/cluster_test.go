@@ -56,6 +56,8 @@ type testCluster struct {
 	// kept is what cut links have kept, and news counts what has changed; see play.
 	kept []letter
 	news int
+	// uncleanReports counts the warnings about a master whose mirror was not in sync.
+	uncleanReports int
 }
 
 // node is a machine with its disk, its host and its process.

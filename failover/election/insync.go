@@ -77,6 +77,8 @@ type mirrorCheck struct {
 
 	// masterMirrored: the last master had a mirror to be in sync with.
 	masterMirrored bool
+	// everMirrored: masterMirrored has been set since this node started.
+	everMirrored bool
 	// setAt is when the last in-sync set was received, or when the host resumed reporting after a silence.
 	setAt time.Duration
 	// refused is the last refusal that was reported.

@@ -126,6 +126,7 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat, site uint64
 		m.leader.members, m.leader.liveness, m.leader.reach.lease = beat.Members, beat.Liveness, beat.ShortLease
 		if p := m.peers.find(beat.Term.Node); p != nil {
 			m.mirrors.masterMirrored = p.about.Standing.InSync
+			m.mirrors.everMirrored = m.mirrors.everMirrored || m.mirrors.masterMirrored
 		}
 		for _, id := range beat.Members {
 			if id != m.cfg.ID {

@@ -11,6 +11,13 @@ import (
 // restoring reports whether this node was restored from a backup, and waits for its first list of voters.
 func (m *Machine) restoring() bool { return m.quorum() && m.vote.Restored && !m.vote.Voters.Settled }
 
+// continuesRestore reports whether a claim follows a master of a restored cluster that resigned before any mirror was written. The first
+// masters do that to begin a generation, so there was nothing to be in sync with.
+func (m *Machine) continuesRestore(won *claim) bool {
+	unwritten := m.vote.Set.IsZero() && !m.mirrors.everMirrored
+	return m.vote.Restored && won.cause == Resigned && unwritten
+}
+
 // Invites reports whether this node is a witness without a master or a majority, and the sender is forming a restored cluster. Such a
 // message is passed to Step whatever its generation and its boot number are.
 func (m *Machine) Invites(msg *Message) bool {

@@ -138,7 +138,7 @@ func (m *Machine) becomeMaster(won *claim, reason string) {
 	m.turn.forgetFailures()
 	m.claims.Won = master.term.Number
 	m.enterGeneration(generation.Of(master.term.Number))
-	if !m.mirrors.isClean(won.body, m.vote.Set, &m.host) && !m.leader.term.IsZero() {
+	if !m.mirrors.isClean(won.body, m.vote.Set, &m.host) && !m.leader.term.IsZero() && !m.continuesRestore(won) {
 		m.report(Unclean, "", "leads in term %v although its mirror was not in sync: messages in flight may be missing", master.term)
 	}
 	m.sendHeartbeat(master)

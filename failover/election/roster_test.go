@@ -200,3 +200,28 @@ func TestWitnessStaysWithAClusterThatWorks(t *testing.T) {
 		t.Errorf("masters %v, faults %v", c.masters(), c.faults)
 	}
 }
+
+func TestRestoredMasterIsUncleanOnlyAfterOneWithAMirror(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int{0, 3} {
+		for _, mirrored := range []bool{false, true} {
+			c := newCluster(1)
+			for _, id := range []string{"a", "b", "c"} {
+				n := c.add(id, election.Config{Delay: simDelay, Retries: simRetries, Members: members, Drift: 0.05, Unclean: true})
+				n.savedVote, n.host.MirrorInSync, n.host.MirrorKnown = election.Vote{Restored: true}, false, true
+				c.start(n)
+			}
+			c.run(calm)
+			first := c.worker()
+			for _, inSync := range []bool{mirrored, false} {
+				first.host.MirrorInSync = inSync
+				c.run(calm)
+			}
+			c.resign(first)
+			c.run(calm)
+			if c.promotions != 2 || (c.uncleanReports > 0) != mirrored {
+				t.Errorf("%d voters, mirrored %t: %d promotions, %d warnings", members, mirrored, c.promotions, c.uncleanReports)
+			}
+		}
+	}
+}

@@ -58,6 +58,9 @@ func (c *testCluster) step(n *node, event election.Event) {
 			if a.Kind == election.Conflict {
 				c.conflicts++
 			}
+			if a.Kind == election.Unclean {
+				c.uncleanReports++
+			}
 		}
 	}
 	if saving > 0 {
