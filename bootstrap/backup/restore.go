@@ -21,6 +21,10 @@ import (
 
 const stateFile = restoreFolder + "/state.json"
 
+// UnusedRemedy is the advice for a backup whose mirror was not restored.
+const UnusedRemedy = "If the cluster's mirror is the newer one, restart this node. Otherwise the backup's messages in flight and finished ids are " +
+	"missing: let the current messages finish, stop all nodes, and restore the backup on each, into a new data.dir."
+
 // state is the content of stateFile and of ports.RestoredMark. The zero value means that nothing was restored. A restore is pending until
 // either MarkUntil or Unused is set.
 type state struct {
@@ -130,7 +134,7 @@ func (r *Restore) observeLocked(mark state) error {
 		r.log.Info("the backup has been restored", "backup", s.Backup.String(), "possible_duplicates_until", s.MarkUntil)
 	default:
 		s.Unused = true
-		r.log.Warn("the mirror of the backup is not used, because the cluster already has one", "backup", s.Backup.String())
+		r.log.Warn("the mirror of the backup is not used, because the cluster already has one", "backup", s.Backup.String(), "remedy", UnusedRemedy)
 	}
 	if err := s.save(r.dataDir); err != nil {
 		return err

@@ -102,6 +102,9 @@ func newRestoreCommand(configuration config.Options) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("restore %s: %w", args[0], err)
 			}
+			if !dryRun {
+				cmd.PrintErrln("note: restore this file on every node except witnesses and workers before you start any of them")
+			}
 			return printManifest(cmd.OutOrStdout(), output, done, &m)
 		},
 	}

@@ -234,7 +234,7 @@ func (r *runner) watchRestore(ctx context.Context) {
 	for pending && r.restore.Unused() && wait.Sleep(ctx, time.Second) {
 		r.problems.Set(code, []health.Reason{{
 			Code: code, Level: health.Degraded, Text: "the mirror in the backup on " + r.nodeID + " was not restored, because the cluster already had one",
-			Remedy: "If the cluster's mirror is the newer one, restart this node. Otherwise stop all nodes, and restore each.",
+			Remedy: backup.UnusedRemedy,
 		}})
 	}
 }

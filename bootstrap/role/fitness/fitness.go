@@ -16,6 +16,8 @@ type Report struct {
 	// Begins is the first term of a generation that the node is beginning. SupersededBy is the generation that has replaced its own.
 	Begins       uint64 `json:"begins,omitempty"`
 	SupersededBy uint64 `json:"supersededBy,omitempty"`
+	// HasBackup is set while the node's mirror is empty, and a restored backup waits to be committed to it.
+	HasBackup bool `json:"hasBackup,omitempty"`
 	// Withdrawn is zero unless the last change of its release was a rollback.
 	Withdrawn Withdrawal `json:"withdrawn,omitzero"`
 	Listeners Listeners  `json:"listens,omitzero"`

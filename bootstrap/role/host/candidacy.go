@@ -21,6 +21,8 @@ type health struct {
 	// lineage is the generation of this node. begins is the first term of a generation that the election has to reach, or zero.
 	lineage lineage.Record
 	begins  contract.Term
+	// backupOn is another node whose last report has HasBackup; empty if there is none.
+	backupOn string
 	// digest is the digest of the adapter file after a reload; empty before the first reload.
 	digest string
 	// checkFault is why the health check fails; empty if it passes.
@@ -92,6 +94,8 @@ func (e *election) standLocked(now time.Duration) (bool, string) {
 		return false, h.mirror.fault
 	case h.mirror.state().Stalled:
 		return false, mirrorStalled
+	case e.lacksBackupLocked():
+		return false, "a backup was restored on " + h.backupOn + ", which must lead first; if it cannot, restore the backup here too, into a new data.dir"
 	case len(h.excluded) > 0:
 		return false, h.excluded.String()
 	case h.checkFault != "":

@@ -77,6 +77,7 @@ func (g *Generations) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := g.nodes.election.role()
 		g.followMembership(ctx)
+		g.nodes.findBackup(ctx)
 		g.update(ctx)
 		select {
 		case <-changed:
@@ -177,6 +178,9 @@ func (g *Generations) save() {
 // allows reports whether the node may work in a term that it has won. Otherwise the caller resigns. The first master after a restore
 // resigns to begin a generation: nodes that are restored at different times could not agree on one beforehand.
 func (g *Generations) allows(ctx context.Context, term contract.Term) bool {
+	if g.nodes.findBackup(ctx) {
+		return false
+	}
 	if generation.Of(term.Number) > g.Record().Own {
 		g.update(ctx)
 	}
@@ -249,6 +253,7 @@ func (e *election) withinGenerationLocked(report contract.HostReport) contract.H
 	if r.Superseded() {
 		shared.SupersededBy = uint64(r.Latest)
 	}
+	shared.HasBackup = e.hasBackupLocked()
 	report.Fitness = shared.Encode()
 	return report
 }
