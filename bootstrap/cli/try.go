@@ -138,8 +138,22 @@ func (c *tryCommand) runAll(ctx context.Context, t *trial.Trial, args []string, 
 		}
 		t.Redact(&result)
 		report.Messages = append(report.Messages, result)
+		report.noteSkipped(&result)
 	}
 	return nil
+}
+
+// noteSkipped names the services whose missing result may explain a failure.
+func (r *tryReport) noteSkipped(result *trial.Result) {
+	for _, failure := range result.Failures {
+		for _, step := range result.SkippedBefore(failure) {
+			note := fmt.Sprintf("%s may have failed only because %s was not run; run that service, with its effects, by adding --live %[2]s, "+
+				"or give it a result with --mock", failure.Step, step)
+			if !slices.Contains(r.Notes, note) {
+				r.Notes = append(r.Notes, note)
+			}
+		}
+	}
 }
 
 func (c *tryCommand) readFailed(ctx context.Context, t *trial.Trial, workflow string) ([]trial.Input, error) {

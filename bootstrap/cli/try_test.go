@@ -152,6 +152,26 @@ func TestTry(t *testing.T) {
 	w.expect("try,orders,orders.csv,--limit=1,--live,lookup", exitOK, `"tier":"real"`)
 }
 
+func TestTryNamesASkippedLookupAfterAFailure(t *testing.T) {
+	w := newWorkbench(t)
+	w.write("adapter.yaml", `adapter:
+  id: shop
+  compatibility: "0.6"
+  variables: [site.properties]
+  channels:
+    - workflows:
+        - id: orders
+          consumer: {fs: {directory: in, records: csv, charset: windows-1252}}
+          services:
+            - {id: known, sql: {url: 'postgres://shop@${ADDRESS}/shop', statement: select 1, field: price}}
+            - {id: enrich, branch: {processors: [{label: lookup, http: {url: '${SERVER}'}}], result_map: meta answer = content().string()}}
+            - {id: map, mapping: root = this.price}
+          producer: {drop: {}}
+`)
+	w.expect("try,orders,orders.csv", exitError, "FAILED at map", "no column", "because known was not run", "--live known", "--live enrich/lookup")
+	w.expect("try,orders,orders.csv,--mock,known=root.price = 1,--live,enrich/lookup", exitOK, "real")
+}
+
 func TestTryShowsSeveralStatements(t *testing.T) {
 	w := newWorkbench(t)
 	w.write("sale", `{"customer": "Acme", "lines": [{"sku": "bolt"}, {"sku": "nut"}]}`)
