@@ -125,7 +125,8 @@ func (b *builder) describeService(s spec.ServiceConfig) flow.Service {
 		PerPart:    found.SelfContained && found.PerPart && !readsBatch.MatchString(settings+found.Logic),
 		Transforms: found.SelfContained && !dependsOnTurn.MatchString(settings+found.Logic),
 		Affects:    !found.SelfContained, LooksUp: found.LooksUp, Varies: found.SelfContained && mayVary.MatchString(settings+found.Logic),
-		LabelsParts: found.SelfContained && !found.PerPart && !readsBatch.MatchString(settings+found.Logic),
+		LabelsParts:   found.SelfContained && !found.PerPart && !readsBatch.MatchString(settings+found.Logic),
+		ReadsMetadata: found.Names[ports.SomeMetadata],
 	}
 }
 

@@ -99,59 +99,101 @@ func (h *warehouse) expect(t *testing.T, articles ...string) {
 	}
 }
 
-// In a second list, b would get the key of a.
+const (
+	listArticles = `{http: {url: "URL", verb: GET, extract_headers: {include_patterns: [request]}}}`
+	addNow       = "{mapping: meta at = now()}"
+	// The content of a part is a quantity, and its article is only in the metadata.
+	splitEqual   = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = 1"}`
+	splitUnequal = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = if this == \"b\" { 2 } else { 1 }"}`
+
+	sameArticles, shiftedArticles = `["a","b"]`, `["b","c"]`
+)
+
+// startBooking runs a workflow that books the article of each part that the steps make.
+func startBooking(t *testing.T, steps, later string, options ...string) (*work, *warehouse) {
+	t.Helper()
+	h := &warehouse{later: later}
+	server := httptest.NewServer(h)
+	t.Cleanup(server.Close)
+	text := workflow(append(options, "retry: {max: 0}", "producer: {drop: {}}",
+		"services: ["+steps+`, {mapping: root = @sku}, {http: {url: "URL", retries: 0}}]`)...)
+	return run(t, strings.NewReplacer("URL", server.URL, "adapter:\n", "adapter:\n  compatibility: '0.6'\n").Replace(text)), h
+}
+
+// In a second list, another article would get the key of a.
 func TestNumberedPartsAfterALookupAreNotLost(t *testing.T) {
-	const (
-		lookup        = `{http: {url: "URL", verb: GET, extract_headers: {include_patterns: [request]}}}`
-		split         = `{unarchive: {format: json_array}}, {mapping: "meta sku = this\nroot = 1"}`
-		same, shifted = `["a","b"]`, `["b","c"]`
-	)
 	for name, steps := range map[string]string{
-		"after now":   lookup + ", {mapping: meta at = now()}, " + split,
-		"in one step": "{try: [" + lookup + ", " + split + "]}",
+		"after now":       listArticles + ", " + addNow + ", " + splitEqual,
+		"in one step":     "{try: [" + listArticles + ", " + splitEqual + "]}",
+		"unequal content": "{try: [" + listArticles + ", " + splitUnequal + "]}",
 	} {
-		start := func(t *testing.T, later string, options ...string) (*work, *warehouse) {
-			t.Helper()
-			h := &warehouse{later: later}
-			server := httptest.NewServer(h)
-			t.Cleanup(server.Close)
-			text := workflow(append(options, "retry: {max: 0}", "producer: {drop: {}}",
-				"services: ["+steps+`, {mapping: root = @sku}, {http: {url: "URL", retries: 0}}]`)...)
-			return run(t, strings.NewReplacer("URL", server.URL, "adapter:\n", "adapter:\n  compatibility: '0.6'\n").Replace(text)), h
-		}
 		t.Run(name+"/operator", func(t *testing.T) {
-			w, h := start(t, shifted, fromFolder)
+			w, h := startBooking(t, steps, `["c","d"]`, fromFolder)
 			w.drop(t, "order", "{}")
 			w.editAndRetry(t, w.awaitStored(t).MessageID, "", adapter.RetryDone)
 			h.expect(t, "a", "b")
 		})
 		t.Run(name+"/source", func(t *testing.T) {
-			w, h := start(t, shifted, fromFolder, toSource)
+			w, h := startBooking(t, steps, `["c","d"]`, fromFolder, toSource)
 			w.drop(t, "order", "{}")
 			w.eventually(t, "the file is done", func() bool { return w.cluster.done() > 0 })
 			h.expect(t, "a", "b")
 		})
-		for later, booked := range map[string][]string{same: {"a", "b"}, shifted: {"a"}, `["b"]`: {"a"}} {
-			t.Run(name+"/sender/"+later, func(t *testing.T) {
-				address := fmt.Sprint("127.0.0.1:", freeport.For(t))
-				w, h := start(t, later, fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address), "acknowledge: late", toSource)
-				for attempt := range 3 {
-					request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/in", strings.NewReader("{}"))
-					must(t, err)
-					request.Close = true
-					request.Header.Set("Idempotency-Key", "1001")
-					response, err := http.DefaultClient.Do(request)
-					must(t, err)
-					must(t, response.Body.Close())
-					if (response.StatusCode == http.StatusOK) != (attempt > 0 && later == same) {
-						t.Errorf("attempt %d: %s", attempt+1, response.Status)
-					}
+	}
+}
+
+func TestSenderRepeatsALookup(t *testing.T) {
+	const (
+		afterNow   = listArticles + ", " + addNow + ", " + splitEqual
+		equal      = "{try: [" + listArticles + ", " + splitEqual + "]}"
+		unequal    = "{try: [" + listArticles + ", " + splitUnequal + "]}"
+		inContent  = "{try: [" + listArticles + ", {unarchive: {format: json_array}}, {mapping: meta sku = this}]}"
+		nowFirst   = addNow + ", " + listArticles + ", " + splitEqual
+		inMetadata = "{branch: {processors: [" + listArticles + "], result_map: meta list = content().string()}}, " + addNow +
+			", {mapping: root = @list}, " + splitEqual
+	)
+	for name, test := range map[string]struct {
+		steps, later, booked string
+		refuses, warns       bool
+	}{
+		"after now, same":        {steps: afterNow, later: sameArticles, booked: "a b"},
+		"after now, shifted":     {steps: afterNow, later: shiftedArticles, booked: "a", refuses: true},
+		"after now, one left":    {steps: afterNow, later: `["b"]`, booked: "a", refuses: true},
+		"equal, same":            {steps: equal, later: sameArticles, booked: "a b"},
+		"equal, shifted":         {steps: equal, later: shiftedArticles, booked: "a", refuses: true},
+		"equal, one left":        {steps: equal, later: `["b"]`, booked: "a", refuses: true},
+		"unequal, same":          {steps: unequal, later: sameArticles, booked: "a b"},
+		"unequal, reordered":     {steps: unequal, later: `["b","a"]`, booked: "a b"},
+		"unequal, shifted":       {steps: unequal, later: shiftedArticles, booked: "a b", warns: true},
+		"unequal, one other":     {steps: unequal, later: `["c"]`, booked: "a", warns: true},
+		"unequal, then equal":    {steps: unequal, later: `["c","d"]`, booked: "a d", warns: true},
+		"article in the content": {steps: inContent, later: shiftedArticles, booked: "a b c"},
+		"now before the lookup":  {steps: nowFirst, later: shiftedArticles, booked: "a c", warns: true},
+		"list in the metadata":   {steps: inMetadata, later: shiftedArticles, booked: "a c", warns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			address := fmt.Sprint("127.0.0.1:", freeport.For(t))
+			consumer := fmt.Sprintf("consumer: {http: {address: %q, path: /in}}", address)
+			w, h := startBooking(t, test.steps, test.later, consumer, "acknowledge: late", toSource)
+			for attempt := range 3 {
+				request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/in", strings.NewReader("{}"))
+				must(t, err)
+				request.Close = true
+				request.Header.Set("Idempotency-Key", "1001")
+				response, err := http.DefaultClient.Do(request)
+				must(t, err)
+				must(t, response.Body.Close())
+				if (response.StatusCode == http.StatusOK) != (attempt > 0 && !test.refuses) {
+					t.Errorf("attempt %d: %s", attempt+1, response.Status)
 				}
-				h.expect(t, booked...)
-				if warns := strings.Contains(w.log.String(), "was split again"); warns != (name == "after now" && later == same) {
-					t.Errorf("warns=%t:\n%s", warns, w.log.String())
+				if response.StatusCode == http.StatusOK {
+					break
 				}
-			})
-		}
+			}
+			h.expect(t, strings.Fields(test.booked)...)
+			if warns := strings.Contains(w.log.String(), "was split again"); warns != test.warns {
+				t.Errorf("warns=%t:\n%s", warns, w.log.String())
+			}
+		})
 	}
 }

@@ -3,6 +3,7 @@ package flow
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/payload"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -18,6 +19,11 @@ var errOtherParts = component.Content(errors.New("a lookup has another result th
 	"Only their order identifies these parts, so the receiver could drop a new one as a repeat: check what it has, and send the rest " +
 	"under a new id. To prevent this, split in a separate step, before any step with now() or a random value"))
 
+// unnamedSuffix follows the Numbering.At of a split whose parts have unequal content. Its Lookup is payload.Made.Unnamed.
+const unnamedSuffix = " (metadata)"
+
+func isUnnamed(n record.Numbering) bool { return strings.HasSuffix(n.At, unnamedSuffix) }
+
 // checkNumbering records the Numbering of a draft. It returns errOtherParts if a receiver may have parts with another one.
 func (s serving) checkNumbering(made *payload.Made) error {
 	if !s.keys.labelled {
@@ -32,21 +38,51 @@ func (s serving) checkNumbering(made *payload.Made) error {
 	if mayDecideOrder && !slices.ContainsFunc(passed, varies) { // a later result may differ only in a time or a random value
 		s.keys.lookedUp = s.payload.Draft.Fingerprint()
 	}
-	if !numbered || !slices.ContainsFunc(passed, func(s Service) bool { return s.Affects }) {
+	if !slices.ContainsFunc(passed, func(s Service) bool { return s.Affects }) {
 		return nil
 	}
-	if s.numberedAt() >= 0 { // the first split decides
+	s.checkUnnamed(made, station)
+	decided := s.numberedAt() >= 0 && !isUnnamed(envelope.Numbering) // the first split with numbered parts decides
+	if !numbered || decided {
 		return nil
 	}
 	numbering := record.Numbering{At: station, Lookup: s.keys.lookedUp}
 	if numbering.Contradicts(envelope.SentNumbering) {
 		return errOtherParts
 	}
-	if repeatsSplit && slices.ContainsFunc(passed, varies) { // a refusal would block every ordinary repeat
+	unchanged := numbering.Lookup != 0 && numbering == envelope.SentNumbering && splitsComparedContent(passed)
+	if repeatsSplit && slices.ContainsFunc(passed, varies) && !unchanged { // a refusal would block every ordinary repeat
 		s.note(NoteMayRenumber, nil)
 	}
 	envelope.Numbering = numbering
 	return nil
+}
+
+// checkUnnamed records a split whose parts differ in metadata that their keys lack, so that the message keeps these parts too. If it has
+// started over and that metadata has changed, it continues with a warning: the value may be an article, or only the id of a request.
+func (s serving) checkUnnamed(made *payload.Made, station string) {
+	envelope := &s.payload.Envelope
+	numbering := record.Numbering{At: station + unnamedSuffix, Lookup: made.Unnamed}
+	repeatsSplit := numbering.At == envelope.SentNumbering.At && made.Parts > len(made.Failed)
+	if repeatsSplit && numbering != envelope.SentNumbering {
+		s.note(NoteMayRenumber, nil)
+	}
+	if made.Unnamed != 0 && s.numberedAt() < 0 {
+		envelope.Numbering = numbering
+	}
+}
+
+// splitsComparedContent reports whether lookups can influence the last of these services only through the content in Numbering.Lookup.
+func splitsComparedContent(passed []Service) bool {
+	for i, s := range slices.Backward(passed) {
+		if s.Affects {
+			return !slices.ContainsFunc(passed[:i], varies)
+		}
+		if s.ReadsMetadata {
+			return false
+		}
+	}
+	return false
 }
 
 // numberedAt returns the index of the finished service that has numbered the parts after a lookup, or -1.
@@ -54,7 +90,8 @@ func (m *Message) numberedAt() int {
 	if !m.keys.labelled {
 		return -1
 	}
-	return slices.IndexFunc(m.at.route.Stations[:m.at.next], func(s record.Station) bool { return s.Name == m.payload.Envelope.Numbering.At })
+	station := strings.TrimSuffix(m.payload.Envelope.Numbering.At, unnamedSuffix)
+	return slices.IndexFunc(m.at.route.Stations[:m.at.next], func(s record.Station) bool { return s.Name == station })
 }
 
 // mayHaveSentNumbered reports whether a receiver may have such parts.
@@ -69,8 +106,10 @@ func (m *Message) mayHaveSentNumbered() bool {
 
 // sentNumbering returns the Past.SentNumbering for the next attempt.
 func (m *Message) sentNumbering() record.Numbering {
-	if m.mayHaveSentNumbered() {
-		return m.payload.Envelope.Numbering
+	current, earlier := m.payload.Envelope.Numbering, m.keys.past.SentNumbering
+	mayBeWeaker := isUnnamed(current) && earlier.At != "" // a warning must not replace a refusal
+	if m.mayHaveSentNumbered() && !mayBeWeaker {
+		return current
 	}
-	return m.keys.past.SentNumbering
+	return earlier
 }

@@ -64,6 +64,8 @@ type Service struct {
 	Varies bool
 	// LabelsParts is set if the service may split a part, and the metadata that it sets depends on nothing but that part.
 	LabelsParts bool
+	// ReadsMetadata is set if its result may depend on metadata.
+	ReadsMetadata bool
 	// Logic is the digest of ports.Inspection.Logic. Unlike Digest it changes with a mapping file, so it does not identify the service.
 	Logic string
 	// Checkpoint says that the standbys get its result before the next step begins.

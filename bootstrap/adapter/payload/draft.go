@@ -14,6 +14,8 @@ type Made struct {
 	Names []ports.PartName
 	// Numbered is set if parts that may differ have names that differ only by their order.
 	Numbered bool
+	// Unnamed is 0 unless new parts differ in metadata on which their names do not depend. It is then a digest of the parts with that metadata.
+	Unnamed ports.Digest
 	// Failed are the parts that the service has failed, in order.
 	Failed []FailedPart
 }
@@ -79,9 +81,9 @@ func Process(batches []ports.Batch, merges bool, naming Naming, call func(b port
 		if err != nil {
 			return Draft{}, err
 		}
-		if nameParts(names, made, merges, naming, metadata) {
-			d.Numbered = true
-		}
+		numbered, unnamed := nameParts(names, made, merges, naming, metadata)
+		d.Numbered = d.Numbered || numbered
+		d.Unnamed += unnamed
 		for _, result := range made {
 			for _, f := range result.Failures() {
 				part := FailedPart{Number: d.Parts + f.Part + 1, Index: before + f.From, Merged: f.Merged, Err: f.Err}

@@ -50,16 +50,16 @@ func setNames(batches []ports.Batch, names []ports.PartName) {
 }
 
 // nameParts gives a name to each part that a service has made of parts with the names given, unless it has inherited one for itself alone.
-// A merged part is named after all given parts. The result is Made.Numbered.
-func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) (numbered bool) {
+// A merged part is named after all given parts. The results are Made.Numbered and Made.Unnamed.
+func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Naming, before inherited) (numbered bool, unnamed ports.Digest) {
 	if rule == (Naming{}) {
-		return false
+		return false, 0
 	}
 	names := NamesOf(made...)
 	merged := merges && len(names) < len(given)
 	splits := rule.Splits && slices.Equal(given, []ports.PartName{0})
 	if !merged && !splits && IsSubsequence(names, given) {
-		return false
+		return false, 0
 	}
 	heirs, all := map[ports.PartName]int{}, record.Combine(given)
 	for i := range names {
@@ -72,6 +72,9 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Nam
 	hasSiblings := splits || len(heirs) < len(names)
 	if rule.ByContent && hasSiblings {
 		contents = rule.Labels.digests(made, before)
+		if rule.Labels == EntryLabels {
+			unnamed = digestOfUnnamed(made, names, contents)
+		}
 	}
 	equal := map[[2]ports.Digest]int{} // equal parts are no duplicates, so they are numbered
 	for i, parent := range names {
@@ -87,7 +90,7 @@ func nameParts(given []ports.PartName, made []ports.Batch, merges bool, rule Nam
 		names[i] = ports.DigestOf(rule.Basis, parent.String(), kind[1].String(), strconv.Itoa(equal[kind]))
 	}
 	setNames(made, names)
-	return numbered
+	return numbered, unnamed
 }
 
 // IsSubsequence reports whether removing names from all can leave some.
