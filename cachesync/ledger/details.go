@@ -26,8 +26,11 @@ func (w *window) dropDetails(q *queue) {
 		for i := 0; i < len(q.blocks[b]) && q.details > keptDetails; i++ {
 			id := &q.blocks[b][i]
 			size := detailSize(id.Receipt)
-			id.Receipt = strings.Clone(id.Receipt[:len(id.Receipt)-size])
-			if size > 0 && w.ids[id.MessageID] == id.UnixMilli { // otherwise the id was finished again later
+			if size == 0 {
+				continue
+			}
+			id.setReceipt(strings.Clone(id.Receipt[:len(id.Receipt)-size]))
+			if w.ids[id.MessageID] == id.UnixMilli { // otherwise the id was finished again later
 				w.receipts[id.MessageID] = id.Receipt
 			}
 			q.details, w.bytes = q.details-size, w.bytes-size

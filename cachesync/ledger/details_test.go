@@ -23,7 +23,7 @@ func TestWindowBoundsTheDetailsOfReceipts(t *testing.T) {
 		t.Errorf("%d bytes; an old receipt has %d, a new one %d", w.bytes, len(w.receipts["2000"]), len(w.receipts["3500"]))
 	}
 	for _, id := range snapshot.inOrder() {
-		restored.add(id.Finished)
+		restored.add(id.finished())
 	}
 	if restored.receipts["2000"] != whole {
 		t.Error("the snapshot has changed")

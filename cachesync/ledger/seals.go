@@ -85,7 +85,7 @@ func (l Log) Shared(p cluster.Position) uint64 {
 func (s *Snapshot) Beyond(other Log) *Snapshot {
 	beyond := &Snapshot{position: s.position, seals: s.seals}
 	var finished []numbered
-	add := func(f Finished) { finished = append(finished, numbered{f, uint64(len(finished))}) }
+	add := func(f Finished) { finished = append(finished, newNumbered(f, uint64(len(finished)), nil)) }
 	open := make(map[string]bool, len(s.entries))
 	for _, e := range s.entries {
 		open[e.MessageID] = true
@@ -103,9 +103,9 @@ func (s *Snapshot) Beyond(other Log) *Snapshot {
 			beyond.entries = append(beyond.entries, &bare)
 		}
 	}
-	for _, f := range s.finished.inOrder() {
-		if !other.Holds(f.Position) && !open[f.MessageID] {
-			add(f.Finished)
+	for _, id := range s.finished.inOrder() {
+		if f := id.finished(); !other.Holds(f.Position) && !open[f.MessageID] {
+			add(f)
 		}
 	}
 	beyond.finished = remembered{finished}

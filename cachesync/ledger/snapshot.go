@@ -93,11 +93,12 @@ func (s *Snapshot) Chunks(limit int) iter.Seq[Chunk] {
 			}
 			chunk.Entries = append(chunk.Entries, *e)
 		}
-		for _, f := range s.finished.inOrder() {
-			if !room(finishedSize(f.Finished)) {
+		for _, id := range s.finished.inOrder() {
+			f := id.finished()
+			if !room(finishedSize(f)) {
 				return
 			}
-			chunk.Finished = append(chunk.Finished, f.Finished)
+			chunk.Finished = append(chunk.Finished, f)
 		}
 		chunk.Last, chunk.Position, chunk.Seals = true, s.position, s.seals
 		yield(chunk)

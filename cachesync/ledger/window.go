@@ -45,16 +45,12 @@ type queue struct {
 	// their arrays, so an id is never overwritten.
 	blocks [][]numbered
 	length int
+	// newest has the attributes of the id that was added last.
+	newest *attributes
 	// details is the size of the details of the receipts.
 	details int
 	// reach is how long the id that left last was remembered, if it left for lack of room; otherwise 0.
 	reach time.Duration
-}
-
-// numbered is a finished id with the value of window.added at its time.
-type numbered struct {
-	Finished
-	number uint64
 }
 
 // blockIDs is the length from which a block is not enlarged. One array for all ids would have to be copied to free the oldest.
@@ -69,6 +65,7 @@ func (q *queue) push(id numbered) {
 	}
 	last := &q.blocks[len(q.blocks)-1]
 	*last, q.length = append(*last, id), q.length+1
+	q.newest = id.attributes
 	q.details += detailSize(id.Receipt)
 }
 
@@ -90,11 +87,11 @@ func (w *window) contains(messageID string, nowMilli int64) bool {
 }
 
 // expiry returns the time after which an id expires, if Limits.Clock confirms that.
-func (w *window) expiry(f *Finished) int64 {
-	return f.UnixMilli + w.limits.ForReceipt(f.Receipt).DedupeTime.Milliseconds()
+func (w *window) expiry(id *numbered) int64 {
+	return id.UnixMilli + w.limits.ForReceipt(id.Receipt).DedupeTime.Milliseconds()
 }
 
-func (f *Finished) isTagged() bool { return idtag.Of(f.Receipt).Kind != 0 }
+func (id *numbered) isTagged() bool { return idtag.Of(id.Receipt).Kind != 0 }
 
 // prune drops the ids that have expired by nowMilli.
 func (w *window) prune(nowMilli int64) {
@@ -108,7 +105,7 @@ func (w *window) prune(nowMilli int64) {
 			w.forgetOldest(q)
 		}
 		if q.len() > 0 {
-			w.nextExpiry = min(w.nextExpiry, w.expiry(&q.oldest().Finished))
+			w.nextExpiry = min(w.nextExpiry, w.expiry(q.oldest()))
 		}
 	}
 }
@@ -130,17 +127,17 @@ func (w *window) add(f Finished) {
 	q := w.queueOf(f.WorkflowID)
 	f.WorkflowID, w.latest = q.workflow, q.workflow // all ids of a workflow share one string
 	w.added++
-	id := numbered{f, w.added}
+	id := newNumbered(f, w.added, q.newest)
 	q.push(id)
-	w.length, w.bytes, w.nextExpiry = w.length+1, w.bytes+finishedSize(f), min(w.nextExpiry, w.expiry(&f))
-	if f.isTagged() {
+	w.length, w.bytes, w.nextExpiry = w.length+1, w.bytes+finishedSize(f), min(w.nextExpiry, w.expiry(&id))
+	if id.isTagged() {
 		w.tagged++
 		w.aliases.addFinished(&id)
 	}
 	if full := w.overfull(q); full != nil {
 		full.reach = time.Duration(max(1, f.UnixMilli-full.oldest().UnixMilli)) * time.Millisecond
 		if w.forgetOldest(full); full.len() > 0 {
-			w.nextExpiry = min(w.nextExpiry, w.expiry(&full.oldest().Finished)) // times need not ascend
+			w.nextExpiry = min(w.nextExpiry, w.expiry(full.oldest())) // times need not ascend
 		}
 	}
 	if q.details > maxDetails {
@@ -185,7 +182,7 @@ func (w *window) forgetOldest(q *queue) {
 		w.tagged--
 		w.aliases.removeFinished(oldest)
 	}
-	w.length, w.bytes = w.length-1, w.bytes-finishedSize(oldest.Finished)
+	w.length, w.bytes = w.length-1, w.bytes-finishedSize(oldest.finished())
 	if q.pop(); q.len() == 0 {
 		w.queues = slices.DeleteFunc(w.queues, func(other *queue) bool { return other == q })
 	}
