@@ -15,28 +15,30 @@ import (
 // This file commits the reception, the produce and the end of messages. Each attempt is a call of offer, for one message or several.
 
 // changes returns those of the task's request, or nil if messages do not share that request. An end replaces the deferred changes.
-func (t *task) changes() []cluster.Op {
+func (t *task) changes() []cluster.Op { return t.appendChanges(nil) }
+
+func (t *task) appendChanges(ops []cluster.Op) []cluster.Op {
 	switch t.request.(type) {
 	case flow.Receive, flow.ReceiveAtStop:
 		op := t.reception()
 		if tag := t.message.Receipt().Tag(); tag.Value != "" || tag.Content != "" {
 			op.Step = idtag.Claim
 		}
-		return []cluster.Op{op}
+		return append(ops, op)
 	case flow.RecordProducing:
-		return append(t.deferred, ports.Change(cluster.OpProducing, t.id))
+		return append(append(ops, t.deferred...), ports.Change(cluster.OpProducing, t.id))
 	case flow.Produce:
 		if t.owesCommit {
-			return t.deferred
+			return append(ops, t.deferred...)
 		}
 	case flow.Finish:
-		return []cluster.Op{ports.Change(cluster.OpDone, t.id)}
+		return append(ops, ports.Change(cluster.OpDone, t.id))
 	case flow.Drop:
-		return []cluster.Op{ports.Dropped(t.id)}
+		return append(ops, ports.Dropped(t.id))
 	case flow.Release:
-		return []cluster.Op{ports.Change(cluster.OpReleased, t.id)}
+		return append(ops, ports.Change(cluster.OpReleased, t.id))
 	}
-	return nil
+	return ops
 }
 
 func (t *task) reception() cluster.Op {
@@ -52,14 +54,15 @@ func (l *Loop) offer(ctx context.Context, withProducing bool, tasks ...*task) []
 	}
 	ops, counts := make([]cluster.Op, 0, expected), make([]int, len(tasks))
 	for i, t := range tasks {
-		own := t.changes()
+		before := len(ops)
+		ops = t.appendChanges(ops)
 		if !t.offered && t.delivery != nil && t.delivery.Persist != nil {
 			t.delivery.Persist(ctx)
 		}
 		if r, _ := t.request.(flow.Receive); r.Producing && withProducing {
-			own = append(own, ports.Change(cluster.OpProducing, t.id))
+			ops = append(ops, ports.Change(cluster.OpProducing, t.id))
 		}
-		ops, counts[i], t.offered = append(ops, own...), len(own), true
+		counts[i], t.offered = len(ops)-before, true
 	}
 	all, results := l.term.Mirror.Commit(ctx, ops)(ctx), make([][]ports.CommitResult, len(tasks))
 	for i, n := range counts {

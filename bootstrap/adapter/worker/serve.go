@@ -157,7 +157,7 @@ func (t *task) save(r flow.Save) flow.Event {
 		}
 		return halted(err)
 	case t.record == nil && t.message.IsPreparing(): // for a resumed message, the core may remove marks that this change replaces
-		t.deferred = append(make([]cluster.Op, 0, 2), op) // the mirror needs only the last result
+		t.deferred = []cluster.Op{op} // the mirror needs only the last result
 		return flow.Event{}
 	}
 	return halted(l.writer.Send(l.ctx, op))
