@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -61,6 +62,24 @@ func groupedRecords(t *testing.T, original vfs.FS) (log, blocks int) {
 		}
 	}
 	return log, blocks
+}
+
+func TestAGroupIsOneRecordOfTheLog(t *testing.T) {
+	fs := vfs.NewMem()
+	s := open(t, fs)
+	if _, _, err := load(s); err != nil {
+		t.Error(err)
+	}
+	w := newWriter(8)
+	checkpoint, changes := w.group(t, 1), w.group(t, 8)
+	if err := errors.Join(s.SetGrouping(true), s.Append(checkpoint), s.Append(changes)); err != nil {
+		t.Error(err)
+	}
+	closeStore(t, s)
+	terms := int(changes[len(changes)-1].Position.Term.Number-changes[0].Position.Term.Number) + 1
+	if log, _ := groupedRecords(t, fs); log != terms {
+		t.Errorf("%d changes in %d terms are %d records", len(changes), terms, log)
+	}
 }
 
 // The format version of a cluster falls when an older node returns. Each node can then be rolled back again.
