@@ -17,6 +17,8 @@ import (
 // changes returns those of the task's request, or nil if messages do not share that request. An end replaces the deferred changes.
 func (t *task) changes() []cluster.Op { return t.appendChanges(nil) }
 
+func (t *task) hasChanges() bool { return len(t.appendChanges(make([]cluster.Op, 0, 2))) > 0 }
+
 func (t *task) appendChanges(ops []cluster.Op) []cluster.Op {
 	switch t.request.(type) {
 	case flow.Receive, flow.ReceiveAtStop:

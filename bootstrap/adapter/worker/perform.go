@@ -54,7 +54,7 @@ func (t *task) dispatch(request flow.Request) flow.Event {
 	if !t.loop.term.Unmirrored {
 		defer counts.Waited(stats.WaitMirror, stats.Now())
 	}
-	if t.changes() == nil {
+	if !t.hasChanges() {
 		return t.amend(request)
 	}
 	return t.insist()

@@ -255,7 +255,7 @@ func (t *task) endAdmission() {
 // advance performs the current request.
 func (t *task) advance() {
 	_, produces := t.request.(flow.Produce) // the next master needs no results of a message that it can recall
-	if len(t.deferred) > 0 && !t.message.IsPreparing() && t.changes() == nil && (!produces || !t.message.IsRecallable()) {
+	if len(t.deferred) > 0 && !t.message.IsPreparing() && !t.hasChanges() && (!produces || !t.message.IsRecallable()) {
 		t.loop.sendDeferred(t)
 	}
 	t.step(t.perform(t.request))
