@@ -277,8 +277,8 @@ func (m *masterTerm) drain(ctx context.Context, d departure) (*EndReport, error)
 	}
 	end.Fate = "they are in the mirror: the next master resumes each after its last mirrored step"
 	if m.sealed != nil && !shared {
-		end.Fate = "no other node is known to have them: this node resumes them if its mirror is on a disk (cachesync.store=disk), else they are lost, " +
-			"but for those that a source delivers again"
+		end.Fate = "no other node is known to have them: this node resumes them if its mirror is on a disk (cachesync.store=disk). " +
+			"Otherwise they are lost, unless their source delivers them again"
 	}
 	if !m.opt.Mirror {
 		end.Fate = "there is no mirror: a source that can deliver a message again does so, any other has lost it"
