@@ -143,7 +143,7 @@ func IsExample(path string) bool {
 }
 
 func adapter(state string, level compatibility.Level) string {
-	return `# What the master does. docs/build/workflows.md of Understudy has every setting.
+	return `# What the master does. docs/reference/adapter-file.md of Understudy has every setting.
 adapter:
   id: example
   compatibility: "` + string(level) + `"   # the release whose defaults apply

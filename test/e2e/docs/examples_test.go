@@ -57,7 +57,7 @@ func TestExamples(t *testing.T) {
 		t.Error(err)
 	}
 	s.checkHelp(t, read(t, "docs/reference/commands.md").text)
-	s.checkSettings(t, read(t, "docs/build/workflows.md").text)
+	s.checkSettings(t, read(t, "docs/reference/adapter-file.md").text)
 }
 
 // runner returns the function that runs or checks an example, or nil if there is none.

@@ -27,7 +27,7 @@ func (s *stage) checkSettings(t *testing.T, page string) {
 	for _, list := range lists {
 		for name := range strings.SplitSeq(list[1], ", ") {
 			if !strings.Contains(page, "`"+name) {
-				t.Errorf("docs/build/workflows.md: the setting %s is missing", name)
+				t.Errorf("docs/reference/adapter-file.md: the setting %s is missing", name)
 			}
 		}
 	}
