@@ -152,17 +152,19 @@ func ConsumerOptions(poll string) []component.Option {
 			Doc: "The dated subfolders of the archive, in UTC: `2026-03-31`, `2026-03` or `2026/03/31`."},
 		{Name: "retention", Type: component.TypeDuration, Min: "1s", Doc: "How long archived files are kept, such as `720h`; by default for ever."},
 		// The default leaves room for the metadata: the mirror takes messages of up to 64 MiB in total.
-		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "Larger files are reported and left in place; unless this is set, a workflow that only " +
-			"[moves files](files.md#move-files-of-any-size) streams them. With `records` it limits a record, and with `stream` nothing. " +
-			"With a mirror at most `63MiB` works; see [limits](../reference/limits.md)."},
+		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "A file above this size is reported and left in place. " +
+			"If you do not set the option, a workflow that only [moves files](files.md#move-files-of-any-size) streams such a file instead. " +
+			"With `records` the limit applies to each record, and with `stream: true` there is no limit. " +
+			"A cluster with a mirror supports at most `63MiB`; see [limits](../reference/limits.md)."},
 		{Name: "stream", Type: component.TypeBool, Doc: "`true` [streams](files.md#move-files-of-any-size) every file, and `false` none. By default only large ones are streamed."},
 	}, records.Options(), []component.Option{
 		{Name: "last-line", Type: component.TypeString, Default: lastLineAuto, Choices: []string{lastLineAuto, lastLineFail, "deliver"},
-			Doc: "For a last line or row [without a line break](files.md#files-that-change). `auto` fails it once a kept file has grown. " +
+			Doc: "With `records`: what happens to a last line that has [no line break](files.md#files-that-change), and so may be unfinished. " +
+				"`auto` delivers the line, but fails it if the file is kept (`after: keep`) and has grown since it was first read. " +
 				"`fail` at compatibility level 0.5 for kept files without `marker` or `temporary`, except on S3."},
 		{Name: "if-grown", Type: component.TypeString, Default: grownReread, Choices: []string{grownContinue, grownReread, grownAsk},
-			Doc: "Whether a kept file that [has grown](files.md#files-that-change) delivers only its new records, or all. " +
-				"`ask` refuses the adapter file until you choose. `ask` at compatibility level 0.6 for `after: keep` with `records`."},
+			Doc: "What is delivered when a file that was already read [has grown](files.md#files-that-change): only its new records (`continue`), or all of them " +
+				"(`reread`). With `ask`, the adapter file is refused until you choose one of the two. `ask` at compatibility level 0.6 for `after: keep` with `records`."},
 		{Name: "batch", Type: component.TypeInt, Default: "1", Min: "1", Max: "10000", Doc: "How many records become the parts of one message."},
 		{Name: "charset", Type: component.TypeString, Doc: "Convert the content from this [encoding](charset.md) to UTF-8. Without it, content stays byte for byte."},
 		{Name: "charset-fallback", Type: component.TypeString, Doc: "The fallback [encoding](charset.md) for `charset: auto`."},
@@ -305,8 +307,8 @@ const maxBehindUTC = 12 * time.Hour
 
 var serverTimeOption = component.Option{
 	Name: "server-time", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "unknown"},
-	Doc: "The time zone of a server without `MLSD`. `unknown` at compatibility level 0.4. With `unknown`, `min-age` waits until a file is old enough " +
-		"in every zone, or has been seen unchanged for that long.",
+	Doc: "The time zone of the file times that a server lists if it lacks the command `MLSD`. `unknown` at compatibility level 0.4. " +
+		"With `unknown`, `min-age` waits until a file is old enough in every zone, or has been seen unchanged for that long.",
 }
 
 // tooYoung reports whether a file may not have reached min-age. It is at least as old as it has been seen unchanged, whatever the server's

@@ -96,13 +96,14 @@ func ProducerOptions(appends bool) []component.Option {
 		{Name: "subfolders", Type: component.TypeBool, Default: "false", Doc: "Allow `/` in `name`, as in `${! meta(\"fs_rel_path\") }`, and create the folders. " +
 			"A name cannot lead out of the folder."},
 		{Name: "number-parts", Type: component.TypeString, Default: "always", Choices: []string{"always", "if-equal"},
-			Doc: "When the files of a message's parts get [numbers](files.md#file-names). `if-equal` at compatibility level 0.5."},
+			Doc: "If a message has several parts: whether their file names always get [numbers](files.md#file-names), or only if the names would be equal. " +
+				"`if-equal` at compatibility level 0.5."},
 		ifExists,
 		{Name: "marker", Type: component.TypeString, Doc: "A suffix such as `.done`. After each file, an empty file with this suffix is written."},
 		{Name: "collect", Type: component.TypeObject, Doc: "[Collect](files.md#collect-records-into-one-file) many records into one file.", Options: []component.Option{
 			{Name: "count", Type: component.TypeInt, Default: "1000", Min: "1", Max: "1000000", Doc: "The most records in a file."},
 			{Name: "size", Type: component.TypeSize, Default: "64MiB", Doc: "The most bytes of records in a file. A larger record gets a file of its own."},
-			{Name: "every", Type: component.TypeDuration, Default: "1m", Min: "1ms", Doc: "The longest that a record waits for its file."},
+			{Name: "every", Type: component.TypeDuration, Default: "1m", Min: "1ms", Doc: "The longest time that a record waits before its file is written."},
 			{Name: "header", Type: component.TypeTemplate, NotNull: true, Doc: "The first line of each file. It is evaluated for the file's first record."},
 			{Name: "footer", Type: component.TypeTemplate, NotNull: true, Doc: "The last line of each file, evaluated like `header`."},
 			{Name: "separator", Type: component.TypeString, Default: "\n", Doc: "What follows each record, the header and the footer, unless they end with it."},

@@ -41,7 +41,7 @@ func afterTakeover(kind component.Kind, can component.Capabilities) string {
 	case kind == component.KindConsumer && can.Redelivers:
 		return "a redelivery, which is recognised by its id"
 	case kind == component.KindConsumer:
-		return "nothing for messages in the mirror; others are not redelivered"
+		return "nothing if the message has reached the mirror; otherwise the source does not redeliver it"
 	case can.Pure:
 		return "nothing"
 	case can.RemovesDuplicates:
@@ -67,5 +67,5 @@ func byOldMaster(kind component.Kind, can component.Capabilities) string {
 	case kind == component.KindService:
 		return "a late call"
 	}
-	return "a late duplicate without the mark"
+	return "a late duplicate that is not marked `possible-duplicate`"
 }

@@ -43,11 +43,15 @@ var consumerSpec = component.Spec{
 		{Name: "queue", Type: component.TypeString, Doc: "The queue. Set this or `topic`."},
 		{Name: "topic", Type: component.TypeString, Doc: "The topic."},
 		{Name: "subscription", Type: component.TypeString, Doc: "The name of the durable subscription; required with `topic`. It is created if it is missing."},
-		{Name: "subscription-owner", Type: component.TypeString, Doc: "On Artemis, names the subscription `NAME@OWNER`, unless only `NAME` exists. Needs the permission `manage`."},
-		{Name: "client-id", Type: component.TypeString, Doc: "The JMS client id of the subscription on ActiveMQ Classic; by default `understudy-` and its name."},
-		{Name: "protect-subscription", Type: component.TypeBool, Default: "false", Doc: "Refuse another topic or selector also if the subscription's messages cannot be counted."},
+		{Name: "subscription-owner", Type: component.TypeString, Doc: "On Artemis, a suffix that keeps the subscription's name unique: `NAME@OWNER`. " +
+			"If only a subscription `NAME` exists, the consumer keeps using it. The login needs the permission `manage`."},
+		{Name: "client-id", Type: component.TypeString, Doc: "The JMS client id of the subscription on ActiveMQ Classic; by default `understudy-` followed by " +
+			"the value of `subscription`."},
+		{Name: "protect-subscription", Type: component.TypeBool, Default: "false", Doc: "Refuse a change of `topic` or `selector` if the broker cannot report " +
+			"whether messages wait in the subscription, because the change would delete them. `false` only logs a warning."},
 		{Name: "selector", Type: component.TypeString, Doc: "A JMS selector, such as `region = 'EU' AND amount > 100`."},
-		{Name: "prefetch", Type: component.TypeInt, Default: "32", Min: "1", Max: "4096", Doc: "How many messages are fetched before a worker asks. They are outside the memory budget, so lower it for large messages."},
+		{Name: "prefetch", Type: component.TypeInt, Default: "32", Min: "1", Max: "4096", Doc: "How many messages are fetched ahead of the workflow. " +
+			"They do not count towards the node's memory budget, so lower this number for large messages."},
 		{Name: "message-id", Type: component.TypeString, Default: idFromHeader, Choices: []string{idFromHeader, idFromContent, idNone},
 			Doc: "How a redelivery is [recognised](#message-ids)."},
 		{Name: "backlog-interval", Type: component.TypeDuration, Default: "10s", Doc: "How often the broker is asked for the number of waiting messages; `0s` for never."},
@@ -70,7 +74,8 @@ var producerSpec = component.Spec{
 			Name: "trace-context", Type: component.TypeBool, Default: "false",
 			Doc: "Sends the [trace context](../operate/monitoring.md#traces) as properties. They differ between attempts. `true` at compatibility level 0.4.",
 		},
-		{Name: "correlation-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSCorrelationID`; by default `amqp_correlation_id`. An empty result leaves a header out."},
+		{Name: "correlation-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSCorrelationID`; by default the metadata `amqp_correlation_id`. " +
+			"Like the other headers, it is not sent if its template's result is empty."},
 		{Name: "reply-to", Type: component.TypeTemplate, NotNull: true, Doc: "The queue in `JMSReplyTo`; by default `amqp_reply_to`."},
 		{Name: "subject", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSType`; by default `amqp_subject`."},
 		{Name: "group-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSXGroupID`; by default `amqp_group_id`."},
@@ -78,13 +83,17 @@ var producerSpec = component.Spec{
 		{Name: "priority", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSPriority`, from 0 to 9; by default `amqp_priority`, or 4."},
 		{Name: "ttl", Type: component.TypeDuration, Max: "1000h", Doc: "The time after which the broker discards a message; by default never."},
 		{Name: "keep-times", Type: component.TypeBool, Default: "false",
-			Doc: "Pass on `amqp_timestamp` and, without `ttl`, `amqp_expiration`. A message that has expired fails. `true` at compatibility level 0.5."},
+			Doc: "Take the message's timestamp from the metadata `amqp_timestamp` and, unless `ttl` is set, its expiration from `amqp_expiration`. " +
+				"A message that has already expired fails. `true` at compatibility level 0.5."},
 		{Name: "if-unsubscribed", Type: component.TypeString, Default: "discard", Choices: []string{"discard", "retry"},
 			Doc: "What happens to a message for a topic of Artemis that has no subscription. `retry` needs the permission `manage`. `retry` at compatibility level 0.5."},
 		{Name: "durable", Type: component.TypeBool, Default: "true", Doc: "With `false`, a restart of the broker loses the messages, and duplicates are marked instead of removed."},
 		{Name: "remove-duplicates", Type: component.TypeBool, Default: "true", Doc: "Rely on the duplicate detection of Artemis. With `false`, possible duplicates are marked."},
-		{Name: "rabbitmq-text", Type: component.TypeString, Default: "value", Choices: []string{"value", "data"}, Doc: "The section in which text is sent to [RabbitMQ](#rabbitmq)."},
-		{Name: "if-exchange-rejects", Type: component.TypeString, Default: "retry", Choices: []string{"retry", "fail"}, Doc: "What happens when one queue of an exchange of [RabbitMQ](#rabbitmq) is full."},
-		{Name: "timeout", Type: component.TypeDuration, Default: "30s", Min: "100ms", Doc: "The limit for sending one part, including the wait for a connection and for credit."},
+		{Name: "rabbitmq-text", Type: component.TypeString, Default: "value", Choices: []string{"value", "data"}, Doc: "Which section of an AMQP 1.0 message " +
+			"carries text to [RabbitMQ](#rabbitmq). With `value`, clients of AMQP 0-9-1 receive the text with extra bytes."},
+		{Name: "if-exchange-rejects", Type: component.TypeString, Default: "retry", Choices: []string{"retry", "fail"}, Doc: "What happens when a " +
+			"[RabbitMQ](#rabbitmq) exchange rejects a message because one of its queues is full. With `retry`, its other queues get another copy at each attempt."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "30s", Min: "100ms", Doc: "The time limit for sending one part of a message, including the wait " +
+			"for a connection and for the broker's permission to send (credit)."},
 	}),
 }

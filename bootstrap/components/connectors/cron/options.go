@@ -26,16 +26,19 @@ var spec = component.Spec{
 	Name: "cron", Summary: "Makes a message at each tick of a schedule, once in the cluster.",
 	QualifiedIDs: true,
 	Options: []component.Option{
-		{Name: "schedule", Type: component.TypeString, Required: true, Example: `"0 8 * * MON-FRI"`, Doc: "Five fields, or six with seconds first; `@daily`, `@every 90s`; " +
-			"or Quartz's form with a `?`, where weekdays must be named (`MON-FRI`), because Quartz counts them from another day."},
+		{Name: "schedule", Type: component.TypeString, Required: true, Example: `"0 8 * * MON-FRI"`, Doc: "A cron expression of five fields, or six with seconds " +
+			"first, or a shorthand such as `@daily` or `@every 90s`. Quartz's form with a `?` works too, but its weekdays must be named (`MON-FRI`), because Quartz " +
+			"counts them from another day."},
 		{Name: "timezone", Type: component.TypeString, Doc: "A zone such as `Europe/Berlin`; by default the system's."},
 		{Name: "zoned-times", Type: component.TypeBool, Default: "false", Doc: "Write the times of a message in `timezone` instead of the system's zone."},
 		{Name: "crontab-days", Type: component.TypeBool, Default: "false", Doc: "As in crontab, day and weekday must both match if one of them begins " +
 			"with `*`: `0 8 */2 * MON` runs on Mondays with an odd date. Otherwise either may match."},
-		{Name: "missed", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "once"}, Doc: "What happens to ticks at which no node was master, or the " +
-			"workflow was busy. With `once` the last of them is delivered late. A new or changed schedule counts from its first start."},
+		{Name: "missed", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "once"}, Doc: "What happens to scheduled times (ticks) that pass " +
+			"while no node is master, or while the workflow is busy. With `once` the last of them is delivered late. " +
+			"Times before a new or changed schedule took effect do not count as missed."},
 		// The default is long enough for a restart of all nodes.
-		{Name: "missed-within", Type: component.TypeDuration, Default: "1h", Min: "1s", Doc: "`once` leaves out ticks that are older."},
+		{Name: "missed-within", Type: component.TypeDuration, Default: "1h", Min: "1s", Doc: "With `missed: once`, a tick that was missed during a stop is not " +
+			"delivered if it is older than this."},
 		{Name: "content", Type: component.TypeString, Doc: "The content of the message; by default `{\"scheduled\": …, \"fired\": …}`."},
 	},
 }

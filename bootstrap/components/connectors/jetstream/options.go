@@ -48,21 +48,26 @@ var consumerSpec = component.Spec{
 	QualifiedIDs: true,
 	Options: slices.Concat(commonOptions, []component.Option{
 		{Name: "durable", Type: component.TypeString, Required: true, Example: "orders", Doc: "The name of the consumer on the server."},
-		{Name: "subject", Type: component.TypeStrings, Doc: "One subject or a list, wildcards allowed; by default all. An existing consumer must have the same."},
+		{Name: "subject", Type: component.TypeStrings, Doc: "One subject or a list, wildcards allowed; by default all. " +
+			"If the consumer already exists on the server, it must have the same subjects."},
 		{Name: "create-consumer", Type: component.TypeBool, Default: "true", Doc: "Create the consumer if it is missing. An existing one is used as it is, and must have explicit acknowledgement."},
 		{Name: "deliver", Type: component.TypeString, Default: "all", Choices: []string{"all", "new"}, Doc: "Which messages of the stream a created consumer starts with."},
-		{Name: "restore-position", Type: component.TypeBool, Default: "false", Doc: "A consumer that was deleted while no node read it continues at the mirror's position instead of `deliver`."},
+		{Name: "restore-position", Type: component.TypeBool, Default: "false", Doc: "If the consumer on the server was deleted while no node was reading, " +
+			"continue at the position that the mirror has recorded. With `false`, `deliver` decides where to begin."},
 		{Name: "ack-wait", Type: component.TypeDuration, Default: "5s", Min: "100ms", Doc: "How long the server waits before it redelivers the messages of a crashed node. " +
-			"Above 30 s the next master resumes those in flight from the mirror."},
-		{Name: "max-ack-pending", Type: component.TypeInt, Min: "1", Max: maxNumber, Doc: "The limit of a created consumer; by default the server's (1000). Messages held for an " +
-			"operator count. 1, with a `pool` of 1, keeps the order over failures and takeovers too."},
-		{Name: "prefetch", Type: component.TypeInt, Default: "16", Min: "1", Max: maxNumber, Doc: "How many messages are fetched before a worker asks. Those of a crashed node wait for `ack-wait`."},
+			"If this is above 30 s, the next master resumes the unfinished messages from the mirror instead."},
+		{Name: "max-ack-pending", Type: component.TypeInt, Min: "1", Max: maxNumber, Doc: "How many messages may be unacknowledged at a time, including those " +
+			"held for an operator; by default the server's limit (1000). It applies when the node creates the consumer. " +
+			"Set this and `pool` to 1 to keep the order even after failures and takeovers."},
+		{Name: "prefetch", Type: component.TypeInt, Default: "16", Min: "1", Max: maxNumber, Doc: "How many messages are fetched ahead of the workflow. " +
+			"If the node crashes, the server redelivers them after `ack-wait`."},
 		{Name: "nak-delay", Type: component.TypeDuration, Default: "1s", Doc: "The time until a failed message is redelivered, which doubles each time. " +
 			"A message that a node leaves to the next master is redelivered at once."},
-		{Name: "max-nak-delay", Type: component.TypeDuration, Default: "1m", Doc: "The limit of that doubling."},
+		{Name: "max-nak-delay", Type: component.TypeDuration, Default: "1m", Doc: "The longest delay that `nak-delay` reaches by doubling."},
 		{Name: "message-id", Type: component.TypeString, Default: string(IDFromSequence), Choices: []string{string(IDFromSequence), string(IDFromHeader)},
-			Doc: "`sequence`: stream, durable, sequence and time of storing. `header`: `Nats-Msg-Id` in place of sequence and time, for publishers that repeat " +
-				"a message after the stream's duplicate window; it must be unique for as long as the mirror remembers ids."},
+			Doc: "What identifies a message, besides `stream` and `durable`. `sequence` uses its sequence number and the time at which it was stored. " +
+				"`header` uses `Nats-Msg-Id`, for publishers that repeat a message after the stream's duplicate window; that header must be unique for as long as the " +
+				"mirror remembers ids."},
 	}),
 }
 
@@ -71,13 +76,16 @@ var producerSpec = component.Spec{
 	Capabilities: component.Capabilities{RemovesDuplicates: true, Fences: true},
 	Options: slices.Concat(commonOptions, []component.Option{
 		{Name: "subject", Type: component.TypeTemplate, Required: true, Example: "orders.done", Doc: "The subject, which may contain `${! ... }`."},
-		{Name: "duplicate-window", Type: component.TypeDuration, Default: "2m", Doc: "The least duplicate window of the stream; a stream with less is refused. Make it longer " +
-			"than it may take to publish again after a crash or a stop. With `0s` it is not relied on, and possible duplicates are marked."},
+		{Name: "duplicate-window", Type: component.TypeDuration, Default: "2m", Doc: "The producer refuses a stream whose duplicate window is shorter than this. " +
+			"Allow more time than it may take to publish again after a crash or a stop. With `0s` the producer does not rely on the stream to remove duplicates, " +
+			"and marks possible duplicates."},
 		{Name: "fence", Type: component.TypeString, Doc: "A subject of the stream that records the newest term. The server then refuses what an older master " +
 			"publishes, however late ([fencing](../build/fencing.md#nats))."},
-		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for one produce, including the wait for a connection."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The time limit for one write, including the wait for a connection."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. Names that begin with `Nats-` or `Understudy-` never do."},
-		{Name: "padded-headers", Type: component.TypeString, Default: "trim", Choices: []string{"trim", "encode"}, Doc: "What happens to a text with white space at its ends, which a header cannot carry."},
-		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Publish messages in groups. `true` at compatibility level 0.4."},
+		{Name: "padded-headers", Type: component.TypeString, Default: "trim", Choices: []string{"trim", "encode"}, Doc: "Whether a metadata value that begins or " +
+			"ends with white space is trimmed or percent-encoded. A header cannot carry such a value unchanged."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Publish messages that are ready at the same time as one " +
+			"[group](../reference/groups.md). `true` at compatibility level 0.4."},
 	}),
 }

@@ -38,7 +38,9 @@ var commonOptions = []component.Option{
 	{Name: "user", Type: component.TypeString, Doc: "A SASL login by name and `password`."},
 	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
 	{Name: "sasl", Type: component.TypeString, Default: "scram-sha-512", Choices: []string{"plain", "scram-sha-256", "scram-sha-512", "oauthbearer"}, Doc: "The mechanism of the login."},
-	{Name: "token-url", Type: component.TypeString, Doc: "For `oauthbearer`: the OAuth 2 token endpoint. `user` and `password` are the client's id and secret. It is trusted by the system's authorities or `ca-file`."},
+	{Name: "token-url", Type: component.TypeString, Doc: "For `oauthbearer`: the OAuth 2 token endpoint. " +
+		"`user` and `password` are the client's id and secret. The endpoint's certificate must be issued by one of the system's certificate authorities, or by " +
+		"one in `ca-file`."},
 	{Name: "scopes", Type: component.TypeStrings, Doc: "The scopes that are requested from `token-url`."},
 	{Name: "token-file", Type: component.TypeString, Doc: "In place of `token-url`: a file with a token that another program renews. It is read for each login."},
 	{Name: "sasl-extensions", Type: component.TypeMap, Doc: "Extensions of `oauthbearer`, such as `{logicalCluster: lkc-1}`."},
@@ -63,13 +65,13 @@ var consumerSpec = component.Spec{
 		{Name: "order", Type: component.TypeString, Default: "partition", Choices: []string{"partition", "none"},
 			Doc: "`partition`: the records of a partition are processed and produced in their order. `none`: the whole `pool` can work on one partition."},
 		{Name: "restore-position", Type: component.TypeBool, Default: "false",
-			Doc: "A group whose offsets have expired or were deleted continues at those of the mirror instead of `start`."},
+			Doc: "If the group's offsets have expired or were deleted, continue at the offsets that the mirror has recorded. With `false`, `start` decides where to begin."},
 		{Name: "if-removed", Type: component.TypeString, Default: "stop", Choices: []string{"stop", "skip"},
 			Doc: "What happens when the broker has removed records that the group has not read. Both log an error with the offsets."},
 		{Name: "retry-delay", Type: component.TypeDuration, Default: "1s", Doc: "The time until a message that was returned to the source is delivered again."},
 		{Name: "session-timeout", Type: component.TypeDuration, Default: "6s", Min: "1s", Max: "30s",
-			Doc: "With `nodes: all`: the time until the partitions of a silent node move, and how long a node may finish its messages before it gives up a partition. " +
-				"It must be at least the broker's `group.min.session.timeout.ms`."},
+			Doc: "With `nodes: all`: the time until the partitions of an unresponsive node move to other nodes, and how long a node may take to finish its messages " +
+				"before it gives up a partition. It must be at least the broker's `group.min.session.timeout.ms`."},
 	}),
 }
 
@@ -80,14 +82,15 @@ var producerSpec = component.Spec{
 		{Name: "topic", Type: component.TypeTemplate, NotNull: true, Required: true, Example: "orders", Doc: "The topic, which may contain `${! ... }`. It must exist, unless `create-topic` is set."},
 		{Name: "key", Type: component.TypeTemplate, NotNull: true, Doc: "The key of the record, which may contain `${! ... }`; by default the metadata `kafka_key`, or none."},
 		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. The consumer's own metadata, and names that begin with `Understudy-`, never do."},
-		{Name: "keep-times", Type: component.TypeBool, Default: "false", Doc: "Give a record the time in the metadata `kafka_timestamp`, from which retention then counts. `true` at compatibility level 0.5."},
+		{Name: "keep-times", Type: component.TypeBool, Default: "false", Doc: "Take the record's timestamp from the metadata `kafka_timestamp`. " +
+			"The topic's retention then counts from that time. `true` at compatibility level 0.5."},
 		{Name: "compression", Type: component.TypeString, Default: "none", Choices: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Doc: "The compression of record batches."},
-		{Name: "transactional-id", Type: component.TypeString, Doc: "The transactional id, which is also the name of the state topic; by default `understudy.`, the path of the " +
-			"component and a digest."},
+		{Name: "transactional-id", Type: component.TypeString, Doc: "The transactional id, which is also the name of the [state topic](#each-record-once); by " +
+			"default `understudy.`, the path of the component and a digest."},
 		{Name: "duplicate-window", Type: component.TypeInt, Default: "100000", Min: "1000", Max: "1000000", Doc: "How many of the latest records are recognised if they are repeated."},
 		{Name: "if-hanging", Type: component.TypeString, Default: "stop", Choices: []string{"stop", "repeat"}, Doc: "What happens to a [hanging transaction](#hanging-transactions) whose outcome is unknown."},
 		{Name: "linger", Type: component.TypeDuration, Default: "3ms", Max: "1s", Doc: "How long a single message waits for those of other workers, to share their transaction."},
-		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "1s", Max: "15m", Doc: "The limit for one produce, and the time after which the broker aborts " +
-			"the transaction of a crashed node."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "1s", Max: "15m", Doc: "The time limit for one write, and the time after which the " +
+			"broker aborts the transaction of a crashed node."},
 	}),
 }

@@ -26,7 +26,8 @@ func Components() []component.Definition {
 var commonOptions = []component.Option{
 	{Name: "user", Type: component.TypeString, Doc: "The name for the login; with OAuth 2, the address of the mailbox."},
 	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
-	{Name: "token-url", Type: component.TypeString, Doc: "In place of `password`: the OAuth 2 token endpoint. It is trusted by the system's authorities or `ca-file`."},
+	{Name: "token-url", Type: component.TypeString, Doc: "In place of `password`: the OAuth 2 token endpoint. " +
+		"Its certificate must be issued by one of the system's certificate authorities, or by one in `ca-file`."},
 	{Name: "client-id", Type: component.TypeString, Doc: "The id of the client at `token-url`."},
 	{Name: "client-secret", Type: component.TypeString, Secret: true, Doc: "The secret of that client."},
 	{Name: "scopes", Type: component.TypeStrings, Doc: "The scopes that are requested from `token-url`."},
@@ -45,11 +46,13 @@ var consumerSpec = component.Spec{
 		{Name: "directory", Type: component.TypeString, Default: inbox, Doc: "The folder to read, as the server names it: `Orders`, `INBOX/Orders` or `INBOX.Orders`."},
 		{Name: "deliver", Type: component.TypeString, Default: "attachments", Choices: []string{"attachments", "mail"}, Doc: "`mail` makes one message of the whole mail, as an `.eml` file has it."},
 		{Name: "filter", Type: component.TypeStrings, Doc: "The attachments to take, in any letter case: `*.csv` or `['*.csv', '*.xlsx']`. By default all but signatures and pictures inside the text."},
-		{Name: "if-none", Type: component.TypeString, Default: "fail", Choices: []string{"fail", "filter"}, Doc: "A mail without such an attachment becomes a failed message. With `filter` it is only logged, and is then done."},
+		{Name: "if-none", Type: component.TypeString, Default: "fail", Choices: []string{"fail", "filter"}, Doc: "What happens to a mail that has no attachment " +
+			"to take. With `if-none: fail` it becomes a failed message. With `if-none: filter` it is only logged, and counts as done."},
 		{Name: "after", Type: component.TypeString, Default: "archive", Choices: []string{"archive", "delete"}, Doc: "What happens to a mail when all its messages are done."},
 		{Name: "archive", Type: component.TypeString, Default: "Processed", Doc: "The folder to which finished mails are moved. It is created if it is missing."},
 		{Name: "poll", Type: component.TypeDuration, Default: "10s", Min: "10ms", Max: "20m", Doc: "How often the folder is listed."},
-		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "A larger mail is reported and left in the folder. Attachments are a third larger in a mail."},
+		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "A larger mail is reported and left in the folder. " +
+			"The size includes the mail's encoding, which makes attachments about a third larger."},
 	}),
 }
 

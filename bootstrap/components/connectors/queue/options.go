@@ -41,13 +41,13 @@ var consumerSpec = component.Spec{
 	QualifiedIDs: true, Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
 	Options: []component.Option{
 		nameOption("The queue, which can have only one consumer."),
-		{Name: "until", Type: component.TypeString, Doc: "A Bloblang expression on the list of a group's members. The group is delivered as soon as " +
-			"it is true. It needs `timeout` or `schedule`."},
+		{Name: "until", Type: component.TypeString, Doc: "A Bloblang expression on the list of a group's members. " +
+			"The group is delivered as soon as the expression is true. You must also set `timeout` or `schedule`."},
 		{Name: "timeout", Type: component.TypeDuration, Min: "1ms", Doc: "A group is delivered this long after its first member has arrived."},
-		{Name: "schedule", Type: component.TypeString, Doc: "All open groups are delivered at each tick. It is written as for `cron`."},
+		{Name: "schedule", Type: component.TypeString, Doc: "The times at which all waiting groups are delivered, written like the `schedule` of `cron`."},
 		{Name: "timezone", Type: component.TypeString, Doc: "The zone of `schedule`, such as `Europe/Berlin`; by default the system's."},
-		{Name: "capacity", Type: component.TypeSize, Doc: "The size from which the producers wait, up to `1GiB`. By default 256 MiB, or an eighth of " +
-			"the node's memory if that is less."},
+		{Name: "capacity", Type: component.TypeSize, Doc: "How much the queue may hold, up to `1GiB`. Its producers wait while it is full. " +
+			"By default 256 MiB, or an eighth of the node's memory if that is less."},
 	},
 }
 

@@ -32,12 +32,13 @@ var connectionOptions = []component.Option{
 	{Name: "binary", Type: component.TypeString, Default: "bytes", Choices: []string{"bytes", "text"},
 		Doc: "`text` reads a binary or `BIT` column as text if it is UTF-8, and lets PostgreSQL interpret escapes in a string for `bytea`."},
 	{Name: "times", Type: component.TypeString, Default: "utc", Choices: []string{"utc", "local"},
-		Doc: "`local` reads `timestamptz` in the node's zone, and leaves the offset of a text for a column without a zone to the server. Set it if the server does not [use UTC](#time-zones)."},
+		Doc: "With `local`, `timestamptz` is read in the node's time zone. A time with an offset, written as text to a column without a zone, is then passed to " +
+			"the server without conversion to UTC. Set `local` if the server does not [use UTC](#time-zones)."},
 	{Name: "special-values", Type: component.TypeString, Default: "sql", Choices: []string{"sql", "go"},
 		Doc: "`go` reads an infinite float as `+Inf` or `-Inf`, the zero date as `0001-01-01`, and a `DECIMAL` that `ZEROFILL` pads as text. " +
 			"It writes a large float to a text column of PostgreSQL as `1e+06`."},
-	{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Fail where a result would be a guess, as for several rows with " +
-		"`result: row`. `true` at compatibility level 0.5."},
+	{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Fail instead of guessing. For example, a query with `result: row` fails if it returns " +
+		"several rows; with `false` the first row is used. `true` at compatibility level 0.5."},
 	{Name: "collation", Type: component.TypeString, Default: "general", Choices: []string{"general", "server"},
 		Doc: "The [collation](#poolers-and-hosted-databases) of a session of MySQL or MariaDB: `utf8mb4_general_ci`, or the server's default. `server` at compatibility level 0.6."},
 	{Name: "if-ambiguous", Type: component.TypeString, Default: "guess", Choices: []string{"guess", "fail"},
@@ -58,8 +59,9 @@ var writerOptions = []component.Option{
 			{Name: "for-each", Type: component.TypeString, Doc: "An expression that yields a list. The statement runs for each element, which is `this` in `values`."},
 			{Name: "as", Type: component.TypeString, Doc: "A name for the result. Later expressions read it as `@name`."},
 		}},
-	{Name: "remember", Type: component.TypeDuration, Default: "168h", Min: "1m", Doc: "How long the id of a written message is kept. A later repeat writes again."},
-	{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "Refuse writes of older terms."},
+	{Name: "remember", Type: component.TypeDuration, Default: "168h", Min: "1m", Doc: "How long the id of a written message is kept. " +
+		"A message that is repeated after that time is written again."},
+	{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "Refuse the writes of an old master after a takeover ([fencing](../build/fencing.md))."},
 	{Name: "atomic", Type: component.TypeBool, Default: "true", Doc: "Report in health if the statement ends its transaction, or writes to a table that cannot roll back."},
 	{Name: "create-tables", Type: component.TypeBool, Default: "true", Doc: "Create the two tables for ids and terms if they are missing, in the schema that the user " +
 		"writes to. For a user without that privilege, run [tables.sql](tables.sql)."},
@@ -74,7 +76,8 @@ var consumerSpec = component.Spec{
 		{Name: "key", Type: component.TypeString, Default: "id", Doc: "A column that is unique and not null."},
 		{Name: "compare", Type: component.TypeStrings, Doc: "The columns that distinguish two rows with the [same key](#reused-keys); by default all."},
 		{Name: "where", Type: component.TypeString, Default: "done_at is null", Doc: "The rows to take. With `position`, the default is all rows."},
-		{Name: "mark", Type: component.TypeString, Default: "done_at = current_timestamp", Doc: "What is set when a row is done. It must take the row out of `where`."},
+		{Name: "mark", Type: component.TypeString, Default: "done_at = current_timestamp", Doc: "The SQL assignment that marks a row as done. " +
+			"Afterwards the row must no longer match `where`."},
 		{Name: "when-done", Type: component.TypeString, Default: "mark", Choices: []string{"mark", "delete"}, Doc: "What happens to a row whose message is done."},
 		{Name: "track-marks", Type: component.TypeBool, Default: "false",
 			Doc: "Record each mark in the table `understudy_marked`, so that a row can be [sent again](#reused-keys). `true` at compatibility level 0.5."},
@@ -109,7 +112,8 @@ var producerSpec = component.Spec{
 			Doc: "One statement that changes rows. It runs once for each part. Required without `statements`."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` identifies the part."},
 		{Name: "key-form", Type: component.TypeString, Default: "position", Choices: []string{"position", "unique"},
-			Doc: "`sql_key` is the message id with the number of the part, or its idempotency key, which survives edits and deployments. `unique` at compatibility level 0.4."},
+			Doc: "What the metadata `sql_key` contains. With `position` it is the message id with the number of the part. " +
+				"With `unique` it is the part's [idempotency key](../build/keys.md#keys), which survives edits and deployments. `unique` at compatibility level 0.4."},
 		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write several messages in one round trip. `true` at compatibility level 0.4."},
 		{Name: "own-tables", Type: component.TypeBool, Default: "true",
 			Doc: "`false` writes [without the tables](#without-our-tables) for ids and terms, and so neither removes duplicates nor fences."},

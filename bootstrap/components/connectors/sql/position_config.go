@@ -13,7 +13,8 @@ var positionOptions = []component.Option{
 	{Name: "position", Type: component.TypeStrings,
 		Doc: "[Read what is new](#read-what-is-new) and mark nothing. The first column rises with each change, and the others make it unique: `[updated_at, id]`."},
 	{Name: "overlap", Type: component.TypeDuration, Default: "5m", Min: "1s",
-		Doc: "With `position`: the longest time from giving a row its position to the commit, plus the lag of a replica that is read."},
+		Doc: "With `position`: how late a row may become visible. Allow for the longest time between setting a row's position and committing it, plus the " +
+			"replication lag if you read from a replica."},
 	{Name: "start", Type: component.TypeString, Doc: "With `position`: the lowest position that a new workflow reads. By default it reads all rows."},
 }
 

@@ -38,7 +38,7 @@ func Service() component.Definition {
 		component.Option{Name: "retry_rejected", Type: component.TypeBool, Default: "false", Doc: "Retry a message that the program has rejected on standard error."},
 		component.Option{
 			Name: "restart_on_rejection", Type: component.TypeBool, Default: "false",
-			Doc: "Restart the program after a rejection, so that a late response cannot reach the next message. `true` at compatibility level 0.5.",
+			Doc: "Restart the program after a rejection, so that a late response is not mistaken for the response to the next message. `true` at compatibility level 0.5.",
 		},
 	), newService)
 }

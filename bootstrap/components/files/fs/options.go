@@ -40,11 +40,12 @@ var consumerSpec = component.Spec{
 		{Name: "quiet-on-share", Type: component.TypeDuration, Doc: "Replaces the default of `quiet` if the folder is on a [network share](#when-is-a-file-complete). " +
 			"`45s` at compatibility level 0.6 for a consumer without `quiet`, `marker` or `temporary`."},
 		{Name: "watch", Type: component.TypeBool, Default: "true", Doc: "Use the system's notifications, so that new files do not wait for the poll. Network file systems send none."},
-		{Name: "shared", Type: component.TypeBool, Default: "true", Doc: "The other nodes see the same folder. With `false` the next master does not look there for " +
+		{Name: "shared", Type: component.TypeBool, Default: "true", Doc: "Whether all nodes see the same folder. With `false` the next master does not look there for " +
 			"messages in flight, but continues them from the mirror at once."},
 		// The default is far longer than a master can keep acting after it has lost its lease.
-		{Name: "orphan-after", Type: component.TypeDuration, Default: "1m", Doc: "A claimed file that appears later is recovered when it has been unchanged for this long; " +
-			"with `0` only when the folder is opened. If other programs consume the folder too, make it longer than any message takes."},
+		{Name: "orphan-after", Type: component.TypeDuration, Default: "1m", Doc: "If another process, such as an old master, claims a file while this consumer " +
+			"runs, the consumer takes the file over once it has been unchanged for this long. With `0`, claimed files are recovered only when the consumer opens " +
+			"the folder. If other programs consume the folder too, allow more time than any message takes."},
 		{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each claim durable before the message is delivered, so that a file which reappears after a power cut keeps its id. `true` at compatibility level 0.5."},
 		{Name: "tag-claims", Type: component.TypeBool, Default: "false", Doc: "Give each claim a unique name, so that a frozen master cannot delete a later file of the same name. `true` at compatibility level 0.5."},
 		{Name: "trust-close", Type: component.TypeBool, Default: "true", Doc: "Take a file as [complete](#when-is-a-file-complete) when its writer closes it. `false` at compatibility level 0.5."},
@@ -59,7 +60,8 @@ var producerSpec = component.Spec{
 	}, files.ProducerOptions(true), []component.Option{
 		{Name: "separator", Type: component.TypeString, Default: "\n", Doc: "What follows each message with `if-exists: append`."},
 		{Name: "track-offsets", Type: component.TypeBool, Default: "false", Doc: "With `if-exists: append`: [record offsets](#appending), so that a takeover repeats nothing. `true` at compatibility level 0.4."},
-		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Write files in groups; appending has `track-offsets` instead. `true` at compatibility level 0.4."},
+		{Name: "groups", Type: component.TypeBool, Default: "false", Doc: "Commit the files of messages that are ready at the same time as one " +
+			"[group](../reference/groups.md). It has no effect with `if-exists: append`; see `track-offsets`. `true` at compatibility level 0.4."},
 		{Name: "permissions", Type: component.TypePermissions, Doc: "The mode of files, such as `\"0640\"`; by default as the umask allows."},
 		{Name: "folder-permissions", Type: component.TypePermissions, Doc: "The mode of subfolders; by default as the umask allows."},
 		{Name: "journal", Type: component.TypeString, Doc: "A file that gets one JSON line for each file really written: `time_unix_nano`, `message_id`, `file`, `term`. " +

@@ -26,12 +26,13 @@ func FolderOptions() []component.Option {
 	return []component.Option{
 		{Name: "directory", Type: component.TypeString, Required: true, Example: "outbox", Doc: "The folder on the server. A relative path starts at the login folder."},
 		{Name: "rename", Type: component.TypeBool, Default: "true", Doc: "`false` for a server that forbids renaming. Files are then read and written in place."},
-		{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "The producer stages files in a hidden subfolder, which a new master takes away to stop the old one. " +
-			"`false` for a server that forbids subfolders."},
+		{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "The producer first uploads each file to a hidden subfolder. " +
+			"A new master takes that subfolder away, so that the old master cannot finish an upload. Set `false` for a server that forbids subfolders."},
 		{Name: "connections", Type: component.TypeInt, Min: "1", Max: "64", Doc: "How many calls run at a time, each on its own [connection](partners.md#connections). " +
 			"By default four, as far as the server allows."},
 		{Name: "connections-per", Type: component.TypeString, Default: "component", Choices: []string{"component", "account"},
-			Doc: "With `account`, an explicit `connections` limits all workflows of a node together. `account` at compatibility level 0.4."},
+			Doc: "If you set `connections`: whether it limits only this component, or is the total for all workflows of the node that use the same account on the " +
+				"server. `account` at compatibility level 0.4."},
 		TimeoutOption(),
 	}
 }

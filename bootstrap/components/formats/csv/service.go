@@ -61,22 +61,23 @@ var serviceSpec = component.Spec{
 			Doc: "How [quotes inside cells](#quotes) are written."},
 		{Name: "header-row", Type: component.TypeString, Default: auto,
 			Doc: "The line of the header, counted from 1 with empty lines included. The lines above it may contain any text."},
-		{Name: "units-row", Type: component.TypeBool, Doc: "`true` leaves out the first row below the header. By default that happens if it has only units."},
+		{Name: "units-row", Type: component.TypeBool, Doc: "`true` leaves out the first row below the header. " +
+			"By default that row is left out if it has only units, such as `EUR` and `kg`, and `header-row` is `auto`."},
 		{Name: "footer", Type: component.TypeString, Default: auto,
 			Doc: "How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last " +
 				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total " +
 				"Fitness,0`, the file fails."},
 		{Name: "if-ambiguous", Type: component.TypeString, Default: "fail", Choices: []string{"first-row", "strict", "fail", "guess"},
-			Doc: "`guess` takes the more likely reading of an [ambiguous file](#ambiguous-files), and can take data for a title or a header. " +
-				"`first-row` is `fail` that also refuses an empty file and a repeated header. `strict` also fails if nothing sets the header apart from " +
-				"data. `first-row` at compatibility level 0.6."},
+			Doc: "`fail` refuses a file that can be read in [more than one way](#ambiguous-files). `first-row` also refuses an empty file and a repeated header. " +
+				"`strict` refuses all of these, and a header that cannot be distinguished from data. `guess` takes the more likely reading, and can mistake data for a " +
+				"title or a header. `first-row` at compatibility level 0.6."},
 		{Name: "columns", Type: component.TypeStrings, Doc: "The names for a file without a header. Together with `header-row`, they replace the header."},
-		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers), in any letter case. All other cells are strings."},
+		{Name: "numbers", Type: component.TypeStrings, Doc: "The names of the columns that become [numbers](#numbers); letter case is ignored. All other cells are strings."},
 		{Name: "decimal", Type: component.TypeString, Doc: "The decimal mark, `.` or `,`; by default `.`."},
 		{Name: "trim", Type: component.TypeBool, Default: "true", Doc: "Removes white space around names and unquoted cells."},
 		{Name: "trim-quoted", Type: component.TypeBool, Default: "false", Doc: "Removes white space around the text of quoted cells, and turns CR LF in them into LF."},
 		{Name: "empty-rows", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "keep", "separated"},
-			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines; `separated` never does."},
+			Doc: "`keep` and `separated` turn rows such as `,,` into objects. In a file with one column, `keep` also turns empty lines into objects."},
 		{Name: "short-rows", Type: component.TypeString, Default: "fill", Choices: []string{"fill", "fail"},
 			Doc: "`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files. `fail` at compatibility level 0.5."},
 		{Name: "empty-cells", Type: component.TypeString, Default: "keep", Choices: []string{"keep", "as-null"}, Doc: "`as-null` turns empty cells into `null`."},

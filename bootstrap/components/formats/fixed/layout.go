@@ -23,7 +23,8 @@ func fileOptions() []component.Option {
 		{Name: "width", Type: component.TypeInt, Min: "1", Max: strconv.Itoa(maxRecord), Doc: "The width, with any sign and decimal mark; by default that of `value`."},
 		{Name: "value", Type: component.TypeString, Doc: "A constant in ASCII, which identifies the [type of the record](#types-of-records)."},
 		{Name: "decimals", Type: component.TypeInt, Min: "0", Max: "30", Doc: "Makes the field a [number](#numbers) with so many decimals; `0` for an integer."},
-		{Name: "decimal", Type: component.TypeString, Choices: []string{".", ","}, Doc: "The decimal mark, if the file has one. By default it is implied."},
+		{Name: "decimal", Type: component.TypeString, Choices: []string{".", ","}, Doc: "The decimal mark, if the file has one. " +
+			"By default there is none: with `decimals: 2`, `1999` means 19.99."},
 		{Name: "sign", Type: component.TypeString, Choices: []string{signNone, signLeading, signTrailing, signMinus, signOverpunch},
 			Doc: "How a number shows its [sign](#numbers); by default it has none."},
 		{Name: "align", Type: component.TypeString, Choices: []string{"left", "right"}, Doc: "By default `left` for text, and `right` for a number."},
@@ -34,7 +35,7 @@ func fileOptions() []component.Option {
 			Options: []component.Option{{Name: "fields", Type: component.TypeObjects, Required: true, Example: "[{name: article, width: 8}]",
 				Doc: "The fields from left to right, without gaps.", Options: fields}}},
 		{Name: "line-ending", Type: component.TypeString, Default: "lf", Choices: []string{"lf", "crlf", endingNone},
-			Doc: "What follows each record. Reading accepts any line break for `lf` and `crlf`. `none` needs layouts of one width."},
+			Doc: "What follows each record. Reading accepts any line break for `lf` and `crlf`. With `none`, all layouts must have the same total width."},
 		{Name: "count", Type: component.TypeString, Default: "characters", Choices: []string{"characters", "bytes"},
 			Doc: "What a width counts. The two differ in encodings such as UTF-8 and Shift JIS."},
 	}

@@ -30,7 +30,8 @@ func Components() []component.Definition {
 				Doc: "Expressions that return objects, such as `metadata()`. Their values replace `${name}` in the constants of the specification."},
 			{Name: "context", Type: component.TypeExpressions, Doc: "Expressions that return objects, whose values the `modify` operations read as `^name`."},
 			{Name: "numbers", Type: component.TypeString, Default: string(NumbersDigits), Choices: []string{string(NumbersDigits), string(NumbersJOLT), string(NumbersDecimal)},
-				Doc: "With `digits`, `shift` makes a key of a number as it is written. `decimal` also calculates exactly. `jolt` does neither, like JOLT."},
+				Doc: "When `shift` uses a number such as 5.5 as a key, `digits` and `decimal` keep it as written, while `jolt` makes it `5`, as the original JOLT " +
+					"does. Only `decimal` calculates with exact decimals."},
 		},
 	}, newService)}
 }

@@ -34,7 +34,7 @@ func Options() []component.Option {
 		"if-ambiguous": "As for [CSV](csv.md#ambiguous-files).",
 		"columns":      "The names for a sheet without a header, from column A on. Together with `header-row`, they replace the header.",
 		"numbers":      "The columns that must have numbers. Text in them is [converted](csv.md#numbers), and an empty cell is `null`.",
-		"decimal":      "The decimal mark of such text, `.` or `,`; by default `.`.",
+		"decimal":      "The decimal mark of text in the columns of `numbers`, `.` or `,`; by default `.`.",
 		"trim":         "Removes white space around names and texts.",
 	}
 	options := []component.Option{{Name: "sheet", Type: component.TypeString, Doc: "The name of the sheet; by default the first one that is not hidden."}}

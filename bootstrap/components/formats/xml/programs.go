@@ -24,7 +24,7 @@ import (
 func programOptions(name string, more []component.Option) []component.Option {
 	return append([]component.Option{
 		{Name: "program", Type: component.TypeString, Default: name, Doc: "The name or path of the program."},
-		{Name: "timeout", Type: component.TypeDuration, Default: "1m", Doc: "The time for one message."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "1m", Doc: "The time limit for one message."},
 	}, more...)
 }
 
@@ -50,8 +50,9 @@ var xsltSpec = component.Spec{
 		{Name: "half-even", Type: component.TypeBool, Default: "false",
 			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. Saxon always does."},
 		{Name: "numbers", Type: component.TypeString, Default: numbersFloat, Choices: []string{numbersFloat, numbersFinite, numbersDecimal},
-			Doc: "`finite` fails a result with a computed `NaN` or `Infinity`. `decimal` also fails one such as 0.0999999999999943, and with xsltproc `floor(19.99 * 100)` is 1999."},
-		{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Refuse a stylesheet with anything that xsltproc lacks, even if it may have no effect."},
+			Doc: "How computed numbers in the output are checked. `float` accepts all. `finite` fails the message for `NaN` or `Infinity`. " +
+				"`decimal` also fails it for a rounding error such as 0.0999999999999943, and makes xsltproc compute `floor(19.99 * 100)` as 1999 instead of 1998."},
+		{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Refuse a stylesheet that uses a feature which xsltproc lacks, even in a place that may never run."},
 		noResultOption("if-empty",
 			"If the output is empty, `fail` fails the message, and `filter` drops it."),
 		{Name: "trust-paths", Type: component.TypeBool, Default: "false",

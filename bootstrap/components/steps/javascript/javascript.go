@@ -31,10 +31,11 @@ func Components() []component.Definition {
 		Options: []component.Option{
 			{Name: "code", Type: component.TypeString, Example: `message.addMetadata("seen", "yes")`, Doc: "The script."},
 			{Name: "file", Type: component.TypeFile, Doc: "A file with the script, instead of `code`."},
-			{Name: "timeout", Type: component.TypeDuration, Default: "10s", Doc: "The time for one part."},
-			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "The memory for one part."},
+			{Name: "timeout", Type: component.TypeDuration, Default: "10s", Doc: "The time limit for one part of a message."},
+			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "The memory limit for one part of a message."},
 			{Name: "interlok", Type: component.TypeBool, Default: "false", Doc: "Run a script that was [written for Interlok](../migrate/adapter-xml.md#scripts)."},
-			{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Throw if a method cannot apply a locale or its options."},
+			{Name: "strict", Type: component.TypeBool, Default: "false", Doc: "Throw an exception if a method such as `toLocaleString` is given a locale or options " +
+				"that it cannot apply. `false` ignores them with a warning."},
 		},
 	}, newService)}
 }

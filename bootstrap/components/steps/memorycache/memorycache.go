@@ -34,7 +34,8 @@ func Components() []component.Definition {
 			{Name: "ttl", Type: component.TypeDuration, Doc: "For `set`. The entry expires this long after it was set."},
 			{Name: "idle", Type: component.TypeDuration, Doc: "For `set`. The entry expires this long after it was last set or found."},
 			{Name: "max-entries", Type: component.TypeInt, Min: "1", Doc: "For `set`. The least recently used entries are removed to stay within this number."},
-			{Name: "max-size", Type: component.TypeSize, Default: "256MiB", Doc: "For `set`, which fails and leaves the key without a value if the cache would get larger."},
+			{Name: "max-size", Type: component.TypeSize, Default: "256MiB", Doc: "For `set`. The size limit of the cache. " +
+				"A `set` that would exceed it fails, and leaves its key without a value."},
 		},
 	}, newService)}
 }

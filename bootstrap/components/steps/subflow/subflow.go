@@ -39,12 +39,13 @@ func Definition() component.Definition {
 				Name: "split_mapping", Type: component.TypeString,
 				Doc: "A mapping that returns a list with the content of each piece. Without it, the only piece is a copy of the message.",
 			},
-			{Name: "number_key", Type: component.TypeString, Doc: "The metadata for the number of a piece, from 1."},
+			{Name: "number_key", Type: component.TypeString, Doc: "The metadata key in which each piece gets its number, counted from 1."},
 			{Name: "finish_pieces", Type: component.TypeBool, Default: "false", Doc: "After a piece has failed, run the remaining pieces before the original fails."},
-			{Name: "count_key", Type: component.TypeString, Doc: "The metadata of the original for the number of pieces."},
+			{Name: "count_key", Type: component.TypeString, Doc: "The metadata key in which the original message gets the number of pieces."},
 			{
 				Name: "join_mapping", Type: component.TypeString,
-				Doc: "A mapping of the original, in which `@" + metaResults + "` is a list of objects with the `content` and `metadata` of each result.",
+				Doc: "A mapping that is applied to the original message after all pieces have run. In it, " +
+					"`@" + metaResults + "` is a list of objects with the `content` and `metadata` of each result.",
 			},
 		},
 	}, newSubflow)

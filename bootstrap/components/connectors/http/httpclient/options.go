@@ -26,7 +26,7 @@ func flagOption(name, doc string) component.Option {
 
 // toggledOption is an object that counts only with enabled: true.
 func toggledOption(name, doc string, options ...component.Option) component.Option {
-	enabled := flagOption("enabled", "Whether the other options apply.")
+	enabled := flagOption("enabled", "Must be `true` for the other options of this block to apply.")
 	return component.Option{Name: name, Type: component.TypeObject, Doc: doc, Options: slices.Insert(options, 0, enabled)}
 }
 

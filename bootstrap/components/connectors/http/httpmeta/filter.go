@@ -26,7 +26,7 @@ func Option(name, doc string) component.Option {
 	return component.Option{Name: name, Type: component.TypeObject, Doc: doc, Options: []component.Option{
 		{Name: "include_prefixes", Type: component.TypeStrings, Doc: "Names that begin with one of these."},
 		{Name: "include_patterns", Type: component.TypeStrings, Doc: "Names that match one of these regular expressions."},
-		{Name: "exclude_patterns", Type: component.TypeStrings, Doc: "Names to leave out of those, by regular expressions."},
+		{Name: "exclude_patterns", Type: component.TypeStrings, Doc: "Names that match one of these regular expressions are left out, even if another option includes them."},
 	}}
 }
 

@@ -40,7 +40,8 @@ func describeOptions() []component.Option {
 			Doc: "An expression for the next `@page`, or for a link. Null or `\"\"` ends the poll. By default the `Link` header is followed.",
 		},
 		{Name: "start", Type: component.TypeString, Doc: "The first `@position` of a new workflow. By default it is empty, and all items are read."},
-		{Name: "overlap", Type: component.TypeDuration, Default: "5m", Doc: "How long after a later one an item may become visible."},
+		{Name: "overlap", Type: component.TypeDuration, Default: "5m", Doc: "How late an item may appear in the API, counted from when an item with a higher " +
+			"position appeared. Polls cover this period again to find such items."},
 		{Name: "poll", Type: component.TypeDuration, Default: "1m", Min: "10ms", Doc: "The pause between two polls."},
 		{Name: "schedule", Type: component.TypeString, Doc: "When to poll, as for [`cron`](cron.md), in place of `poll`."},
 		{Name: "timezone", Type: component.TypeString, Doc: "The zone of `schedule`, such as `Europe/Berlin`; by default the system's."},

@@ -41,7 +41,8 @@ func Definition() component.Definition {
 			},
 			{
 				Name: "track_offsets", Type: component.TypeBool, Default: "false",
-				Doc: "Record offsets in a hidden file, so that a takeover repeats nothing. `true` at compatibility level 0.4.",
+				Doc: "Record the offsets of appended messages in a hidden file, so that the next master does not append these messages again after a takeover. " +
+					"`true` at compatibility level 0.4.",
 			},
 			{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each write durable before the message counts as produced. `true` at compatibility level 0.5."},
 		},
